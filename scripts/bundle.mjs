@@ -6,6 +6,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { builtinModules, SourceMap } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 import { rolldown } from "rolldown";
+import { withDirectCalls } from "./direct-calls.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
 
@@ -23,7 +24,8 @@ const entries = entryPoints(root).map(({ file, module }) => ({ file, module: joi
  */
 const GROUPS = [
   // Node finds the exports of an entry in its text, where those of an older package would look like its own.
-  { name: "packages", test: /node_modules\/(?:ws|prom-client|tdigest|bintrees|@opentelemetry)\// },
+  { name: "ws", test: /node_modules\/ws\// },
+  { name: "prom-client", test: /node_modules\/prom-client\// },
   { name: "common", test: /dist\/src\/(?:base|platform(?!\/node\/(?:log|index)\.))\// },
   // Loaded by the server and by tokens, which are loaded later.
   { name: "auth", test: /dist\/src\/(?:auth\/|credentials\/(?:errors|auth-token))/ },
@@ -37,8 +39,8 @@ const GROUPS = [
 /** Native parts of `ws`, which it can do without. As they are, each bundler of a program would report them as missing. */
 const LEFT_OUT = ["bufferutil", "utf-8-validate"];
 
-/** Parts of packages that Walnut does not use: pino's logs in other threads. */
-const UNUSED = ["thread-stream"];
+/** Parts of packages that Walnut does not use: pino's logs in other threads, and prom-client's gateway, clusters, summaries and exemplars. */
+const UNUSED = ["thread-stream", "./lib/pushgateway", "./lib/cluster", "./lib/summary", "@opentelemetry/api"];
 
 /** Passes the compiler's source maps on, and replaces what reads package.json by its place. */
 const sources = {
@@ -152,7 +154,8 @@ const { output } = await bundle.generate({
     facadeModuleId === launcher ? readFileSync(command, "utf8").split("\n").slice(0, 4).join("\n") : "",
 });
 const chunks = output.filter(({ type }) => type === "chunk");
-const codes = chunks.map(({ fileName, code }) => [fileName, withLazyModules(withoutRequire(code))]);
+const lazy = chunks.map(({ fileName, code }) => [fileName, withLazyModules(withoutRequire(code))]);
+const codes = [...withDirectCalls(new Map(lazy))];
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);

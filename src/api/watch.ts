@@ -29,6 +29,7 @@ import type { Clock, Timer } from "../platform/clock.js";
 import type { MemberService } from "../server/contract.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "../server/watches/watch-contract.js";
 import { CLIENT_ERRORS, toClientError } from "./errors.js";
+import { ProgressRequests } from "./progress-requests.js";
 import { checkCall, contextOf, type ServiceDependencies } from "./request-handling.js";
 
 export function watchHandlers(dependencies: ServiceDependencies): [string, Handler][] {
@@ -87,6 +88,7 @@ class WatchCall implements WatchStreamReceiver {
   #watcherCount = 0;
   #queueSizedFor = 0;
   #watch: WatchStream | undefined;
+  #progress: ProgressRequests | undefined;
 
   constructor(stream: MessageStream, { member, clock }: ServiceDependencies, encoding: Encoding) {
     this.#stream = stream;
@@ -100,6 +102,7 @@ class WatchCall implements WatchStreamReceiver {
     // A client that has finished sending still receives events: as in etcd, only the end of the call closes the stream.
     this.#stream.onClose = () => {
       this.#nextCheck?.cancel();
+      this.#progress?.close();
       this.#watch?.close();
     };
     const watch = this.#member.watch(this, { requiresLeader: call.metadata("hasleader") === "true" }, contextOf(call));
@@ -130,7 +133,8 @@ class WatchCall implements WatchStreamReceiver {
         watch.cancel(request.value.watchId);
         return;
       case "progressRequest":
-        watch.requestProgress();
+        this.#progress ??= new ProgressRequests(this.#clock, () => watch.requestProgress());
+        this.#progress.onRequest();
         return;
       case undefined:
         return; // an unknown kind of a later version, ignored as in etcd

@@ -66,8 +66,13 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
 /** @param operationsMax limit for each list; a nested transaction gets what its parent leaves */
 export function checkTxn(request: TxnRequest, operationsMax: number): void {
   checkOperations(request, operationsMax, TXN_LEVELS_MAX);
-  collectWrites(request.success);
-  collectWrites(request.failure);
+  if (hasSeveral(request.success)) collectWrites(request.success);
+  if (hasSeveral(request.failure)) collectWrites(request.failure);
+}
+
+/** Whether a branch may have more than one operation. Most have one, which cannot write a key twice. */
+function hasSeveral(operations: readonly RequestOp[]): boolean {
+  return operations.length > 1 || (operations.length === 1 && operations[0]!.request?.$case === "requestTxn");
 }
 
 /**

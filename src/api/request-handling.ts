@@ -95,17 +95,19 @@ export function checkCall(
 const VERSIONS_MAX = 64;
 const UNKNOWN_VERSION = "unknown";
 
-const requestTallies = new WeakMap<Metrics, Map<string, Tally>>();
+/** By the type of the call, then by the client's version. */
+const requestTallies = new WeakMap<Metrics, Record<"unary" | "stream", Map<string, Tally>>>();
 
-function requestTally(metrics: Metrics, type: string, version: string): Tally {
-  let tallies = requestTallies.get(metrics);
-  if (tallies === undefined) requestTallies.set(metrics, (tallies = new Map()));
-  const key = `${type} ${version}`;
-  const known = tallies.get(key);
+function requestTally(metrics: Metrics, type: "unary" | "stream", version: string): Tally {
+  let byType = requestTallies.get(metrics);
+  if (byType === undefined) requestTallies.set(metrics, (byType = { unary: new Map(), stream: new Map() }));
+  const tallies = type === "unary" ? byType.unary : byType.stream;
+  const known = tallies.get(version);
   if (known !== undefined) return known;
-  if (tallies.size >= VERSIONS_MAX && version !== UNKNOWN_VERSION) return requestTally(metrics, type, UNKNOWN_VERSION);
+  const isFull = byType.unary.size + byType.stream.size >= VERSIONS_MAX;
+  if (isFull && version !== UNKNOWN_VERSION) return requestTally(metrics, type, UNKNOWN_VERSION);
   const tally = metrics.tally("etcd_server_client_requests_total", { type, client_api_version: version });
-  tallies.set(key, tally);
+  tallies.set(version, tally);
   return tally;
 }
 

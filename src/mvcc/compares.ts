@@ -13,7 +13,17 @@ import type { ReadView, Store } from "./store.js";
 export function evaluateCompare(store: Store, compare: Compare): boolean {
   if (compare.rangeEnd.length === 0 && isInIndex(compare.target)) {
     store.counts.ranges++;
-    return isTrueFor(compare, { ...NO_PAIR, ...store.keyRevisionsOf(compare.key) });
+    const found = store.keyRevisionsOf(compare.key);
+    if (found === undefined) return isTrueFor(compare, NO_PAIR);
+    const { createRevision, modRevision, version } = found;
+    return isTrueFor(compare, {
+      key: EMPTY_BYTES,
+      createRevision,
+      modRevision,
+      version,
+      value: EMPTY_BYTES,
+      lease: 0n,
+    });
   }
   return runToCompletion(evaluateCompareInSteps(store, compare));
 }

@@ -10,6 +10,8 @@ import type { Clock } from "../platform/clock.js";
 import { runInSlices } from "../platform/slices.js";
 import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
 import type {
+  PutRequest,
+  PutResponse,
   RangeRequest,
   RequestOp,
   ResponseOp,
@@ -21,6 +23,7 @@ import { compactedError, futureError } from "./errors.js";
 import type { KeySpan } from "./key-index.js";
 import type { EncodedRange } from "./range-reader.js";
 import {
+  applyPut,
   applyRange,
   checkLease,
   checkKeyExists,
@@ -82,7 +85,24 @@ function rangeOf({ request }: RequestOp): RangeRequest {
  */
 export function applyTxn(store: Store, request: TxnRequest): TxnResponse {
   const operationsBefore = store.counts.operations;
-  const plan = planOf(store, request);
+  const succeeded = holds(store, request);
+  const operations = succeeded ? request.success : request.failure;
+  const only = operations.length === 1 ? operations[0]!.request : undefined;
+  if (only?.$case !== "requestPut" || only.value.ignoreValue || only.value.ignoreLease) {
+    return applyPlan(store, request, planOf(store, request, succeeded), operationsBefore);
+  }
+  // A single put, as in every create and update of Kubernetes, needs no plan.
+  const value = applyPutAfterCompares(store, only.value, operationsBefore);
+  return { header: headerOf(store.revision), succeeded, responses: [{ response: { $case: "responsePut", value } }] };
+}
+
+function applyPutAfterCompares(store: Store, request: PutRequest, operationsBefore: number): PutResponse {
+  if (request.lease !== 0n) checkLease(store, request.lease); // a rejected transaction is not counted
+  store.counts.endGroup(operationsBefore);
+  return applyPut(store, request);
+}
+
+function applyPlan(store: Store, request: TxnRequest, plan: Plan, operationsBefore: number): TxnResponse {
   const writes = !isReadOnlyTxn(request);
   // All puts are checked before any range, so that of several errors the same one is returned as by etcd.
   if (writes) checkPuts(store, plan);
@@ -119,14 +139,17 @@ export function isLongTxn(store: Store, request: TxnRequest, keysMax: number): b
 function countKeys(store: Store, { compare, success, failure }: TxnRequest, keysMax: number): number {
   let count = 0;
   for (const { key, rangeEnd } of compare) if (rangeEnd.length > 0) count += store.estimateCount(spanOf(key, rangeEnd));
-  for (const operations of [success, failure]) {
-    for (const { request } of operations) {
-      if (count > keysMax) return count;
-      if (request?.$case === "requestTxn") count += countKeys(store, request.value, keysMax);
-      else if (request?.$case === "requestRange" || request?.$case === "requestDeleteRange") {
-        const { key, rangeEnd } = request.value;
-        if (rangeEnd.length > 0) count += store.estimateCount(spanOf(key, rangeEnd));
-      }
+  return count + countKeysOf(store, success, keysMax) + countKeysOf(store, failure, keysMax);
+}
+
+function countKeysOf(store: Store, operations: readonly RequestOp[], keysMax: number): number {
+  let count = 0;
+  for (const { request } of operations) {
+    if (count > keysMax) break;
+    if (request?.$case === "requestTxn") count += countKeys(store, request.value, keysMax);
+    else if (request?.$case === "requestRange" || request?.$case === "requestDeleteRange") {
+      const { key, rangeEnd } = request.value;
+      if (rangeEnd.length > 0) count += store.estimateCount(spanOf(key, rangeEnd));
     }
   }
   return count;
@@ -138,8 +161,11 @@ function revisionAfter(txn: WriteTxn): number {
 
 /** Whether a transaction is handled as a read: it has only top-level ranges. A nested transaction counts as a write, as in etcd. */
 export function isReadOnlyTxn(request: TxnRequest): boolean {
-  const isRange = (operation: RequestOp): boolean => operation.request?.$case === "requestRange";
   return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+function isRange({ request }: RequestOp): boolean {
+  return request?.$case === "requestRange";
 }
 
 /**
@@ -196,8 +222,13 @@ interface Step {
   readonly plan: Plan | undefined;
 }
 
-function planOf(store: Store, request: TxnRequest): Plan {
-  const succeeded = request.compare.every((compare) => evaluateCompare(store, compare));
+/** Whether all compares are true. */
+function holds(store: Store, { compare }: TxnRequest): boolean {
+  for (const each of compare) if (!evaluateCompare(store, each)) return false;
+  return true;
+}
+
+function planOf(store: Store, request: TxnRequest, succeeded = holds(store, request)): Plan {
   const operations = succeeded ? request.success : request.failure;
   const steps = operations.map((operation) => {
     const nested = operation.request?.$case === "requestTxn" ? planOf(store, operation.request.value) : undefined;

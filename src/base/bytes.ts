@@ -19,6 +19,11 @@ const LOW_32 = 0xffff_ffffn;
 /** Protobuf wire types (the low three bits of a tag). */
 export const WireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 
+/** The same bytes without Node's subclass `Buffer`, whose views are slower to make, and whose `slice` does not copy. */
+export function plainBytes(bytes: Uint8Array): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
 /** Appends protobuf fields to a buffer that grows. Reuse one with `reset()` for many messages. */
 export class WireWriter {
   #buffer: Uint8Array;
@@ -61,8 +66,7 @@ export class WireWriter {
 
   /** An unsigned integer up to 2^53-1. */
   varint(value: number): this {
-    invariant(value >= 0, () => `varint of ${value}`);
-    invariant(Number.isSafeInteger(value), () => `varint of ${value}`);
+    invariant(value >= 0 && Number.isSafeInteger(value), () => `varint of ${value}`);
     this.#reserve(8);
     const buffer = this.#buffer;
     let at = this.#length;

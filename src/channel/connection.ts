@@ -8,6 +8,8 @@
  * - `onClosed` is called once, after all streams have ended.
  */
 import type { Socket } from "node:net";
+import { plainBytes } from "../base/bytes.js";
+import { BufferPool } from "../grpc/buffer-pool.js";
 import type { FieldBlock, OutgoingFields } from "../http2/fields.js";
 import { Http2ClientConnection } from "../http2/client-connection.js";
 import type { EarlyEnd, Farewell, Http2ClientListener } from "../http2/client-listener.js";
@@ -42,13 +44,15 @@ export interface ConnectionEvents {
 
 const PING = new Uint8Array(8);
 
+/** For the output of all connections. */
+const buffers = new BufferPool(HTTP2_CLIENT_LIMITS.outputMarkBytes);
+
 export class Connection implements Http2ClientListener<StreamUser> {
   readonly #socket: Socket;
   readonly #events: ConnectionEvents;
   readonly #keepAlive: KeepAlive;
   readonly #http2: Http2ClientConnection<StreamUser>;
   readonly #flush = (): void => this.#flushNow();
-  readonly #onWritten = (): void => this.#continueWriting();
   #flushScheduled = false;
   /** Whether the socket has not accepted the last output yet. */
   #writing = false;
@@ -64,9 +68,9 @@ export class Connection implements Http2ClientListener<StreamUser> {
     this.#socket = socket;
     this.#keepAlive = keepAlive;
     this.#events = events;
-    this.#http2 = new Http2ClientConnection(HTTP2_CLIENT_LIMITS, this);
+    this.#http2 = new Http2ClientConnection(HTTP2_CLIENT_LIMITS, this, (bytesMin) => buffers.take(bytesMin));
     withNextTick(() => {
-      socket.on("data", (bytes: Uint8Array) => this.#receive(bytes));
+      socket.on("data", (bytes: Uint8Array) => this.#receive(plainBytes(bytes)));
       socket.on("error", (error) => (this.#cause ??= error));
       socket.on("end", () => this.#socket.destroy());
       socket.on("close", () => this.close(new Error("the server closed the connection")));
@@ -227,7 +231,11 @@ export class Connection implements Http2ClientListener<StreamUser> {
     while (!this.#writing && !this.#closed) {
       if (this.#http2.hasQueue) this.#http2.pump();
       if (this.#http2.outputBytes === 0) return;
-      this.#socket.write(this.#http2.takeOutput(), this.#onWritten);
+      const output = this.#http2.takeOutput();
+      this.#socket.write(output, () => {
+        if (!this.#closed) buffers.give(output);
+        this.#continueWriting();
+      });
       this.#writing = this.#socket.writableLength > 0;
     }
   }

@@ -1,4 +1,5 @@
 /** A call with one request and one answer. It settles once, at the latest when its deadline has passed. */
+import { mebibytes } from "../base/units.js";
 import { Deframer, writePrefix, PREFIX_BYTES } from "../grpc/framing.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { EarlyEnd } from "../http2/client-listener.js";
@@ -15,6 +16,8 @@ import type { Metadata, RequestHeads } from "./request-heads.js";
 const RESENDS_MAX = 3;
 
 const MESSAGE_BYTES_MAX = 0xffff_ffff;
+/** An answer up to this size is assembled without growing its buffer. */
+const FIRST_BUFFER_BYTES = mebibytes(4);
 
 /** Is copied into the output. */
 const prefix = new Uint8Array(PREFIX_BYTES);
@@ -90,7 +93,11 @@ export class UnaryCall<Answer> implements StreamUser, QueuedCall {
 
   onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
     if (this.#httpStatus === "200") {
-      this.#deframer ??= new Deframer(MESSAGE_BYTES_MAX, (message, format) => this.#onMessage(message, format));
+      this.#deframer ??= new Deframer(
+        MESSAGE_BYTES_MAX,
+        (message, format) => this.#onMessage(message, format),
+        FIRST_BUFFER_BYTES,
+      );
       this.#deframer.push(bytes, start, end);
       this.#connection!.refill(this.#stream!, 0);
     }

@@ -11,6 +11,7 @@
  * - When the connection ends, all calls are notified, and no timer or socket is left.
  */
 import type { Duplex } from "node:stream";
+import { plainBytes } from "../base/bytes.js";
 import type { HeaderMemory } from "../base/header-memory.js";
 import {
   type BodyInParts,
@@ -147,7 +148,7 @@ export class GrpcConnection
     const { buffers, http2Limits, fieldMemory } = host;
     const allocate = (bytesMin: number): Uint8Array => buffers.take(bytesMin);
     this.#http2 = new Http2Connection(http2Limits, this, this.now, allocate, fieldMemory);
-    socket.on("data", (chunk: Uint8Array) => this.#receive(chunk));
+    socket.on("data", (chunk: Uint8Array) => this.#receive(plainBytes(chunk)));
     for (const end of ["end", "error", "close"]) socket.on(end, () => this.#onSocketEnd());
     this.flush();
   }

@@ -5,7 +5,7 @@
  * Invariants:
  * - A message above the size limit is rejected as soon as its prefix is complete.
  * - The parts of a message are copied into one buffer as they arrive, so that small parts do not keep large input
- *   buffers alive. The buffer grows with the received data, not with the length in the prefix.
+ *   buffers alive. Beyond its first size, the buffer grows with the received data, not with the length in the prefix.
  */
 import { readUint32BE, writeUint32BE } from "../base/bytes.js";
 import { utf8FromText } from "../base/text.js";
@@ -42,6 +42,7 @@ export function frameMessage(message: Uint8Array): Uint8Array {
 /** Extracts messages from DATA. */
 export class Deframer {
   readonly #messageBytesMax: number;
+  readonly #firstBufferBytes: number;
   readonly #onMessage: (message: Uint8Array, format: number) => void;
   /** Created for the first partial message: many streams have none. */
   #prefix: Uint8Array = NO_BYTES;
@@ -51,8 +52,17 @@ export class Deframer {
   #messageBytes = 0;
   #size = 0;
 
-  /** `onMessage` must not call `push`. `format` is the first byte of the prefix: 1 for a compressed message. */
-  constructor(messageBytesMax: number, onMessage: (message: Uint8Array, format: number) => void) {
+  /**
+   * `onMessage` must not call `push`. `format` is the first byte of the prefix: 1 for a compressed message.
+   *
+   * @param firstBufferBytes memory that a partial message may take before its bytes have arrived
+   */
+  constructor(
+    messageBytesMax: number,
+    onMessage: (message: Uint8Array, format: number) => void,
+    firstBufferBytes = FIRST_BUFFER_BYTES,
+  ) {
+    this.#firstBufferBytes = firstBufferBytes;
     this.#messageBytesMax = messageBytesMax;
     this.#onMessage = onMessage;
   }
@@ -120,7 +130,7 @@ export class Deframer {
 
   #grow(needed: number): void {
     if (needed <= this.#message.length) return;
-    const grown = new Uint8Array(Math.min(this.#size, Math.max(needed * 2, FIRST_BUFFER_BYTES)));
+    const grown = new Uint8Array(Math.min(this.#size, Math.max(needed * 2, this.#firstBufferBytes)));
     grown.set(this.#message.subarray(0, this.#messageBytes));
     this.#message = grown;
   }

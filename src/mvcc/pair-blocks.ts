@@ -16,7 +16,7 @@ const BLOCK_BYTES_MIN = 8 * 1024;
 /** Larger pairs have a block of their own. */
 const BLOCK_BYTES_MAX = 1024 * 1024;
 /** Size of a part that is assembled from pairs of several places. */
-const PART_BYTES = 256 * 1024;
+const PART_BYTES = 64 * 1024;
 /** A place is the number of a block times this unit, plus the offset in the block. */
 const PLACE_UNIT = 2 ** 32;
 
@@ -53,8 +53,9 @@ export class PairBlocks {
     const whole = 1 + varintSize(size) + size;
     let last = this.#blocks.length - 1;
     if (last < 0 || this.#used[last]! + whole > this.#blocks[last]!.length) {
-      const before = last < 0 ? 0 : this.#blocks[last]!.length;
-      const wanted = Math.min(Math.max(before * 2, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
+      // Unused space counts towards the next garbage collection, too: so blocks grow slowly, and fit pairs of this size.
+      const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
+      const wanted = Math.floor(room / whole) * whole;
       this.#blocks.push(new Uint8Array(Math.max(wanted, whole)));
       this.#used.push(0);
       last++;

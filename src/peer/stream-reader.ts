@@ -6,6 +6,7 @@
  * one.
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
+import { plainBytes } from "../base/bytes.js";
 import { describeError } from "../base/errors.js";
 import { PEER_DIAL_PAUSE_MS } from "../base/limits.js";
 import { memberIdText } from "../membership/index.js";
@@ -183,7 +184,7 @@ export class StreamReader {
         if (this.#stopped) return;
         this.#readAt = this.#context.clock.now();
         this.#context.metrics.count("etcd_network_peer_received_bytes_total", chunk.length, this.#labels);
-        const malformed = this.#decode(decoder, chunk);
+        const malformed = this.#decode(decoder, plainBytes(chunk));
         if (malformed !== undefined) this.#request?.destroy(malformed);
       });
       response.once("end", resolve);

@@ -22,8 +22,9 @@ export type StreamKind = "append" | "message";
 /** etcd's names of the two streams in log messages. */
 export const STREAM_NAMES = { append: "stream MsgApp v2", message: "stream Message" } as const;
 
-/** A write up to this size is copied out of the reused buffer; a larger one takes over the buffer. */
-const COPIED_BYTES_MAX = kibibytes(16);
+/** A buffer that has grown for a larger write is not kept. */
+const REUSED_BYTES_MAX = 2 * STREAM_WRITE_BYTES;
+const SPARE_BUFFERS_MAX = 2;
 
 interface Attached {
   readonly stream: ResponseStream;
@@ -37,7 +38,8 @@ export class StreamWriter {
   readonly #kind: StreamKind;
   readonly #labels: Readonly<Record<string, string>>;
   #attached: Attached | undefined;
-  #buffer = new WireWriter(kibibytes(16));
+  /** Empty buffers whose writes have completed. New memory costs more than the encoding. */
+  readonly #spareBuffers: WireWriter[] = [];
   #queue: Message[] = [];
   /** Total size of the entries in the queue. */
   #queuedBytes = 0;
@@ -97,33 +99,31 @@ export class StreamWriter {
     let taken = 0;
     while (this.#attached !== undefined && !this.#full && taken < this.#queue.length) {
       const { encoder } = this.#attached;
+      const buffer = this.#takeBuffer();
       do {
         const message = this.#queue[taken++]!;
         this.#queuedBytes -= entryBytes(message);
-        encoder.encode(this.#buffer, message);
-      } while (taken < this.#queue.length && this.#buffer.length < STREAM_WRITE_BYTES);
-      this.#write(this.#attached, this.#takeBuffer());
+        encoder.encode(buffer, message);
+      } while (taken < this.#queue.length && buffer.length < STREAM_WRITE_BYTES);
+      this.#write(this.#attached, buffer);
     }
     // A short queue makes `splice` cheap, and a long one is written in few turns.
     if (taken > 0 && this.#queue.length > 0) this.#queue.splice(0, taken);
   }
 
-  #takeBuffer(): Uint8Array {
-    const buffer = this.#buffer;
-    if (buffer.length <= COPIED_BYTES_MAX) {
-      const bytes = buffer.finish();
-      buffer.reset();
-      return bytes;
-    }
-    this.#buffer = new WireWriter(kibibytes(16));
-    return buffer.view();
+  #takeBuffer(): WireWriter {
+    return this.#spareBuffers.pop() ?? new WireWriter(kibibytes(16));
   }
 
-  #write(attached: Attached, bytes: Uint8Array): void {
+  #write(attached: Attached, buffer: WireWriter): void {
     if (this.#writes === 0) this.#progressAt = this.#context.clock.now();
     this.#writes++;
+    const bytes = buffer.view();
     const taken = attached.stream.write(bytes, () => {
       if (this.#attached !== attached) return;
+      buffer.reset();
+      if (bytes.length <= REUSED_BYTES_MAX && this.#spareBuffers.length < SPARE_BUFFERS_MAX)
+        this.#spareBuffers.push(buffer);
       this.#writes--;
       this.#progressAt = this.#context.clock.now();
     });
@@ -141,8 +141,9 @@ export class StreamWriter {
       return;
     }
     if (this.#attached === undefined || this.#full) return;
-    this.#attached.encoder.encode(this.#buffer, LINK_HEARTBEAT);
-    this.#write(this.#attached, this.#takeBuffer());
+    const buffer = this.#takeBuffer();
+    this.#attached.encoder.encode(buffer, LINK_HEARTBEAT);
+    this.#write(this.#attached, buffer);
   }
 
   #isStalled(): boolean {
@@ -170,7 +171,6 @@ export class StreamWriter {
     this.#queuedBytes = 0;
     this.#writes = 0;
     this.#full = false;
-    this.#buffer.reset();
     attached.stream.destroy();
     this.#context.log.warn("lost TCP streaming connection with remote peer", { ...this.#fields(), error: reason });
     if (unsent) this.#context.notify.unreachable(this.#peerId);

@@ -51,6 +51,8 @@ export interface WrittenBytes {
   readonly toDisk: number;
   /** Bytes passed to write calls, including those to sockets, pipes and terminals (`wchar`). */
   readonly inCalls: number;
+  /** Number of those calls (`syscw`). */
+  readonly calls: number;
 }
 
 /** Bytes written by all threads of a process since its start. */
@@ -61,7 +63,7 @@ export function writtenBytesOf(pid: number): WrittenBytes {
     if (value === undefined) throw new Error(`/proc/${pid}/io has no ${name}`);
     return Number(value);
   };
-  return { toDisk: field("write_bytes"), inCalls: field("wchar") };
+  return { toDisk: field("write_bytes"), inCalls: field("wchar"), calls: field("syscw") };
 }
 
 /** Waits until the process has not written to the disk for `QUIET_MS`, and returns the bytes written until then. */

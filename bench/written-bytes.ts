@@ -25,7 +25,7 @@ const FILL_PUTS = 100;
 const FILLS_AT_ONCE = 8;
 
 /** Bytes that a load wrote, its duration, and the number of commits of `db` meanwhile. */
-interface Load extends WrittenBytes {
+interface Load extends Omit<WrittenBytes, "calls"> {
   readonly seconds: number;
   readonly commits: number;
 }

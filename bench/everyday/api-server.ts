@@ -1,6 +1,7 @@
 /** Calls as the API server of Kubernetes sends them, with the project's own client. */
 import { Client, type RequestOp, RangeRequest, TxnRequest } from "../../src/client/index.js";
 import { Compare, Compare_CompareResult, Compare_CompareTarget, PutRequest } from "../../src/proto/index.js";
+import { Histogram } from "../load/histogram.js";
 
 /** A usual size of an object. */
 const OBJECT_BYTES = 2048;
@@ -18,6 +19,11 @@ function objectBytes(): Uint8Array {
   return Uint8Array.from({ length: OBJECT_BYTES }, () => (state = (state * 48_271) % 0x7fff_ffff) & 0xff);
 }
 
+export interface Speed {
+  readonly perSecond: number;
+  readonly p99Ms: number;
+}
+
 export class ApiServer {
   readonly #clients: readonly Client[];
   readonly #value = objectBytes();
@@ -29,15 +35,20 @@ export class ApiServer {
     this.#clients = Array.from({ length: CONNECTIONS }, () => new Client(options));
   }
 
-  /** Creates this many new objects, `inFlight` at a time. Returns the number per second. @throws when one existed */
-  async create(count: number, inFlight: number): Promise<number> {
+  /** Creates this many new objects, `inFlight` at a time. @throws when one existed */
+  async create(count: number, inFlight: number): Promise<Speed> {
+    const times = new Histogram();
     const end = this.#created + count;
     const began = performance.now();
     const work = async (client: Client): Promise<void> => {
-      while (this.#created < end) await this.#createOne(client, this.#created++);
+      while (this.#created < end) {
+        const sent = performance.now();
+        await this.#createOne(client, this.#created++);
+        times.record(performance.now() - sent);
+      }
     };
     await Promise.all(Array.from({ length: inFlight }, (_, i) => work(this.#clients[i % CONNECTIONS]!)));
-    return (count / (performance.now() - began)) * 1000;
+    return { perSecond: (count / (performance.now() - began)) * 1000, p99Ms: times.percentileMs(0.99) };
   }
 
   /** Lists all objects in pages at one revision. Returns the objects per second. @throws when one is missing */

@@ -6,12 +6,11 @@ import { keepAlivesOnce } from "../keep-alive-once.js";
 import type { LoadGenerator } from "../load/generator.js";
 import { Histogram } from "../load/histogram.js";
 import { BENCH_FLAGS, runCalls } from "../load-runner.js";
-import { cpuSeconds, untilQuiet } from "../process-stats.js";
+import { untilQuiet } from "../process-stats.js";
 import { randomPut, valuePut } from "../scenarios.js";
 import { ApiServer } from "./api-server.js";
+import { type CreateFigures, IN_FLIGHT, measureCreates } from "./creates.js";
 
-const IN_FLIGHT = 100;
-const OBJECTS = 10_000;
 /** Creates between the first and the last measurement, after which V8 has compiled the code. */
 const WARM_UP_OBJECTS = 40_000;
 const YOUNG_MS = 2_000;
@@ -28,35 +27,22 @@ async function withServer<T>(binary: ServerBinary, work: (server: Server) => Pro
 }
 
 export interface ObjectFigures {
-  /** Creates per second, and CPU seconds of the server for 10,000 of them. */
-  readonly firstCreates: number;
-  readonly firstCpu: number;
+  readonly first: CreateFigures;
+  /** Objects per second. */
   readonly lists: number;
-  readonly laterCreates: number;
-  readonly laterCpu: number;
+  readonly later: CreateFigures;
 }
 
 /** The calls of Kubernetes: the first 10,000 creates, the first list of them, and 10,000 more when the process is warm. */
 export async function measureObjects(binary: ServerBinary): Promise<ObjectFigures> {
-  return withServer(binary, async ({ address, pid }) => {
-    const apiServer = new ApiServer(address);
-    const create = async (): Promise<{ readonly speed: number; readonly cpu: number }> => {
-      const before = cpuSeconds(pid);
-      const speed = await apiServer.create(OBJECTS, IN_FLIGHT);
-      return { speed, cpu: cpuSeconds(pid) - before };
-    };
-    const first = await create();
+  return withServer(binary, async (server) => {
+    const apiServer = new ApiServer(server.address);
+    const first = await measureCreates(apiServer, [server]);
     const lists = await apiServer.list();
     await apiServer.create(WARM_UP_OBJECTS, IN_FLIGHT);
-    const later = await create();
+    const later = await measureCreates(apiServer, [server]);
     apiServer.close();
-    return {
-      firstCreates: first.speed,
-      firstCpu: first.cpu,
-      lists,
-      laterCreates: later.speed,
-      laterCpu: later.cpu,
-    };
+    return { first, lists, later };
   });
 }
 

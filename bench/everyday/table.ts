@@ -3,37 +3,11 @@
  * take turns in each round. `npm run bench -- --against etcd`.
  */
 import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
-import { readable, spread } from "../figures.js";
 import type { LoadGenerator } from "../load/generator.js";
 import { measureStart, versionCommands } from "../start-figures.js";
 import { measureKeepAlives, measureObjects, measureWarmPuts, measureWritten, measureYoungPuts } from "./one-member.js";
+import { type Figures, ROWS, rowText } from "./rows.js";
 import { measureClusterObjects, measureLeaderKill, measureProgress } from "./three-members.js";
-
-/** The rows of the table in its order. Where less is better, the ratio is that of etcd's figure to Walnut's. */
-const ROWS = {
-  startCpuMs: ["start until `/health` answers, CPU ms", "less"],
-  versionCpuMs: ["`walnut version` and `etcdctl version`, CPU ms", "less"],
-  idleMegabytes: ["memory of an idle member, MB", "less"],
-  restartMs: ["restart after SIGKILL until `/health` answers, ms", "less"],
-  firstCreates: ["the first 10,000 creates as by Kubernetes, 2 KB, per second", "more"],
-  firstCpu: ["the same, CPU seconds", "less"],
-  lists: ["the first list of them in pages of 500, objects per second", "more"],
-  laterCreates: ["10,000 more creates after 50,000, per second", "more"],
-  laterCpu: ["the same, CPU seconds", "less"],
-  youngP99: ["one put at a time in the first two seconds, p99 in ms", "less"],
-  warmPuts: ["puts, 1,000 in flight, warm, per second", "more"],
-  keepAlives: ["lease renewals, a stream for each, per second", "more"],
-  writtenMegabytes: ["written to disk by 30,000 puts of 100 B, MB", "less"],
-  clusterCreates: ["three members: the first 10,000 creates, per second", "more"],
-  killPuts: ["three members, 16 callers, the leader killed after 2 s: puts per second in 10 s", "more"],
-  killCpu: ["the same, CPU ms for 1,000 puts", "less"],
-  progressPuts: [
-    "three members, one put at a time, 10 watchers that ask for progress after every answer, per second",
-    "more",
-  ],
-} as const satisfies Record<string, readonly [title: string, better: "more" | "less"]>;
-
-type Figures = Readonly<Record<keyof typeof ROWS, number>>;
 
 async function measure(binary: ServerBinary, generator: LoadGenerator): Promise<Figures> {
   const start = await measureStart(binary, versionCommands().get(binary.family)!);
@@ -45,9 +19,8 @@ async function measure(binary: ServerBinary, generator: LoadGenerator): Promise<
     warmPuts: await measureWarmPuts(binary, generator),
     keepAlives: await measureKeepAlives(binary),
     writtenMegabytes: await measureWritten(binary, generator),
-    clusterCreates: await measureClusterObjects(binary),
-    killPuts: kill.puts,
-    killCpu: kill.cpu,
+    cluster: await measureClusterObjects(binary),
+    kill,
     progressPuts: await measureProgress(binary),
   };
 }
@@ -67,11 +40,7 @@ export async function compareEveryday(
       figures.push(await measure(binary, generator));
     }
   }
-  const rows = Object.entries(ROWS).map(([name, [title, better]]) => {
-    const [etcd, own] = sides.map(({ figures }) => spread(figures.map((each) => each[name as keyof Figures])).median);
-    const ratio = better === "more" ? own! / etcd! : etcd! / own!;
-    return `| ${title} | ${readable(etcd!)} | ${readable(own!)} | ${readable(ratio)} |`;
-  });
+  const rows = ROWS.map((row) => rowText(row, sides[0]!.figures, sides[1]!.figures));
   const names = sides.map(({ binary }) => binary.name).join(" | ");
-  return [`| | ${names} | times as good |`, "| --- | --- | --- | --- |", ...rows].join("\n");
+  return [`| | ${names} | ratio | target |`, "| --- | --- | --- | --- | --- |", ...rows].join("\n");
 }

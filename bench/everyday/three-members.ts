@@ -7,10 +7,9 @@ import { TestServers } from "../../test/support/servers.js";
 import { BENCH_FLAGS } from "../load-runner.js";
 import { cpuSeconds } from "../process-stats.js";
 import { ApiServer } from "./api-server.js";
+import { countLogSyncs, type CreateFigures, measureCreates } from "./creates.js";
 
 const MEMBERS = 3;
-const OBJECTS = 10_000;
-const IN_FLIGHT = 100;
 const CALLERS = 16;
 const KILL_AFTER_MS = 2_000;
 const KILL_RUN_MS = 10_000;
@@ -27,13 +26,19 @@ async function withCluster<T>(binary: ServerBinary, work: (cluster: Cluster) => 
 const cpuOf = (cluster: Cluster): number =>
   cluster.running.reduce((sum, { server }) => sum + cpuSeconds(server.pid), 0);
 
-/** Creates per second as by Kubernetes, sent to the leader. */
-export async function measureClusterObjects(binary: ServerBinary): Promise<number> {
+export interface ClusterFigures extends CreateFigures {
+  /** Of all members, for 1,000 creates. */
+  readonly logSyncs: number;
+}
+
+/** Creates as by Kubernetes, sent to the leader. */
+export async function measureClusterObjects(binary: ServerBinary): Promise<ClusterFigures> {
   return withCluster(binary, async (cluster) => {
     const apiServer = new ApiServer((await cluster.leader()).address);
-    const speed = await apiServer.create(OBJECTS, IN_FLIGHT);
+    const servers = cluster.running.map(({ server }) => server);
+    const figures = await measureCreates(apiServer, servers);
     apiServer.close();
-    return speed;
+    return { ...figures, logSyncs: await countLogSyncs(servers) };
   });
 }
 

@@ -8,7 +8,7 @@
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { cachedDataVersionTag } from "node:v8";
+import { cachedDataVersionTag, setFlagsFromString } from "node:v8";
 import { Script } from "node:vm";
 import {
   cacheFolders,
@@ -25,6 +25,12 @@ declare const WALNUT_BUILD: string;
 
 /** By then a server has used the code of its start. */
 const KEEP_AFTER_MS = 3_000;
+
+/**
+ * A server's heap is small, and its buffers count towards the limit of the heap: under load V8 would collect all of it several times a second. This
+ * is the largest growth that V8 chooses by itself. It is not on the command line, where a flag that a later Node lacks would prevent the start.
+ */
+const HEAP_GROWTH = "--heap-growing-percent=300";
 
 interface LoadedFile {
   readonly script: Script;
@@ -43,6 +49,8 @@ const folder = dirname(nodeRequire.resolve("./main.cjs"));
 const folders = cacheFolders(folder);
 // A server and the other commands use different parts of the same files.
 const name = (process.argv[2] ?? "-").startsWith("-") ? "server" : "commands";
+// Before any code is loaded: compiled code is valid only for the flags that it was made with.
+if (name === "server") setFlagsFromString(HEAP_GROWTH);
 const key = cacheKey(WALNUT_BUILD, cachedDataVersionTag());
 let compiled = readCodeCache(folders, name, key);
 const loaded = new Map<string, LoadedFile>();

@@ -13,6 +13,8 @@ import { RestoreError } from "./errors.js";
 const DIGEST_BYTES = 32;
 const SECTOR_BYTES = 512;
 const CHUNK_BYTES = mebibytes(1);
+/** Bytes that are written before the next sync begins. */
+const SYNC_BYTES = mebibytes(32);
 
 /** Calculates a SHA-256. Passed in by the program, because the platform's implementation is fast and a snapshot may be large. */
 export interface Digest {
@@ -21,7 +23,7 @@ export interface Digest {
 }
 
 /**
- * Copies the bolt file from a snapshot.
+ * Copies the bolt file from a snapshot. The caller must sync the copy.
  *
  * @param skipHashCheck also accepts a file whose digest is missing or wrong
  * @throws RestoreError `RESTORE_SNAPSHOT_MISSING`, `RESTORE_SNAPSHOT_INVALID`
@@ -43,8 +45,10 @@ export async function copyDatabase(
     const databaseBytes = hasDigest ? size - DIGEST_BYTES : size;
     const into = await d.disk.open(target, "create");
     try {
-      const found = await copy(from, into, databaseBytes, d.sha256());
-      if (skipHashCheck) return;
+      const digest = skipHashCheck ? undefined : d.sha256();
+      await copy(from, into, databaseBytes, digest);
+      if (digest === undefined) return;
+      const found = digest.digest();
       const stored = new Uint8Array(DIGEST_BYTES);
       await from.read(stored, databaseBytes);
       if (stored.some((byte, at) => byte !== found[at])) {
@@ -58,18 +62,35 @@ export async function copyDatabase(
   }
 }
 
-async function copy(from: DiskFile, into: DiskFile, bytes: number, digest: Digest): Promise<Uint8Array> {
-  const buffer = new Uint8Array(CHUNK_BYTES);
-  for (let at = 0; at < bytes;) {
-    const chunk = buffer.subarray(0, Math.min(buffer.length, bytes - at));
-    const read = await from.read(chunk, at);
-    if (read < chunk.length)
-      refuse(`${from.path} became shorter while it was read: use a file that no process is writing`);
-    digest.update(chunk);
-    await into.write([chunk], at);
-    at += read;
+/** While a chunk is written, the next one is read and hashed, and earlier ones are synced: little is left for the last sync. */
+async function copy(from: DiskFile, into: DiskFile, bytes: number, digest: Digest | undefined): Promise<void> {
+  const buffers = [new Uint8Array(CHUNK_BYTES), new Uint8Array(CHUNK_BYTES)];
+  let writing = Promise.resolve();
+  let syncing = Promise.resolve();
+  try {
+    for (let at = 0; at < bytes; at += CHUNK_BYTES) {
+      const chunk = buffers[(at / CHUNK_BYTES) % 2]!.subarray(0, Math.min(CHUNK_BYTES, bytes - at));
+      if (from.readNow(chunk, at) < chunk.length)
+        refuse(`${from.path} became shorter while it was read: use a file that no process is writing`);
+      digest?.update(chunk);
+      await writing;
+      if (at > 0 && at % SYNC_BYTES === 0) {
+        await syncing;
+        syncing = awaitedLater(into.datasync());
+      }
+      writing = awaitedLater(into.write([chunk], at));
+    }
+    await writing;
+    await syncing; // a later sync would not report its failure
+  } finally {
+    await Promise.allSettled([writing, syncing]);
   }
-  return digest.digest();
+}
+
+/** Keeps a failure from ending the process as an unhandled rejection before the work is awaited. */
+function awaitedLater(work: Promise<void>): Promise<void> {
+  work.catch(() => undefined);
+  return work;
 }
 
 function refuse(detail: string): never {

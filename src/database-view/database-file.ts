@@ -6,6 +6,7 @@
  */
 import { mebibytes } from "../base/units.js";
 import { bytesFromLatin1 } from "../base/text.js";
+import { ELEMENT_BYTES } from "../bolt/format.js";
 import {
   type BoltDatabase,
   type BoltFileReport,
@@ -24,6 +25,7 @@ import { BufferCollector } from "./buffer-collector.js";
 import { type KeyHistory, KeySorter, type SorterLimits } from "./key-sorter.js";
 import { oneFileDisk } from "./one-file-disk.js";
 import { hasPrefix, type PairOptions, type PairSource } from "./pair-source.js";
+import { type LocatedRow, maybeOffsetOf, readRows } from "./row-reader.js";
 import type { StableFile } from "./stable-file.js";
 
 /** When a key was changed. */
@@ -73,8 +75,6 @@ const SCAN_ROWS = 20_000;
 const SCAN_BYTES = mebibytes(16);
 /** A value that is read out of the order of the file takes a page of its own, of this size or a larger one. */
 const PAGE_BYTES = 4096;
-/** Bytes that a leaf has for each element, besides its key and value. */
-const ELEMENT_BYTES = 16;
 
 const KEY_BUCKET = bytesFromLatin1("key");
 const ALARM_BUCKET = bytesFromLatin1("alarm");
@@ -208,7 +208,7 @@ export class DatabaseFile implements PairSource {
         if (history.isDeletion) continue;
         if (batch.length === BATCH_VERSIONS || (batch.length > 0 && bytes + history.newestBytes > BATCH_BYTES)) {
           yield this.#newestOf(batch);
-          this.#collector.note(bytes + batch.length * PAGE_BYTES);
+          this.#collector.note(bytes);
           batch = [];
           bytes = 0;
         }
@@ -253,7 +253,7 @@ export class DatabaseFile implements PairSource {
     const pair = new StoredPair();
     let [rows, scanned] = [0, 0];
     let next: Uint8Array | undefined;
-    this.#read.bucket(KEY_BUCKET)?.forEachInPlace(from, (bytes, start, end, value, valueStart, valueEnd) => {
+    this.#read.bucket(KEY_BUCKET)?.forEachLent(from, (bytes, start, end, value, valueStart, valueEnd) => {
       if (rows++ === SCAN_ROWS || scanned >= SCAN_BYTES) {
         next = bytes.slice(start, end);
         return false;
@@ -276,6 +276,7 @@ export class DatabaseFile implements PairSource {
         isDeletion,
         stored,
         valueBytes,
+        maybeOffsetOf(bytes, start, this.#database.pageSize),
       );
       return true;
     });
@@ -283,23 +284,15 @@ export class DatabaseFile implements PairSource {
     return next;
   }
 
-  /** Reads the newest versions of keys in the order of their revisions, which is that of the file. */
+  /** Reads the newest versions of keys that are not deleted. */
   #newestOf(histories: readonly KeyHistory[]): readonly KeyValue[] {
-    const order = histories.map((_, i) => i);
-    order.sort((a, b) => histories[a]!.main - histories[b]!.main || histories[a]!.sub - histories[b]!.sub);
-    const pairs: KeyValue[] = Array.from({ length: histories.length });
-    let [asked, read] = [0, 0];
-    this.#read.bucket(KEY_BUCKET)!.visitValues(
-      () => {
-        const history = histories[order[asked++]!];
-        return history === undefined ? undefined : revisionBytes(history.main, history.sub);
-      },
-      (row) => {
-        if (row === undefined) throw this.#corrupt("a revision that was there before is missing");
-        pairs[order[read++]!] = decodeKeyValue(row.slice());
-      },
-    );
-    return pairs;
+    const rows = histories.every((history): history is KeyHistory & LocatedRow => history.offset !== undefined)
+      ? readRows(this.#file, histories)
+      : histories.map(({ main, sub }) => this.#read.bucket(KEY_BUCKET)!.get(revisionBytes(main, sub)));
+    return rows.map((row) => {
+      if (row === undefined) throw this.#corrupt("a revision that was there before is missing");
+      return decodeKeyValue(row);
+    });
   }
 
   #corrupt(what: string): MvccError {

@@ -8,8 +8,9 @@ import { gunzipSync } from "node:zlib";
 import { openBolt } from "../bolt/index.js";
 import { Client, RangeRequest } from "../client/index.js";
 import { Walnut } from "../embed/index.js";
+import { revisionBytes } from "../mvcc/index.js";
 import { nodePlatform } from "../platform/node/index.js";
-import type { KeyValue } from "../proto/index.js";
+import { encodeKeyValue, type KeyValue } from "../proto/index.js";
 import { type DatabaseFile, openDatabase, openPairs, type PairSource, type Version } from "./index.js";
 import { oneFileDisk } from "./one-file-disk.js";
 
@@ -62,6 +63,47 @@ test("a db written by real etcd has the pairs and revisions that etcd reported, 
       [...order].sort((a, b) => a - b),
     );
     assert.equal(versions.at(-1)!.modRevision, facts.revision);
+    await database.close();
+  }
+});
+
+/** Writes a database whose keys are not in the order of their revisions; returns its pairs in the order of the keys. */
+async function writePairs(path: string, count: number, pageSize: number): Promise<KeyValue[]> {
+  const database = await openBolt(platform, path, { pageSize });
+  const write = database.beginWrite();
+  const bucket = write.createBucket(utf8("key"));
+  const pairs = Array.from({ length: count }, (_, i): KeyValue => {
+    const revision = 2 + ((i * 7) % count);
+    const [key, value] = [utf8(String(i).padStart(5, "0")), utf8(`${i} `.repeat(i % 100 === 99 ? 5_000 : i % 50))];
+    return { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0n };
+  });
+  for (const pair of pairs) bucket.put(revisionBytes(pair.modRevision, 0), encodeKeyValue(pair));
+  await write.commit();
+  await database.close();
+  return pairs;
+}
+
+test("pairs are read from a bucket without a page of its own, from overflow pages, and with any page size", async () => {
+  for (const count of [2, 2_500]) {
+    for (const pageSize of [1024, 16_384]) {
+      const path = join(folder, `pairs-${count}-${pageSize}.db`);
+      const expected = await writePairs(path, count, pageSize);
+      const database = await openDatabase(platform, { path });
+      assert.deepEqual((await pairsOf(database)).map(describePair), expected.map(describePair));
+      await database.close();
+    }
+  }
+});
+
+test("a file that is emptied or zeroed while its pairs are read is reported as corrupt", async () => {
+  for (const size of [0, 4_000_000]) {
+    const path = join(folder, `changed-${size}.db`);
+    await writePairs(path, 2_500, 4096);
+    const database = await openDatabase(platform, { path });
+    const batches = database.pairs();
+    await batches.next();
+    writeFileSync(path, new Uint8Array(size));
+    await assert.rejects(batches.next(), { code: "MVCC_CORRUPT" });
     await database.close();
   }
 });

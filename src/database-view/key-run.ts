@@ -24,11 +24,13 @@ export interface KeyFacts {
   versions: number;
   /** Bytes of all versions in the file. */
   totalBytes: number;
+  /** Offset of the newest version in the file, if it is known. Never 0. */
+  offset?: number | undefined;
 }
 
 const BLOCK_BYTES = kibibytes(64);
-/** Limit of an entry's numbers: eight varints. */
-const NUMBERS_BYTES_MAX = 8 * 8;
+/** Limit of an entry's numbers: nine varints. */
+const NUMBERS_BYTES_MAX = 9 * 8;
 
 type Block = Uint8Array | { readonly file: DiskFile; readonly offset: number; readonly size: number };
 
@@ -61,7 +63,8 @@ export class KeyRun {
     at = writeVarint(block, at, facts.newestBytes);
     at = writeVarint(block, at, facts.valueBytes);
     at = writeVarint(block, at, facts.versions);
-    this.#end = writeVarint(block, at, facts.totalBytes);
+    at = writeVarint(block, at, facts.totalBytes);
+    this.#end = writeVarint(block, at, facts.offset ?? 0);
     this.#last = key;
   }
 
@@ -108,7 +111,9 @@ export class KeyRunReader {
     valueBytes: 0,
     versions: 0,
     totalBytes: 0,
+    offset: undefined,
   };
+  #keyView = new DataView(this.key.buffer);
   readonly #blocks: readonly Block[];
   #next = 0;
   #bytes = new Uint8Array(0);
@@ -129,6 +134,7 @@ export class KeyRunReader {
       const grown = new Uint8Array(this.keyLength * 2);
       grown.set(this.key.subarray(0, shared));
       this.key = grown;
+      this.#keyView = new DataView(grown.buffer);
     }
     for (let i = shared; i < this.keyLength; i++) this.key[i] = this.#bytes[this.#at++]!;
     const { facts } = this;
@@ -140,6 +146,7 @@ export class KeyRunReader {
     facts.valueBytes = this.#number();
     facts.versions = this.#number();
     facts.totalBytes = this.#number();
+    facts.offset = this.#number() || undefined;
     return true;
   }
 
@@ -158,7 +165,9 @@ export class KeyRunReader {
 
   /** Negative when this reader's key, or for equal keys its run, comes first. */
   compare(other: KeyRunReader): number {
-    return this.compareKey(other.key, other.keyLength) || this.order - other.order;
+    return (
+      compareKeyBytes(this.#keyView, 0, this.keyLength, other.#keyView, 0, other.keyLength) || this.order - other.order
+    );
   }
 
   /** Compares the key with `key[0, length)`. */
@@ -171,11 +180,37 @@ export class KeyRunReader {
     return this.keyLength - length;
   }
 
+  /** Whether this is the current key. It compares from the end, where neighbours differ. */
+  hasKey(key: Uint8Array): boolean {
+    if (key.length !== this.keyLength) return false;
+    for (let i = key.length - 1; i >= 0; i--) if (this.key[i] !== key[i]) return false;
+    return true;
+  }
+
   #number(): number {
     const value = varintAt(this.#bytes, this.#at);
     this.#at += varintSize(value);
     return value;
   }
+}
+
+/** Negative when key `a` comes first. It compares four bytes at a time, because most keys have a long prefix in common. */
+export function compareKeyBytes(
+  a: DataView,
+  startA: number,
+  lengthA: number,
+  b: DataView,
+  startB: number,
+  lengthB: number,
+): number {
+  const shared = Math.min(lengthA, lengthB);
+  let at = 0;
+  while (at + 4 <= shared && a.getInt32(startA + at, true) === b.getInt32(startB + at, true)) at += 4;
+  for (; at < shared; at++) {
+    const difference = a.getUint8(startA + at) - b.getUint8(startB + at);
+    if (difference !== 0) return difference;
+  }
+  return lengthA - lengthB;
 }
 
 /** Adds later versions of the same key. */
@@ -187,6 +222,7 @@ export function addLater(facts: KeyFacts, later: KeyFacts): void {
   facts.valueBytes = later.valueBytes;
   facts.versions += later.versions;
   facts.totalBytes += later.totalBytes;
+  facts.offset = later.offset;
 }
 
 function sharedBytes(a: Uint8Array, b: Uint8Array): number {

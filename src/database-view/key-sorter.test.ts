@@ -14,7 +14,8 @@ test("keys are sorted with the sums of their versions, also when most of them ar
     const name = `/registry/${"x".repeat(random(3) * 200)}${random(900)}`;
     const key = new TextEncoder().encode(`--${name}--`);
     const [sub, isDeletion, stored, value] = [random(3), random(5) === 0, 50 + random(1_000), random(50)];
-    sorter.add(key, 2, key.length - 2, main, sub, isDeletion, stored, value);
+    const offset = main % 10 === 0 ? undefined : main * 2 ** 24;
+    sorter.add(key, 2, key.length - 2, main, sub, isDeletion, stored, value, offset);
     const before = expected.get(name);
     expected.set(name, {
       key: key.slice(2, -2),
@@ -25,6 +26,7 @@ test("keys are sorted with the sums of their versions, also when most of them ar
       valueBytes: value,
       versions: (before?.versions ?? 0) + 1,
       totalBytes: (before?.totalBytes ?? 0) + stored,
+      offset,
     });
     if (main % 100 === 0) await sorter.relieve();
   }

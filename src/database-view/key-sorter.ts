@@ -6,7 +6,7 @@
  */
 import { mebibytes } from "../base/units.js";
 import type { Disk } from "../platform/disk.js";
-import { addLater, type KeyFacts, KeyRun, type KeyRunReader } from "./key-run.js";
+import { addLater, compareKeyBytes, type KeyFacts, KeyRun, type KeyRunReader } from "./key-run.js";
 import { RunFile } from "./run-file.js";
 
 /** Limits of memory, which tests make smaller. */
@@ -19,7 +19,7 @@ export interface SorterLimits {
 
 const LIMITS: SorterLimits = { collectedBytes: mebibytes(16), runBytes: mebibytes(64) };
 /** Numbers of each collected version. */
-const NUMBERS = 5;
+const NUMBERS = 6;
 /** Versions that are sorted at once. */
 const COLLECTED_MAX = 256 * 1024;
 const BATCH_KEYS = 1_000;
@@ -59,6 +59,7 @@ export class KeySorter {
     isDeletion: boolean,
     storedBytes: number,
     valueBytes: number,
+    offset: number | undefined,
   ): void {
     const length = end - start;
     let at = this.#starts[this.#count]!;
@@ -75,6 +76,7 @@ export class KeySorter {
     numbers[number + 2] = isDeletion ? 1 : 0;
     numbers[number + 3] = storedBytes;
     numbers[number + 4] = valueBytes;
+    numbers[number + 5] = offset ?? 0;
     this.#starts[++this.#count] = at;
   }
 
@@ -101,7 +103,7 @@ export class KeySorter {
       const history = { key, ...top.facts };
       let loading = heap.advance();
       if (loading !== undefined) await loading;
-      for (let same = heap.top; same?.compareKey(key, key.length) === 0; same = heap.top) {
+      for (let same = heap.top; same?.hasKey(key) === true; same = heap.top) {
         addLater(history, same.facts);
         loading = heap.advance();
         if (loading !== undefined) await loading;
@@ -123,14 +125,15 @@ export class KeySorter {
   #sort(): void {
     if (this.#count === 0) return;
     const order = new Uint32Array(this.#count).map((_, i) => i);
-    order.sort((a, b) => this.#compare(a, b) || a - b);
+    const keys = new DataView(this.#keys.buffer);
+    order.sort((a, b) => this.#compare(keys, a, b) || a - b);
     const run = new KeyRun();
     let previous = order[0]!;
     const facts = this.#factsOf(previous);
     for (let i = 1; i < order.length; i++) {
       const version = order[i]!;
       const next = this.#factsOf(version);
-      if (this.#compare(previous, version) === 0) addLater(facts, next);
+      if (this.#compare(keys, previous, version) === 0) addLater(facts, next);
       else {
         run.add(this.#keyOf(previous), facts);
         Object.assign(facts, next);
@@ -143,19 +146,16 @@ export class KeySorter {
     this.#count = 0;
   }
 
-  #compare(a: number, b: number): number {
-    const keys = this.#keys;
+  #compare(keys: DataView, a: number, b: number): number {
     const starts = this.#starts;
-    const startA = starts[a]!;
-    const startB = starts[b]!;
-    const lengthA = starts[a + 1]! - startA;
-    const lengthB = starts[b + 1]! - startB;
-    const shared = lengthA < lengthB ? lengthA : lengthB;
-    for (let i = 0; i < shared; i++) {
-      const difference = keys[startA + i]! - keys[startB + i]!;
-      if (difference !== 0) return difference;
-    }
-    return lengthA - lengthB;
+    return compareKeyBytes(
+      keys,
+      starts[a]!,
+      starts[a + 1]! - starts[a]!,
+      keys,
+      starts[b]!,
+      starts[b + 1]! - starts[b]!,
+    );
   }
 
   #keyOf(version: number): Uint8Array {
@@ -173,6 +173,7 @@ export class KeySorter {
       valueBytes: numbers[at + 4]!,
       versions: 1,
       totalBytes: numbers[at + 3]!,
+      offset: numbers[at + 5]! || undefined,
     };
   }
 }

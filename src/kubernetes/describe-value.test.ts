@@ -47,6 +47,15 @@ test("YAML is written as the library writes it", (t) => {
   }
 });
 
+test("a text with a double quote is written as the library writes it, whatever is around the quote", () => {
+  const parts = ["---", "...", ...Array.from({ length: 95 }, (_, i) => String.fromCharCode(0x20 + i))];
+  for (const part of parts) {
+    for (const a of [`${part}"`, `${part} "`, `a"${part}`, `a"${part} b`, `a" ${part}b`]) {
+      assert.equal(formatYaml({ a }), stringify({ a }, { compat: "yaml-1.1", lineWidth: 0 }));
+    }
+  }
+});
+
 test("text that YAML 1.1 would read as another type is quoted", () => {
   const data = { a: "yes", b: "0o7", c: "1:30", d: "2026-03-14", e: "null", f: "1e3", g: "~", "": " x" };
   const text = describeValue("k", json({ apiVersion: "v1", kind: "ConfigMap", data }));

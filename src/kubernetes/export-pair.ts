@@ -21,14 +21,15 @@ export interface ExportedPair {
 /** One line without its end. Each has one of `object`, `value` and `valueBase64`; `docs/tools/export.md` describes the fields. */
 export function jsonLine(pair: ExportedPair, options: ShownOptions = {}): string {
   const { key, value, createRevision, modRevision, version, lease } = pair;
-  return formatJson({
-    ...(isPrintable(key) ? { key: decodeText(key) } : { keyBase64: base64FromBytes(key) }),
-    revision: modRevision,
-    createRevision,
-    version,
-    ...(lease === 0n ? {} : { lease: hexText(BigInt.asUintN(64, lease), 16) }),
-    ...valueFields(decodeText(key), value, options),
-  });
+  const name = decodeText(key);
+  const line: JsonObject = isPrintable(key) ? { key: name } : { keyBase64: base64FromBytes(key) };
+  line["revision"] = modRevision;
+  line["createRevision"] = createRevision;
+  line["version"] = version;
+  if (lease !== 0n) line["lease"] = hexText(BigInt.asUintN(64, lease), 16);
+  Object.assign(line, valueFields(name, value, options));
+  // Only an object can have bigints, and looking for them is slow.
+  return "object" in line ? formatJson(line) : JSON.stringify(line);
 }
 
 function valueFields(key: string, value: Uint8Array, options: ShownOptions): JsonObject {

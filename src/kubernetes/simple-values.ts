@@ -75,7 +75,7 @@ export function expectWireType(found: number, expected: number, place: string): 
 
 /** Text; bytes that are not UTF-8 become U+FFFD, as in Kubernetes' own JSON. */
 export function decodeText(bytes: Uint8Array): string {
-  for (const byte of bytes) if (byte > 0x7f) return textFromUtf8(bytes);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at]! > 0x7f) return textFromUtf8(bytes);
   return latin1FromBytes(bytes);
 }
 

@@ -1,7 +1,7 @@
 /**
  * YAML in the form in which kubectl prints it, and reads it again.
  *
- * The library decides how a text is written. Maps and lists are written here, and so are texts that need no quotes: that is twenty times as
+ * The library decides how a text is written. Maps and lists are written here, and so are the most common texts: that is twenty times as
  * fast, and an export has millions of them. The result is the library's own.
  */
 import { stringify } from "yaml";
@@ -16,6 +16,11 @@ const OPTIONS = { compat: "yaml-1.1", lineWidth: 0 } as const;
 /** Other forms that most objects have: UIDs and quantities need no quotes, times do. */
 const PLAIN_VALUE = /^(?:[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}[0-9a-f]{12}|\d+(?:m|k|[KMG]i))$/;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z$/;
+
+/** One line of ASCII without `#` and `'`. With a `"` in it, as JSON has, it cannot be read as a number, a time or a reserved word. */
+const SIMPLE_LINE = /^[ -"$-&(-~]+$/;
+/** Beginnings that have a meaning. */
+const INDICATOR = /^(?:[ !"%&*,>@[\]`{|}]|[?-] )/;
 
 /** Other short texts, as the library writes them. */
 const written = new Map<string, string>();
@@ -58,6 +63,10 @@ function listText(items: readonly Json[], indent: string): string {
 function scalarText(text: string, indent: string): string {
   if ((PLAIN.test(text) && !RESERVED.test(text)) || PLAIN_VALUE.test(text)) return text;
   if (TIME.test(text)) return `"${text}"`;
+  if (text.includes('"') && SIMPLE_LINE.test(text)) {
+    const needsQuotes = INDICATOR.test(text) || text.includes(": ") || text.endsWith(":") || text.endsWith(" ");
+    return needsQuotes ? `'${text}'` : text;
+  }
   let found = written.get(text);
   if (found === undefined) {
     // As the value of a map, so that the lines of a longer text are indented.

@@ -2,11 +2,13 @@
  * Measures the memory and time of each command that reads a data directory without its server, on a log of 2 GB and a `db` of 4 GB, and on a tenth
  * of that. The time should grow at most as much as the size.
  *
- *     npm run bench:tools -- [--log-bytes 2e9] [--only log,history] [--dump-logs PATH [--rounds 2]] [--dir FOLDER] [--keep]
+ *     npm run bench:tools -- [--log-bytes 2e9] [--only log,history] [--repeat 1] [--dump-logs PATH [--rounds 2]] [--dir FOLDER] [--keep]
  *
  * "memory" is the largest amount of the process's own memory (RssAnon in `/proc/PID/status`, looked at every 10 ms). "with files" is the largest
  * resident set: it includes pages of mapped files, which the kernel takes back when it needs memory. The exit code is 1 if a command fails, or needs
  * 300 MB of its own memory.
+ *
+ * `--repeat` runs each command that many times, on both directories in turns, and reports the median time and the largest memory.
  *
  * `--dump-logs` is the path of a built `etcd-dump-logs`, which is then compared with `walnut log`; the fastest round counts. `--keep` leaves the
  * directories, below `--dir`, for the next run. All of it takes 12 GB in the temporary folder.
@@ -42,6 +44,7 @@ const { values } = parseArgs({
   options: {
     "log-bytes": { type: "string", default: "2e9" },
     only: { type: "string", default: "" },
+    repeat: { type: "string", default: "1" },
     "dump-logs": { type: "string" },
     rounds: { type: "string", default: "2" },
     dir: { type: "string" },
@@ -89,12 +92,38 @@ async function measure(command: readonly string[], exitCodes: readonly number[],
   }
 }
 
-async function measureTool({ args, exitCodes = [0], removes = [] }: ToolCommand): Promise<Measured> {
+async function measureTool({ args, exitCodes = [0], writes }: ToolCommand): Promise<Measured> {
+  if (writes !== undefined) remove([writes]);
+  return measure([WALNUT, ...args], exitCodes, "/dev/null");
+}
+
+function remove(paths: readonly string[] = []): void {
+  for (const path of paths) rmSync(path, { recursive: true, force: true });
+}
+
+/** In turns, so that other load on the machine affects both alike. */
+async function measureInTurns(small: ToolCommand, large: ToolCommand): Promise<[Measured, Measured]> {
+  const onSmall: Measured[] = [];
+  const onLarge: Measured[] = [];
   try {
-    return await measure([WALNUT, ...args], exitCodes, "/dev/null");
+    do {
+      onSmall.push(await measureTool(small));
+      onLarge.push(await measureTool(large));
+    } while (onLarge.length < Number(values.repeat));
   } finally {
-    for (const path of removes) rmSync(path, { recursive: true, force: true });
+    remove(small.removes);
+    remove(large.removes);
   }
+  return [summaryOf(onSmall), summaryOf(onLarge)];
+}
+
+function summaryOf(runs: readonly Measured[]): Measured {
+  const times = runs.map(({ seconds }) => seconds).sort((a, b) => a - b);
+  return {
+    seconds: (times[(times.length - 1) >> 1]! + times[times.length >> 1]!) / 2,
+    memoryBytes: Math.max(...runs.map(({ memoryBytes }) => memoryBytes)),
+    residentBytes: Math.max(...runs.map(({ residentBytes }) => residentBytes)),
+  };
 }
 
 /** Prints how long `walnut log` and etcd's tool take for the same log, in turns. Both print every entry. */
@@ -151,8 +180,7 @@ async function measureAll(small: LargeDirectory, large: LargeDirectory): Promise
       .replaceAll(large.archive, "ARCHIVE")
       .replaceAll(SCRATCHES.large, "SCRATCH");
     try {
-      const tenth = await measureTool(onSmall[i]!);
-      const all = await measureTool(command);
+      const [tenth, all] = await measureInTurns(onSmall[i]!, command);
       const isOver = all.memoryBytes >= MEMORY_MAX;
       if (isOver) process.exitCode = 1;
       const columns = [

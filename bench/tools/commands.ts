@@ -7,7 +7,9 @@ export interface ToolCommand {
   readonly args: readonly string[];
   /** Exit codes that mean success; 0 by default. */
   readonly exitCodes?: readonly number[];
-  /** Files and folders that are removed after it. */
+  /** What it creates, which is removed before each run. */
+  readonly writes?: string;
+  /** Files and folders that are removed after its last run. */
   readonly removes?: readonly string[];
 }
 
@@ -37,13 +39,14 @@ export function toolCommands(
     { args: ["snapshot", "status", join(dataDir, "member", "snap", "db")] },
     {
       args: ["snapshot", "restore", join(dataDir, "member", "snap", "db"), "--skip-hash-check", "--data-dir", restored],
+      writes: restored,
       removes: [restored],
     },
     { args: ["undo", dataDir, "--revision", String(deletion.revision)] },
     { args: ["undo", dataDir, "--index", String(deletion.index)] },
     { args: ["archive", "verify", archive, "--scratch", scratch] },
     // Some revisions before the end, so that `diff` has to compare the keys.
-    { args: ["recover", dataDir, "--to", `rev:${revision - 10}`, "-o", recovered] },
+    { args: ["recover", dataDir, "--to", `rev:${revision - 10}`, "-o", recovered], writes: recovered },
     { args: ["diff", dataDir, recovered], exitCodes: [1], removes: [recovered] },
   ];
 }

@@ -68,6 +68,8 @@ export interface DatabaseFileDependencies {
 }
 
 const BATCH_VERSIONS = 1_000;
+/** Fewer, because formatting pairs causes many garbage collections, and each copies the batch. */
+const BATCH_PAIRS = 128;
 const BATCH_BYTES = mebibytes(1);
 const CACHE_BYTES = mebibytes(16);
 /** Revisions, and their bytes, that are scanned between two calls of `onProgress`. */
@@ -206,7 +208,7 @@ export class DatabaseFile implements PairSource {
     for await (const histories of this.histories(options, onProgress)) {
       for (const history of histories) {
         if (history.isDeletion) continue;
-        if (batch.length === BATCH_VERSIONS || (batch.length > 0 && bytes + history.newestBytes > BATCH_BYTES)) {
+        if (batch.length === BATCH_PAIRS || (batch.length > 0 && bytes + history.newestBytes > BATCH_BYTES)) {
           yield this.#newestOf(batch);
           this.#collector.note(bytes);
           batch = [];

@@ -8,6 +8,7 @@ import { mebibytes } from "../base/units.js";
 import type { Disk } from "../platform/disk.js";
 import { addLater, compareKeyBytes, type KeyFacts, KeyRun, type KeyRunReader } from "./key-run.js";
 import { RunFile } from "./run-file.js";
+import { SORTED_KEYS_MAX, sortKeys } from "./sort-keys.js";
 
 /** Limits of memory, which tests make smaller. */
 export interface SorterLimits {
@@ -20,9 +21,8 @@ export interface SorterLimits {
 const LIMITS: SorterLimits = { collectedBytes: mebibytes(16), runBytes: mebibytes(64) };
 /** Numbers of each collected version. */
 const NUMBERS = 6;
-/** Versions that are sorted at once. */
-const COLLECTED_MAX = 256 * 1024;
-const BATCH_KEYS = 1_000;
+/** Few, so that a batch is no longer in use when the garbage collector runs, which would have to copy it. */
+const BATCH_KEYS = 128;
 
 /** A key with what is known of its versions. */
 export interface KeyHistory extends Readonly<KeyFacts> {
@@ -35,8 +35,8 @@ export class KeySorter {
 
   /** The keys of the collected versions, one after another; version `n` has `[#starts[n], #starts[n + 1])`. */
   #keys: Uint8Array;
-  #starts = new Uint32Array(COLLECTED_MAX + 1);
-  #numbers = new Float64Array(COLLECTED_MAX * NUMBERS);
+  #starts = new Uint32Array(SORTED_KEYS_MAX + 1);
+  #numbers = new Float64Array(SORTED_KEYS_MAX * NUMBERS);
   #count = 0;
 
   /** @param folder for the temporary file, which exists only if the keys need it, and has no name */
@@ -63,7 +63,7 @@ export class KeySorter {
   ): void {
     const length = end - start;
     let at = this.#starts[this.#count]!;
-    if (this.#count === COLLECTED_MAX || at + length > this.#keys.length) {
+    if (this.#count === SORTED_KEYS_MAX || at + length > this.#keys.length) {
       this.#sort();
       at = 0;
       if (length > this.#keys.length) this.#keys = new Uint8Array(length);
@@ -100,7 +100,9 @@ export class KeySorter {
     let batch: KeyHistory[] = [];
     for (let top = heap.top; top !== undefined; top = heap.top) {
       const key = top.key.slice(0, top.keyLength);
-      const history = { key, ...top.facts };
+      // Field by field, which is several times as fast as a spread.
+      const { main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset } = top.facts;
+      const history = { key, main, sub, isDeletion, newestBytes, valueBytes, versions, totalBytes, offset };
       let loading = heap.advance();
       if (loading !== undefined) await loading;
       for (let same = heap.top; same?.hasKey(key) === true; same = heap.top) {
@@ -124,19 +126,18 @@ export class KeySorter {
   /** Packs the collected versions into a run. */
   #sort(): void {
     if (this.#count === 0) return;
-    const order = new Uint32Array(this.#count).map((_, i) => i);
     const keys = new DataView(this.#keys.buffer);
-    order.sort((a, b) => this.#compare(keys, a, b) || a - b);
+    const order = sortKeys(keys, this.#starts, this.#count);
     const run = new KeyRun();
     let previous = order[0]!;
-    const facts = this.#factsOf(previous);
+    let facts = this.#factsOf(previous);
     for (let i = 1; i < order.length; i++) {
       const version = order[i]!;
       const next = this.#factsOf(version);
       if (this.#compare(keys, previous, version) === 0) addLater(facts, next);
       else {
         run.add(this.#keyOf(previous), facts);
-        Object.assign(facts, next);
+        facts = next;
       }
       previous = version;
     }

@@ -1,4 +1,5 @@
 /** Finds out what a value in etcd is: an object of Kubernetes, JSON, text or other bytes. */
+import { latin1FromBytes } from "../base/text.js";
 import { decodeProtobufObject, isProtobufObject } from "./decode-object.js";
 import { KubernetesError } from "./errors.js";
 import { isJsonObject, parseJson, type Json, type JsonObject } from "./json.js";
@@ -19,8 +20,12 @@ export type StoredValue =
 /** `k8s:enc:aescbc:v1:key1:`, then the encrypted bytes. */
 const ENCRYPTED = /^k8s:enc:(\w+):v\d+:([^:]*):/;
 const ENCRYPTED_HEAD_BYTES = 300;
+const PRINTABLE_ASCII = /^[ -~\t\n\r]*$/;
 
-export function readValue(value: Uint8Array): StoredValue {
+/** Turns each byte into the character with the same code. */
+export type DecodeLatin1 = (bytes: Uint8Array) => string;
+
+export function readValue(value: Uint8Array, decodeLatin1: DecodeLatin1 = latin1FromBytes): StoredValue {
   if (isProtobufObject(value)) return readProtobufObject(value);
   const encrypted = value[0] === 0x6b ? ENCRYPTED.exec(decodeText(value.subarray(0, ENCRYPTED_HEAD_BYTES))) : null;
   if (encrypted !== null) {
@@ -29,8 +34,11 @@ export function readValue(value: Uint8Array): StoredValue {
       why: `encrypted by Kubernetes with ${encrypted[1]}, key ${JSON.stringify(encrypted[2])}`,
     };
   }
-  if (!isPrintable(value)) return { kind: "bytes" };
-  const text = decodeText(value);
+  let text = decodeLatin1(value);
+  if (!PRINTABLE_ASCII.test(text)) {
+    if (!isPrintable(value)) return { kind: "bytes" };
+    text = decodeText(value);
+  }
   const json = /^\s*[{[]/.test(text) ? parseJson(text) : undefined;
   if (json === undefined) return { kind: "text", text };
   const isObject = isJsonObject(json) && typeof json["kind"] === "string" && typeof json["apiVersion"] === "string";

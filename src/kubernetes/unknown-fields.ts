@@ -64,7 +64,7 @@ function messageValue(bytes: Uint8Array, levels: number): JsonObject | undefined
 /** Whether the bytes are UTF-8 without control characters other than tabs and the ends of lines. */
 export function isPrintable(bytes: Uint8Array): boolean {
   let isAscii = true;
-  // By index: an iterator takes several times as long, and every byte of an export passes here.
+  // By index: an iterator takes several times as long.
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at]!;
     if (byte >= 0x20 && byte < 0x7f) continue;

@@ -69,12 +69,17 @@ async function exportKeys(platform: NodePlatform, path: string | undefined, flag
   return 0;
 }
 
+function decodeLatin1(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
 async function writePairs(
   source: PairSource,
   options: Parameters<PairSource["pairs"]>[0],
   { format, showSecrets }: ExportFlags,
 ): Promise<void> {
   const { jsonLine, yamlDocument } = await import("../../kubernetes/index.js");
+  const shown = { showSecrets, decodeLatin1 };
   // The keys are brought into their order first. Then the output itself shows the progress.
   let bar = openBar("Reading");
   let text = "";
@@ -83,10 +88,7 @@ async function writePairs(
       bar?.close();
       bar = undefined;
       for (const pair of pairs) {
-        text +=
-          format === "yaml"
-            ? yamlDocument(shownKey(pair.key), pair, { showSecrets })
-            : `${jsonLine(pair, { showSecrets })}\n`;
+        text += format === "yaml" ? yamlDocument(shownKey(pair.key), pair, shown) : `${jsonLine(pair, shown)}\n`;
         if (text.length < WRITE_SIZE) continue;
         await writeSlowly(text);
         if (isOutputLost()) return;

@@ -1,6 +1,6 @@
 /**
  * Measures the memory and time of each command that reads a data directory without its server, on a log of 2 GB and a `db` of 4 GB, and on a tenth
- * of that. The time should grow at most as much as the size.
+ * of that. The time should grow at most as much as the size. The files are in the page cache when a command starts.
  *
  *     npm run bench:tools -- [--log-bytes 2e9] [--only log,history] [--repeat 1] [--dump-logs PATH [--rounds 2]] [--dir FOLDER] [--keep]
  *
@@ -27,10 +27,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { PROJECT } from "../test/support/binaries.js";
 import { filesBelow } from "../test/support/servers.js";
+import { readIntoPageCache } from "./page-cache.js";
 import { memoryOf } from "./process-stats.js";
 import { toolCommands, type ToolCommand } from "./tools/commands.js";
 import { makeLargeDirectory, type LargeDirectory } from "./tools/directory.js";
@@ -94,6 +95,8 @@ async function measure(command: readonly string[], exitCodes: readonly number[],
 
 async function measureTool({ args, exitCodes = [0], writes }: ToolCommand): Promise<Measured> {
   if (writes !== undefined) remove([writes]);
+  const input = args.find((word) => word.startsWith(folder))!;
+  readIntoPageCache(statSync(input).isDirectory() ? input : dirname(input));
   return measure([WALNUT, ...args], exitCodes, "/dev/null");
 }
 

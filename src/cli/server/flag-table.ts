@@ -123,7 +123,7 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "4294967295",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection; 0 and etcd's default of 4294967295 mean 1000.",
+    help: "Maximum number of concurrent calls on a connection; the limit is 1000 if this flag is 0 or left at etcd's default.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway below /v3/." },
   "grpc-keepalive-min-time": {
@@ -367,7 +367,7 @@ const LOGGING = {
   "log-rotation-config-json": {
     kind: "text",
     default: '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
-    help: "Log rotation: size of a file in MiB, age in days and number of old files to keep (0 keeps all), local time in their names, compression with gzip.",
+    help: "Log rotation, as JSON. maxsize: size of a file in MiB; maxage: days to keep old files (0: forever); maxbackups: number of old files to keep (0: all); localtime: local time in file names; compress: gzip old files.",
   },
 } as const satisfies Flags;
 

@@ -94,7 +94,7 @@ export class RotatingFile implements LineSink {
   /** Files rotated in the same millisecond get different timestamps. */
   #freeName(): string {
     for (let at = this.#now(); ; at++) {
-      const path = backupPath(this.#path, keyRevisionsOf(at, this.#rotation.localTime));
+      const path = backupPath(this.#path, timestampOf(at, this.#rotation.localTime));
       if (!existsSync(path) && !existsSync(path + GZIP_SUFFIX)) return path;
     }
   }
@@ -122,7 +122,7 @@ export class RotatingFile implements LineSink {
       .sort((a, b) => (a.stamp < b.stamp ? 1 : -1));
     // A file and its compressed copy count as one: a crash may have left both.
     const stamps = [...new Set(backups.map(({ stamp }) => stamp))];
-    const oldest = keyRevisionsOf(this.#now() - ageMsMax, localTime);
+    const oldest = timestampOf(this.#now() - ageMsMax, localTime);
     const kept = new Set(
       stamps.slice(0, backupsMax > 0 ? backupsMax : undefined).filter((stamp) => ageMsMax === 0 || stamp >= oldest),
     );
@@ -158,7 +158,7 @@ function stampIn(name: string, path: string): string | undefined {
 }
 
 /** For example `2026-01-02T03-04-05.678`: timestamps of one time zone sort by time. */
-function keyRevisionsOf(at: number, localTime: boolean): string {
+function timestampOf(at: number, localTime: boolean): string {
   const shift = localTime ? new Date(at).getTimezoneOffset() * 60_000 : 0;
   return new Date(at - shift).toISOString().slice(0, -1).replaceAll(":", "-");
 }

@@ -1,4 +1,4 @@
-/** Format of the lines that `stall-probe.ts` prints about a server's event loop and `stalls.ts` reads. */
+/** Format of the lines that `stall-probe.ts` prints about a server's event loop and the benchmarks read. */
 
 /** Start of a line from the probe. */
 export const PROBE_MARK = '{"probe":';
@@ -16,7 +16,7 @@ export interface Stall {
   readonly profileMicroseconds: number;
 }
 
-/** Interval between lines from the probe. */
+/** Default interval between lines from the probe. */
 export const PROBE_INTERVAL_MS = 1_000;
 
 /** One line from the probe. */
@@ -24,6 +24,8 @@ export interface ProbeLine {
   readonly probe: {
     readonly at: number;
     readonly longestMs: number;
+    /** The most CPU time of one turn. */
+    readonly ranMs: number;
     /** The longest garbage collection pause. */
     readonly collectorMs: number;
     readonly stalls: readonly Stall[];

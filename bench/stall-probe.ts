@@ -12,6 +12,8 @@ import { PROBE_INTERVAL_MS, type ProbeLine, type Stall } from "./probe-line.js";
 
 /** Shorter stalls are not reported individually. */
 const STALL_MS_MIN = 8;
+/** `?interval=MS` after the URL of this module sets the interval between lines. */
+const intervalMs = Number(new URL(import.meta.url).searchParams.get("interval") ?? PROBE_INTERVAL_MS);
 
 const scheduling = openSync(`/proc/self/task/${process.pid}/schedstat`, "r");
 const text = Buffer.alloc(80);
@@ -24,6 +26,7 @@ function ranMs(): number {
 let last = performance.now();
 let ranLast = ranMs();
 let longestMs = 0;
+let ranLongestMs = 0;
 let collectorLongestMs = 0;
 let stalls: Stall[] = [];
 /** Recent garbage collection pauses. The observer receives them after the turn in which they happened. */
@@ -41,6 +44,7 @@ setInterval(() => {
   const tookMs = now - last - 1;
   const ran = ranMs();
   if (tookMs > longestMs) longestMs = tookMs;
+  ranLongestMs = Math.max(ranLongestMs, ran - ranLast);
   if (tookMs >= STALL_MS_MIN) {
     const [begin, end] = [last, now];
     const profileMicroseconds = Number(process.hrtime.bigint() / 1000n);
@@ -56,10 +60,13 @@ setInterval(() => {
 }, 1).unref();
 
 setInterval(() => {
-  const line: ProbeLine = { probe: { at: Date.now(), longestMs, collectorMs: collectorLongestMs, stalls } };
+  const line: ProbeLine = {
+    probe: { at: Date.now(), longestMs, ranMs: ranLongestMs, collectorMs: collectorLongestMs, stalls },
+  };
   process.stderr.write(`${JSON.stringify(line)}\n`);
   longestMs = 0;
+  ranLongestMs = 0;
   collectorLongestMs = 0;
   stalls = [];
   pauses = pauses.filter(({ end }) => end > performance.now() - PROBE_INTERVAL_MS);
-}, PROBE_INTERVAL_MS).unref();
+}, intervalMs).unref();

@@ -1,0 +1,50 @@
+/**
+ * Walnut beside etcd with millions of keys and gigabytes of values: restarts, maintenance, stalls, and how the cost per item grows.
+ * `npm run bench:scale [-- --size 0.1 --parts kill,keys,values --write]`; `--write` puts the tables into `docs/performance.md`.
+ *
+ * `--size` is a fraction of the full size, which needs 17 GB in the folder for temporary files, and as much memory to cache them.
+ */
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { PROJECT, reference } from "../test/support/binaries.js";
+import { describeMachine } from "./figures.js";
+import { placeReport } from "./report.js";
+import { PARTS, runScale } from "./scale/run.js";
+import { scaleTables } from "./scale/tables.js";
+
+const PAGE = join(PROJECT, "docs/performance.md");
+const MARKS = {
+  begin: "<!-- scale: what follows is written by `npm run bench:scale -- --write` -->",
+  end: "<!-- scale: end -->",
+};
+
+const { values } = parseArgs({
+  options: {
+    size: { type: "string", default: "1" },
+    parts: { type: "string", default: PARTS.join(",") },
+    write: { type: "boolean", default: false },
+  },
+});
+const fraction = Number(values.size);
+if (!(fraction > 0 && fraction <= 1)) throw new Error(`--size must be above 0 and at most 1, not ${values.size}`);
+const parts = values.parts.split(",");
+if (!parts.every((part) => PARTS.includes(part)))
+  throw new Error(`--parts takes ${PARTS.join(", ")}, not ${values.parts}`);
+if (values.write) {
+  if (fraction !== 1 || new Set(parts).size < PARTS.length) throw new Error("--write needs all parts at full size");
+  placeReport(readFileSync(PAGE, "utf8"), "", MARKS); // missing markers are reported before the run
+}
+
+const machine = describeMachine(tmpdir());
+const results = await runScale(parts, fraction, (progress) =>
+  console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${progress}`),
+);
+const report = `${machine}. One run.\n\n${scaleTables(results, reference().name)}`;
+console.log(report);
+if (values.write) {
+  writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
+  spawnSync("npx", ["prettier", "--write", PAGE], { cwd: PROJECT });
+}

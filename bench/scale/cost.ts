@@ -1,0 +1,94 @@
+/** Measures what a task costs a server: time, CPU time, and for Walnut the longest stall of its event loop. */
+import { setTimeout as pause } from "node:timers/promises";
+import { type ServerBinary, walnut } from "../../test/support/binaries.js";
+import type { MemberConfig, Server, TestServers } from "../../test/support/servers.js";
+import { keyOf } from "../load/requests.js";
+import { BENCH_FLAGS } from "../load-runner.js";
+import { PROBE_MARK, type ProbeLine } from "../probe-line.js";
+import { cpuSeconds } from "../process-stats.js";
+
+/** Time limit of a start or a call. */
+export const DEADLINE_MS = 600_000;
+const PROBE_LINE_MS = 100;
+const READ_INTERVAL_MS = 100;
+const POLL_MS = 10;
+
+/** The cost of one task. */
+export interface Cost {
+  readonly seconds: number;
+  /** Of all threads of the server. */
+  readonly cpuSeconds: number;
+  /** The longest stall as elapsed time. Missing for etcd, which has no event loop, and for a start. */
+  readonly stallMs?: number;
+  /** The most CPU time of one turn. A stall far above it means that the thread waited, for the disk or for a processor. */
+  readonly turnCpuMs?: number;
+  /** The slowest of the gets that were sent meanwhile. */
+  readonly readMs?: number;
+}
+
+/** Walnut with the probe of its event loop. */
+export function probedWalnut(): ServerBinary {
+  return walnut(["--import", new URL(`../stall-probe.js?interval=${PROBE_LINE_MS}`, import.meta.url).href]);
+}
+
+/** Starts a server. The cost is that until it has answered a linearizable read. */
+export async function measureRestart(
+  testServers: TestServers,
+  binary: ServerBinary,
+  memberConfig: MemberConfig,
+): Promise<{ readonly server: Server; readonly restart: Cost }> {
+  const began = performance.now();
+  const server = await testServers.start(binary, memberConfig, { flags: BENCH_FLAGS, readyWithinMs: DEADLINE_MS });
+  await server.client.revision();
+  return { server, restart: { seconds: (performance.now() - began) / 1000, cpuSeconds: cpuSeconds(server.pid) } };
+}
+
+/** Runs a task. @param server etcd, or `probedWalnut` */
+export async function costOf(server: Server, task: () => Promise<unknown>): Promise<Cost> {
+  if (server.binary.family !== "walnut") return timesOf(server, task);
+  const from = await nextProbeLine(server);
+  const times = await timesOf(server, task);
+  await nextProbeLine(server);
+  const lines = server.log.filter(isProbeLine).map(parseProbeLine);
+  if (lines[0]!.at > from) throw new Error("lines of the probe were dropped from the log, so a stall may be missing");
+  const during = lines.filter(({ at }) => at > from);
+  return {
+    ...times,
+    stallMs: Math.max(...during.map(({ longestMs }) => longestMs)),
+    turnCpuMs: Math.max(...during.map(({ ranMs }) => ranMs)),
+  };
+}
+
+/** The same while a client reads a key now and then, which shows stalls of etcd too. */
+export async function costBesideReads(server: Server, task: () => Promise<unknown>): Promise<Cost> {
+  const reads = { isOver: false, slowestMs: 0 };
+  const read = async (): Promise<void> => {
+    for (; !reads.isOver; await pause(READ_INTERVAL_MS)) {
+      const began = performance.now();
+      await server.client.call("Range", { key: keyOf(0), serializable: true }, DEADLINE_MS);
+      reads.slowestMs = Math.max(reads.slowestMs, performance.now() - began);
+    }
+  };
+  const [cost] = await Promise.all([costOf(server, task).finally(() => (reads.isOver = true)), read()]);
+  return { ...cost, readMs: reads.slowestMs };
+}
+
+async function timesOf({ pid }: Server, task: () => Promise<unknown>): Promise<Cost> {
+  const cpuBefore = cpuSeconds(pid);
+  const began = performance.now();
+  await task();
+  return { seconds: (performance.now() - began) / 1000, cpuSeconds: cpuSeconds(pid) - cpuBefore };
+}
+
+/** Waits for a line that covers all turns until now, and returns its time. */
+async function nextProbeLine(server: Server): Promise<number> {
+  for (const now = Date.now(); server.running && Date.now() - now < DEADLINE_MS; await pause(POLL_MS)) {
+    const line = server.log.findLast(isProbeLine);
+    const at = line === undefined ? 0 : parseProbeLine(line).at;
+    if (at > now) return at;
+  }
+  throw new Error(`the probe in ${server.binary.name} does not report; the last line of the log: ${server.log.at(-1)}`);
+}
+
+const isProbeLine = (line: string): boolean => line.startsWith(PROBE_MARK);
+const parseProbeLine = (line: string): ProbeLine["probe"] => (JSON.parse(line) as ProbeLine).probe;

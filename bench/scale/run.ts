@@ -1,0 +1,87 @@
+/** Runs the parts of the scale benchmark, one server at a time: Walnut at a tenth of the size, then etcd and Walnut at full size. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
+import { type MemberConfig, type Server, TestServers } from "../../test/support/servers.js";
+import { LoadGenerator } from "../load/generator.js";
+import { measureStart, versionCommands } from "../start-figures.js";
+import { type Cost, measureRestart, probedWalnut } from "./cost.js";
+import { measureLargeValues, type ValuesFigures } from "./large-values.js";
+import { type KeysFigures, measureManyKeys } from "./many-keys.js";
+import { type Sizes, sizesAt } from "./sizes.js";
+import { copyStore, fillStore, type Writes, writesOfKeys, writesOfValues } from "./stores.js";
+
+/** The parts that can be run separately. */
+export const PARTS: readonly string[] = ["kill", "keys", "values"];
+
+type Restarted<Figures> = Figures & { readonly restart: Cost };
+
+/** The figures of one store. `tenth` is Walnut at a tenth of the size. */
+export type Compared<Figures> = Readonly<Record<"etcd" | "walnut" | "tenth", Restarted<Figures>>>;
+
+/** A part that did not run is undefined. */
+export interface ScaleResults {
+  readonly fraction: number;
+  /** Seconds for the restart of a small store after SIGKILL. */
+  readonly kill: Readonly<Record<"etcd" | "walnut", number>> | undefined;
+  readonly keys: Compared<KeysFigures> | undefined;
+  readonly values: Compared<ValuesFigures> | undefined;
+}
+
+type Report = (progress: string) => void;
+
+interface Store<Figures> {
+  readonly name: string;
+  writes(sizes: Sizes): readonly Writes[];
+  measure(server: Server, sizes: Sizes, report: Report): Promise<Figures>;
+}
+
+const KEYS: Store<KeysFigures> = { name: "keys", writes: writesOfKeys, measure: measureManyKeys };
+const VALUES: Store<ValuesFigures> = { name: "values", writes: writesOfValues, measure: measureLargeValues };
+
+/** @param fraction see `sizesAt` @throws when a server gives a wrong answer */
+export async function runScale(parts: readonly string[], fraction: number, report: Report): Promise<ScaleResults> {
+  const kill = parts.includes("kill") ? await compareKill(report) : undefined;
+  const keys = parts.includes("keys") ? await compareOn(KEYS, fraction, report) : undefined;
+  assert.equal(keys?.walnut.hashValue, keys?.etcd.hashValue, "Walnut and etcd have different hashes of the same store");
+  const values = parts.includes("values") ? await compareOn(VALUES, fraction, report) : undefined;
+  return { fraction, kill, keys, values };
+}
+
+async function compareKill(report: Report): Promise<ScaleResults["kill"]> {
+  const secondsOf = async (binary: ServerBinary): Promise<number> => {
+    report(`kill, ${binary.name}: restart`);
+    return (await measureStart(binary, versionCommands().get(binary.family)!)).restartMs / 1000;
+  };
+  return { etcd: await secondsOf(reference()), walnut: await secondsOf(walnut()) };
+}
+
+async function compareOn<Figures>(store: Store<Figures>, fraction: number, report: Report): Promise<Compared<Figures>> {
+  const generator = new LoadGenerator();
+  return TestServers.with(async (testServers) => {
+    const fill = (label: string, sizes: Sizes): Promise<MemberConfig> => {
+      report(`${label}: filling the store`);
+      return fillStore(testServers, generator, store.writes(sizes), sizes);
+    };
+    const measure = async (
+      label: string,
+      sizes: Sizes,
+      binary: ServerBinary,
+      memberConfig: MemberConfig,
+    ): Promise<Restarted<Figures>> => {
+      const reportTask: Report = (task) => report(`${label}, ${binary.name}: ${task}`);
+      reportTask("restart");
+      const { server, restart } = await measureRestart(testServers, binary, memberConfig);
+      const figures = await store.measure(server, sizes, reportTask);
+      await server.kill(); // a stop of etcd would wait for the open watch streams
+      rmSync(memberConfig.dataDir, { recursive: true });
+      return { ...figures, restart };
+    };
+    const small = [`a tenth of the ${store.name}`, sizesAt(fraction / 10)] as const;
+    const full = [store.name, sizesAt(fraction)] as const;
+    const tenth = await measure(...small, probedWalnut(), await fill(...small));
+    const filled = await fill(...full);
+    const etcd = await measure(...full, reference(), await copyStore(testServers, filled));
+    return { tenth, etcd, walnut: await measure(...full, probedWalnut(), filled) };
+  }).finally(() => generator.stop());
+}

@@ -1,0 +1,41 @@
+/** Runs the scale benchmark at a tiny size, and its tables on given figures. Checks counts, not times. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { skipReason } from "../../test/support/binaries.js";
+import { runScale, type ScaleResults } from "./run.js";
+import { scaleTables } from "./tables.js";
+
+test(
+  "a tiny run finds all keys and watchers on both servers, and fills every row",
+  { skip: skipReason() },
+  async () => {
+    const text = scaleTables(await runScale(["keys", "values"], 0.001, () => undefined), "etcd");
+    assert.match(text, /restart with 3,000 keys.*\n.*10 watchers and 20 leases/);
+    assert.doesNotMatch(text, /NaN|undefined|∞/);
+    assert.deepEqual(
+      text.split("\n\n").map((table) => table.split("\n").length - 2),
+      [14, 7, 9],
+    );
+  },
+);
+
+test("a missed target is marked, a stall counts as elapsed time, and limits in seconds apply only at full size", () => {
+  const full = {
+    restart: { seconds: 5, cpuSeconds: 5 },
+    snapshot: { seconds: 10, cpuSeconds: 13, stallMs: 21, turnCpuMs: 3 },
+    snapshotBytes: 5e9,
+  };
+  const tenth = { ...full, restart: { seconds: 1, cpuSeconds: 0.5 }, snapshot: { seconds: 1, cpuSeconds: 1 } };
+  const results: ScaleResults = {
+    fraction: 1,
+    kill: { etcd: 1, walnut: 0.4 },
+    keys: undefined,
+    values: { etcd: full, walnut: full, tenth },
+  };
+  const verdicts = (fraction: number): string | undefined =>
+    scaleTables({ ...results, fraction }, "etcd")
+      .match(/\b(yes|no)\b/g)
+      ?.join(" ");
+  assert.equal(verdicts(1), "no yes no yes no yes no");
+  assert.equal(verdicts(0.1), "no no yes no");
+});

@@ -8,12 +8,15 @@
  *     pods     nodes/x | pods/a2  pods/b1  pods/a1
  *     /a2 ...            pods/a1  pods/a2  pods/b1
  *
- * A group that is too large to be sorted within one step is first divided into rows below, with and above the number of its middle row.
+ * A group that is too large to be sorted within one step is first divided by ranges of its numbers, which takes linear time in any order.
  */
 import type { Steps } from "./steps.js";
 
 /** Rows that are sorted within one step, which takes a few milliseconds. */
 const STEP_ROWS = 1 << 13;
+
+/** Number of ranges into which a large group is divided. */
+const RANGES = 1 << 10;
 
 /** Bytes of a key that one number has. */
 const WORD_BYTES = 4;
@@ -54,6 +57,35 @@ export function sortRows(rows: Int32Array, wordOf: WordOf): Steps<void> {
 /** Whether keys with this word may have more bytes. */
 function hasMore(word: number): boolean {
   return word % COUNTS === WORD_BYTES;
+}
+
+/** Equally wide ranges of the numbers `[low, high]`. All numbers are included first, then counted. */
+class Ranges {
+  low = Infinity;
+  high = -Infinity;
+  /** For each range: the number of its rows, and the position for the next one. */
+  readonly sizes = new Int32Array(RANGES);
+  readonly free = new Int32Array(RANGES);
+
+  include(words: Float64Array): void {
+    for (let i = 0; i < words.length; i++) {
+      if (words[i]! < this.low) this.low = words[i]!;
+      if (words[i]! > this.high) this.high = words[i]!;
+    }
+  }
+
+  count(words: Float64Array): void {
+    for (let i = 0; i < words.length; i++) this.sizes[this.of(words[i]!)]!++;
+  }
+
+  placeFrom(position: number): void {
+    this.free[0] = position;
+    for (let range = 1; range < RANGES; range++) this.free[range] = this.free[range - 1]! + this.sizes[range - 1]!;
+  }
+
+  of(word: number): number {
+    return Math.floor(((word - this.low) * RANGES) / (this.high - this.low + 1));
+  }
 }
 
 class RowSorter {
@@ -97,22 +129,40 @@ class RowSorter {
     for (let i = from; i < to; i++) this.#words[i] = this.#wordOf(this.#rows[i]!, at);
   }
 
-  /** Divides a group by the number of its middle row. */
+  /** Divides a group into equally wide ranges of its numbers: counts the rows of each range, then moves them there. */
   *#divide({ from, to, at }: Group): Steps<void> {
-    const words = this.#words;
-    const middle = words[(from + to) >>> 1]!;
-    let low = from;
-    let high = to;
-    for (let i = from, visited = 1; i < high; visited++) {
-      const word = words[i]!;
-      if (word < middle) this.#swap(i++, low++);
-      else if (word > middle) this.#swap(i, --high);
-      else i++;
-      if (visited % (8 * STEP_ROWS) === 0) yield;
+    const ranges = new Ranges();
+    for (let next = from; next < to; next += STEP_ROWS) {
+      ranges.include(this.#words.subarray(next, Math.min(next + STEP_ROWS, to)));
+      yield;
     }
-    this.#add(high, to, at, true);
-    if (hasMore(middle)) this.#add(low, high, at + WORD_BYTES, false);
-    this.#add(from, low, at, true);
+    if (ranges.low === ranges.high) {
+      if (hasMore(ranges.low)) this.#add(from, to, at + WORD_BYTES, false);
+      return;
+    }
+    for (let next = from; next < to; next += STEP_ROWS) {
+      ranges.count(this.#words.subarray(next, Math.min(next + STEP_ROWS, to)));
+      yield;
+    }
+    ranges.placeFrom(from);
+    for (let range = 0, start = from; range < RANGES; range++) {
+      const end = start + ranges.sizes[range]!;
+      while (ranges.free[range]! < end) {
+        this.#moveRows(ranges, range, end);
+        yield;
+      }
+      this.#add(start, end, at, true);
+      start = end;
+    }
+  }
+
+  /** Moves rows that are at the free positions of a range to the ranges where they belong. */
+  #moveRows(ranges: Ranges, range: number, end: number): void {
+    const { free } = ranges;
+    for (let moved = 0; moved < STEP_ROWS && free[range]! < end; moved++) {
+      const position = free[range]!;
+      this.#swap(position, free[ranges.of(this.#words[position]!)]!++);
+    }
   }
 
   #swap(a: number, b: number): void {

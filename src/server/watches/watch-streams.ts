@@ -351,9 +351,10 @@ class Stream implements WatchStream, WatchReceiver {
     this.#hadEvents = undefined;
   }
 
-  #notify(notice: Partial<WatchNotice> & Pick<WatchNotice, "watchId">): void {
+  #notify(notice: Partial<Pick<WatchNotice, "created" | "canceled" | "refusal">> & Pick<WatchNotice, "watchId">): void {
     const { revision } = this.#watchers;
-    const usual = { revision, created: false, canceled: false, compactRevision: 0, refusal: undefined };
-    this.#receiver.onNotice({ ...usual, ...notice });
+    // No spread of objects: it would take most of the time of opening a watcher.
+    const { watchId, created = false, canceled = false, refusal } = notice;
+    this.#receiver.onNotice({ revision, watchId, created, canceled, compactRevision: 0, refusal });
   }
 }

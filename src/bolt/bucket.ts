@@ -27,7 +27,7 @@ import {
   type Sequence,
 } from "./format.js";
 import { encodeNode, Node } from "./node.js";
-import { damage, parsePage, type PageOrigin, type PairVisitor, type TreePage } from "./page.js";
+import { damage, Page, parsePage, type PageOrigin, type PairVisitor, type TreePage } from "./page.js";
 import type { PageStore } from "./page-store.js";
 import { ownChild, rootAbove, rebalanceRoot, type RebalanceContext } from "./tree.js";
 
@@ -62,6 +62,8 @@ export type Visit = (key: Uint8Array, value: Uint8Array) => boolean | void;
 
 /** What happens to a key: it is kept, it is deleted, or the traversal stops before it. */
 export type PruneAction = "keep" | "delete" | "stop";
+
+type Judge = (key: Uint8Array, value: Uint8Array) => PruneAction;
 
 export class Bucket implements CursorTarget {
   readonly #owner: BucketOwner;
@@ -348,15 +350,20 @@ export class Bucket implements CursorTarget {
 
   /**
    * Visits the keys in `[from, to)` in order and deletes some of them; nested buckets are skipped. All deletions in a leaf need only
-   * one descent of the tree. Pages that are not in the cache are not added to it.
+   * one descent of the tree. Leaves that are not in the cache are not added to it.
    *
    * @returns the key at which the callback stopped the traversal; undefined when it reached the end
    */
-  prune(
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    judge: (key: Uint8Array, value: Uint8Array) => PruneAction,
-  ): Uint8Array | undefined {
+  prune(from: Uint8Array, to: Uint8Array | undefined, judge: Judge): Uint8Array | undefined {
+    return this.#prune(from, to, judge, "passed");
+  }
+
+  /** The same for callers that copy what they need: the bytes are valid only until `judge` returns, which must not read the database. */
+  pruneLent(from: Uint8Array, to: Uint8Array | undefined, judge: Judge): Uint8Array | undefined {
+    return this.#prune(from, to, judge, "lent");
+  }
+
+  #prune(from: Uint8Array, to: Uint8Array | undefined, judge: Judge, use: "passed" | "lent"): Uint8Array | undefined {
     this.#assertWritable();
     const deleted: number[] = [];
     for (let low: Uint8Array | undefined = from; low !== undefined;) {
@@ -366,7 +373,7 @@ export class Bucket implements CursorTarget {
         this.pages.checkDepth(depth, page);
         const index = branchIndex(page.search(low));
         if (index + 1 < page.count) next = page.keyAt(index + 1);
-        page = this.pages.childOf(page, index, true);
+        page = use === "lent" ? this.pages.lendChildOf(page, index) : this.pages.childOf(page, index, true);
       }
       const found = page.search(low);
       let stoppedAt: Uint8Array | undefined;
@@ -380,13 +387,14 @@ export class Bucket implements CursorTarget {
         if (page.isBucketAt(index)) continue;
         const verdict = judge(key, page.valueAt(index));
         if (verdict === "stop") {
-          stoppedAt = key;
+          stoppedAt = key.slice();
           break;
         }
         if (verdict === "delete") deleted.push(index);
       }
       if (deleted.length > 0) {
-        this.#path[this.#descend(low, true)]!.removeAll(deleted);
+        const kept = page instanceof Page ? new Page(this.#owner.keep(page.bytes), page.id, page.span) : undefined;
+        this.#path[this.#descend(low, kept)]!.removeAll(deleted);
         this.#changes++;
       }
       if (stoppedAt !== undefined) return stoppedAt;
@@ -480,9 +488,9 @@ export class Bucket implements CursorTarget {
   /**
    * Descends to the leaf of a key and copies each page on the path into a node of this transaction. Returns the leaf's depth.
    *
-   * @param passing for a single traversal: pages that are not in the cache are not added to it
+   * @param leaf the key's leaf, if the caller has read it: it is then neither read again nor added to the cache
    */
-  #descend(key: Uint8Array, passing = false): number {
+  #descend(key: Uint8Array, leaf?: Page): number {
     let node = this.#ownRoot();
     let rightmost = true;
     for (let depth = 0; ; depth++) {
@@ -497,7 +505,8 @@ export class Bucket implements CursorTarget {
       const index = branchIndex(found);
       this.#pathIndexes[depth] = index;
       rightmost &&= index === node.count - 1;
-      node = ownChild(this.pages, node, index, passing);
+      if (leaf !== undefined && node.children[index] === leaf.id) node.children[index] = Node.from(leaf, leaf.id);
+      node = ownChild(this.pages, node, index);
     }
   }
 

@@ -1,19 +1,30 @@
 /** Copies a database without its free pages: etcd's defragmentation. */
-import { SLICE_MS_MAX } from "../base/limits.js";
+import { compareBytes } from "../base/bytes.js";
+import type { Steps } from "../base/steps.js";
+import { mebibytes } from "../base/units.js";
 import { BackgroundPacer } from "../platform/background-pacer.js";
-import { DiskError } from "../platform/disk.js";
+import type { Clock } from "../platform/clock.js";
+import { DiskError, type DiskFile } from "../platform/disk.js";
 import type { Bucket } from "./bucket.js";
-import type { BoltDatabase, BoltDependencies } from "./database.js";
-import { openBolt } from "./open.js";
-import type { ReadTransaction, WriteTransaction } from "./transaction.js";
+import type { BoltDependencies } from "./database.js";
+import { BoltError } from "./errors.js";
+import { grownBytes, mapBytes } from "./file-growth.js";
+import {
+  encodeMeta,
+  PAGE_HEADER_BYTES,
+  PageKind,
+  SEQUENCE_ZERO,
+  sequenceFromNumber,
+  writePageHeader,
+} from "./format.js";
+import { Page, type TreePage } from "./page.js";
+import { PageAppender } from "./page-appender.js";
+import type { ReadTransaction } from "./transaction.js";
+import { TreeBuilder } from "./tree-builder.js";
 
-/** Number of keys in one transaction of the copy, and its fill percentage: the same as in etcd. */
-const KEYS_PER_COMMIT = 10_000;
-const FILL_PERCENT = 0.9;
-/** Limit of the bytes in one transaction of the copy, which are held in memory until they are written. */
-const BYTES_PER_COMMIT = 8 * 1024 * 1024;
-const KEYS_PER_LOOK = 64;
-const SLICE_MS = SLICE_MS_MAX / 2;
+/** Limits of one slice of the work. Its pages are in memory until they are written. */
+const SLICE_MS = 2;
+const SLICE_BYTES = mebibytes(1);
 
 /** Options of `compactBolt`. */
 export interface CompactOptions {
@@ -40,12 +51,21 @@ export async function compactBolt(
     throw new DiskError("DISK_EXISTS", targetPath, `${targetPath}: the target file already exists; remove it first`);
   }
   try {
-    const target = await openTarget(dependencies, targetPath, source.pages.pageSize, options);
+    const file = await dependencies.disk.open(targetPath, "replace");
+    const pages = new PageAppender(file, source.pages.pageSize, options.beside === true);
     try {
-      const copy = new Copy(dependencies, () => target.beginWrite(), options);
-      await copy.run(source);
+      if (!file.tryLock("database")) {
+        throw new BoltError(
+          "BOLT_LOCKED",
+          { path: targetPath },
+          "another process has the target file open; stop it first",
+        );
+      }
+      const root = await copyInSlices(source, pages, dependencies.clock, options);
+      await finishFile(file, pages, root, options);
     } finally {
-      await target.close();
+      await pages.idle();
+      await file.close();
     }
   } catch (error) {
     await dependencies.disk.removeFile(targetPath).catch(() => undefined); // the first failure is the one to report
@@ -53,108 +73,118 @@ export async function compactBolt(
   }
 }
 
-/**
- * A single sync at the end is fastest. While a server is running, each commit is synced: writing several hundred megabytes at once
- * would block the syncs of its log for as long as that takes.
- */
-async function openTarget(
-  dependencies: BoltDependencies,
-  path: string,
-  pageSize: number,
-  { beside = false, initialMapBytes = 0 }: CompactOptions,
-): Promise<BoltDatabase> {
-  const made = await openBolt(dependencies, path, { pageSize, sync: false, initialMapBytes }); // creates the file without publishing it
-  if (!beside) return made;
-  await made.close();
-  return openBolt(dependencies, path, { sync: true, initialMapBytes });
+/** Returns the id of the root page. */
+async function copyInSlices(
+  source: ReadTransaction,
+  pages: PageAppender,
+  clock: Clock,
+  options: CompactOptions,
+): Promise<number> {
+  const copy = new Copy(pages);
+  const steps = copy.run(source);
+  const pacer = new BackgroundPacer(clock);
+  for (;;) {
+    const began = clock.now();
+    do {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    } while (pages.pendingBytes < SLICE_BYTES && clock.now() - began < SLICE_MS);
+    const workedMs = clock.now() - began;
+    options.onProgress?.(copy.keys);
+    await pages.written();
+    await clock.yield(); // the writes end in this turn, which the pacer would take for the work of requests
+    if (options.beside === true) await pacer.pauseAfter(workedMs);
+  }
 }
 
+/** Writes an empty free list and the meta pages, and makes the file durable. */
+async function finishFile(
+  file: DiskFile,
+  pages: PageAppender,
+  root: number,
+  { initialMapBytes = 0 }: CompactOptions,
+): Promise<void> {
+  const freeList = pages.append(PAGE_HEADER_BYTES, (bytes, id, span) =>
+    writePageHeader(bytes, { id, kind: PageKind.freeList, count: 0, span }),
+  );
+  await pages.finish();
+  const { pageSize, highWater } = pages;
+  const needed = (highWater + 1) * pageSize;
+  await file.truncate(grownBytes(highWater * pageSize, needed, mapBytes(Math.max(needed, initialMapBytes))));
+  for (const txid of [0, 1]) {
+    const bytes = new Uint8Array(pageSize);
+    encodeMeta(bytes, txid, { pageSize, root, sequence: SEQUENCE_ZERO, freeList, highWater, txid });
+    await file.write([bytes], txid * pageSize);
+  }
+  await file.sync();
+}
+
+/** Copies trees, one leaf in each step. */
 class Copy {
-  readonly #dependencies: BoltDependencies;
-  readonly #begin: () => WriteTransaction;
-  readonly #options: CompactOptions;
-  #transaction: WriteTransaction;
-  /** The commit that is being written while the next transaction is filled. */
-  #committing: Promise<void> = Promise.resolve();
-  #keysInCommit = 0;
-  #bytesInCommit = 0;
-  #keys = 0;
-  #sliceBegan: number;
-  readonly #pacer: BackgroundPacer | undefined;
+  readonly #pages: PageAppender;
+  /** Keys copied so far. */
+  keys = 0;
 
-  constructor(dependencies: BoltDependencies, begin: () => WriteTransaction, options: CompactOptions) {
-    this.#dependencies = dependencies;
-    this.#begin = begin;
-    this.#options = options;
-    this.#transaction = begin();
-    this.#sliceBegan = dependencies.clock.now();
-    this.#pacer = options.beside === true ? new BackgroundPacer(dependencies.clock) : undefined;
+  constructor(pages: PageAppender) {
+    this.#pages = pages;
   }
 
-  async run(source: ReadTransaction): Promise<void> {
-    for (const name of source.buckets()) await this.#bucket(source.bucket(name)!, [name]);
-    await this.#commit();
-    await this.#committing;
+  /** Returns the id of the root page. */
+  *run(source: ReadTransaction): Steps<number> {
+    const tree = new TreeBuilder(this.#pages);
+    for (const name of source.buckets()) tree.addBucket(name, yield* this.#bucket(source.bucket(name)!));
+    return tree.finish();
   }
 
-  /** Commits, and resolves when the commit before is written: so at most two are in memory. */
-  async #commit(): Promise<void> {
-    const previous = this.#committing;
-    this.#committing = this.#transaction.commit();
-    this.#committing.catch(() => undefined); // whoever waits for it next gets the error
-    await previous;
+  /** Returns the bucket's value in its parent. */
+  *#bucket(from: Bucket): Steps<Uint8Array> {
+    const tree = new TreeBuilder(this.#pages);
+    let lastKey: Uint8Array | undefined;
+    for (const leaf of lentLeaves(from, from.rootPage(), 0)) {
+      if (lastKey !== undefined && compareBytes(leaf.keyAt(0), lastKey) <= 0) {
+        throw new BoltError(
+          "BOLT_PAGE_ORDER",
+          from.pages,
+          "the keys of a leaf are not in order with those of its neighbour",
+        );
+      }
+      lastKey = leaf.keyAt(leaf.count - 1).slice();
+      if (!(leaf instanceof Page)) yield* this.#elements(from, leaf, tree);
+      else if (hasBuckets(leaf)) yield* this.#elements(from, leaf.copy(), tree);
+      else this.keys += leaf.visitFrom(0, tree.add);
+      yield;
+      from.rootPage(); // throws when the transaction has ended: its pages may be reused then
+    }
+    return tree.finishNested(sequenceFromNumber(from.sequence));
   }
 
-  async #bucket(from: Bucket, path: readonly Uint8Array[]): Promise<void> {
-    let into = this.#open(path, from);
-    const cursor = from.cursor(true);
-    for (let more = cursor.first(); more; more = cursor.next()) {
-      if (await this.#maybeCommit()) into = this.#open(path, from);
-      const value = cursor.value;
-      if (value === undefined) {
-        const name = cursor.key;
-        await this.#bucket(from.bucket(name)!, [...path, name]);
-        into = this.#open(path, from);
+  /** @param leaf not a lent one, because other pages are read meanwhile */
+  *#elements(from: Bucket, leaf: TreePage, tree: TreeBuilder): Steps<void> {
+    for (let index = 0; index < leaf.count; index++) {
+      const key = leaf.keyAt(index);
+      if (leaf.isBucketAt(index)) {
+        tree.addBucket(key, yield* this.#bucket(from.bucket(key)!));
         continue;
       }
-      into.putView(cursor.key, value);
-      this.#keys++;
-      this.#keysInCommit++;
-      this.#bytesInCommit += cursor.key.length + value.length;
+      const value = leaf.valueAt(index);
+      tree.add(key, 0, key.length, value, 0, value.length);
+      this.keys++;
     }
   }
+}
 
-  /** Returns the bucket in the open transaction; creates it if necessary. */
-  #open(path: readonly Uint8Array[], from: Bucket): Bucket {
-    let bucket: Bucket | undefined;
-    for (const name of path) bucket = (bucket ?? this.#transaction).createBucketIfNotExists(name);
-    bucket!.fillPercent = FILL_PERCENT;
-    if (bucket!.sequence !== from.sequence) bucket!.setSequence(from.sequence);
-    return bucket!;
+/** The leaves with keys below a page, in order. See `PageStore.lendChildOf` for how long their bytes are valid. */
+function* lentLeaves(bucket: Bucket, page: TreePage, depth: number): Generator<TreePage> {
+  if (page.leaf) {
+    if (page.count > 0) yield page;
+    return;
   }
+  bucket.pages.checkDepth(depth, page);
+  for (let index = 0; index < page.count; index++)
+    yield* lentLeaves(bucket, bucket.pages.lendChildOf(page, index), depth + 1);
+}
 
-  async #maybeCommit(): Promise<boolean> {
-    if (this.#keysInCommit >= KEYS_PER_COMMIT || this.#bytesInCommit >= BYTES_PER_COMMIT) {
-      await this.#commit();
-      this.#transaction = this.#begin();
-      this.#keysInCommit = 0;
-      this.#bytesInCommit = 0;
-      this.#options.onProgress?.(this.#keys);
-      this.#sliceBegan = this.#dependencies.clock.now();
-      return true;
-    }
-    if (this.#keys % KEYS_PER_LOOK === 0) await this.#maybeYield();
-    return false;
-  }
-
-  async #maybeYield(): Promise<void> {
-    const { clock } = this.#dependencies;
-    if (this.#pacer !== undefined) {
-      if (this.#pacer.isSliceOver) await this.#pacer.pause();
-      return;
-    }
-    if (clock.now() - this.#sliceBegan <= SLICE_MS) return;
-    await clock.yield();
-    this.#sliceBegan = clock.now();
-  }
+function hasBuckets(leaf: TreePage): boolean {
+  for (let index = 0; index < leaf.count; index++) if (leaf.isBucketAt(index)) return true;
+  return false;
 }

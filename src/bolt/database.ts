@@ -40,7 +40,7 @@ import {
  * page in it changes: after larger writes, small commits count many times their size. With smaller ones, a commit of 10,000 random keys
  * costs a third more processor time.
  */
-const WRITE_BYTES_MAX = 64 * 1024;
+export const WRITE_BYTES_MAX = 64 * 1024;
 /** Encoding yields to the event loop after this time: a commit of ten thousand puts takes 10 to 16 ms. */
 const ENCODE_MS_MAX = 1;
 /** Number of concurrent writes of data pages. */

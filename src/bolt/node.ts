@@ -176,7 +176,7 @@ export class Node implements TreePage {
     this.shrunk = true;
   }
 
-  insertChild(index: number, key: Uint8Array, child: Node): void {
+  insertChild(index: number, key: Uint8Array, child: number | Node): void {
     this.keys.splice(index, 0, key);
     this.children.splice(index, 0, child);
     this.size += ELEMENT_BYTES + key.length;
@@ -199,8 +199,7 @@ export class Node implements TreePage {
 
   /** Size up to which a node with such elements is not split. */
   sizeMaxFor(pageSize: number): number {
-    const isLarge = this.leaf && this.size - PAGE_HEADER_BYTES > (this.keys.length * pageSize) / 4;
-    return isLarge ? pageSize * LARGE_LEAF_PAGES : pageSize;
+    return this.leaf ? leafSizeMax(this.size, this.keys.length, pageSize) : pageSize;
   }
 
   /** Whether the node should be split for this page size. An element larger than the limit gets a leaf of its own. */
@@ -259,6 +258,11 @@ export class Node implements TreePage {
     }
     this.size += next.size - PAGE_HEADER_BYTES;
   }
+}
+
+/** The size limit of a leaf that has `count` elements in `size` bytes. */
+export function leafSizeMax(size: number, count: number, pageSize: number): number {
+  return size - PAGE_HEADER_BYTES > (count * pageSize) / 4 ? pageSize * LARGE_LEAF_PAGES : pageSize;
 }
 
 function copyOf(node: Node): Node {

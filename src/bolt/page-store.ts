@@ -18,6 +18,7 @@ import type { KeyPositionCache } from "../base/key-position-cache.js";
 import { BoltError } from "./errors.js";
 import { DEPTH_MAX } from "./format.js";
 import { damage, parseHeader, parsePage, type Page, type PageOrigin, type TreePage } from "./page.js";
+import { PageTable } from "./page-table.js";
 import { ReadAhead } from "./read-ahead.js";
 
 /** Limit of the pages that the clock's hand passes for one added page. */
@@ -30,8 +31,7 @@ export class PageStore {
   readonly pageSize: number;
   readonly #file: DiskFile;
   readonly #budgetBytes: number;
-  /** By id. An array, because ids are dense and this is the most frequent lookup of all. */
-  readonly #pages: (TreePage | undefined)[];
+  readonly #pages = new PageTable();
   /** Position of the clock's hand. */
   #hand = 0;
   #bytes = 0;
@@ -52,9 +52,6 @@ export class PageStore {
     this.pageSize = pageSize;
     this.highWater = highWater;
     this.#budgetBytes = budgetBytes;
-    // At its full size, because growing it step by step would block the event loop after a defragmentation.
-    // oxlint-disable-next-line unicorn/no-new-array -- `Array.from` takes more than twice as long
-    this.#pages = new Array<TreePage | undefined>(highWater).fill(undefined);
     this.#ahead = new ReadAhead(file, pageSize, false);
     this.#lentAhead = new ReadAhead(file, pageSize, true);
     this.#lentBytes = new Uint8Array(pageSize);
@@ -76,7 +73,7 @@ export class PageStore {
    * @throws BoltError for a damaged page, DiskError when it cannot be read
    */
   get(id: number): TreePage {
-    const page = this.#pages[id];
+    const page = this.#pages.get(id);
     if (page === undefined) return this.#load(id);
     page.recent = true;
     return page;
@@ -101,7 +98,7 @@ export class PageStore {
   lendChildOf(parent: TreePage, index: number): TreePage {
     const child = parent.childAt(index);
     if (typeof child !== "number") return child;
-    return this.#checked(parent, index, this.#pages[child] ?? this.#lend(child), child);
+    return this.#checked(parent, index, this.#pages.get(child) ?? this.#lend(child), child);
   }
 
   #checked(parent: TreePage, index: number, page: TreePage, id: number): TreePage {
@@ -126,7 +123,7 @@ export class PageStore {
 
   /** Returns the value of a key at its last known position, if that page is still cached and the key has not moved. */
   getAtKnownPosition(key: Uint8Array, number: number, positions: KeyPositionCache): Uint8Array | undefined {
-    const page = this.#pages[positions.pageOf(number)];
+    const page = this.#pages.get(positions.pageOf(number));
     if (page === undefined || !positions.isInPageObject(number, page.serial)) return undefined;
     const index = positions.indexOf(number);
     if (!page.hasKeyAt(index, key)) return undefined;
@@ -151,25 +148,25 @@ export class PageStore {
   /** Called when the page is durable in the file. */
   unpin(id: number): void {
     this.#dropAhead();
-    const page = this.#pages[id];
+    const page = this.#pages.get(id);
     if (page !== undefined) page.pinned = false;
   }
 
   /** Replaces a node with the page that was encoded from it. */
   replace(id: number, node: TreePage, page: Page): void {
-    if (this.#pages[id] !== node) return;
+    if (this.#pages.get(id) !== node) return;
     page.pinned = node.pinned;
     this.#put(id, page);
   }
 
   /** Evicts a durable page, unless its id refers to another page by now. */
   dropWritten(id: number, page: TreePage): void {
-    if (this.#pages[id] === page && !page.pinned) this.#drop(id, page);
+    if (this.#pages.get(id) === page && !page.pinned) this.#drop(id, page);
   }
 
   /** Evicts a page that will not be read again. */
   forget(id: number): void {
-    const page = this.#pages[id];
+    const page = this.#pages.get(id);
     if (page === undefined) return;
     invariant(!page.pinned, () => `page ${id} is evicted before it is durable`);
     this.#drop(id, page);
@@ -177,10 +174,9 @@ export class PageStore {
 
   #put(id: number, page: TreePage): void {
     const pages = this.#pages;
-    while (pages.length <= id) pages.push(undefined);
-    const old = pages[id];
+    const old = pages.get(id);
     if (old !== undefined) this.#bytes -= old.span * this.pageSize;
-    pages[id] = page;
+    pages.set(id, page);
     this.#bytes += page.span * this.pageSize;
     if (this.#bytes > this.#budgetBytes) this.#evict(id);
   }
@@ -189,9 +185,9 @@ export class PageStore {
   #evict(spared: number): void {
     const pages = this.#pages;
     for (let steps = EVICTION_STEPS_MAX; steps > 0 && this.#bytes > this.#budgetBytes; steps--) {
-      if (this.#hand >= pages.length) this.#hand = 0;
+      if (this.#hand >= pages.end) this.#hand = 0;
       const id = this.#hand++;
-      const page = pages[id];
+      const page = pages.get(id);
       if (page === undefined || page.pinned || id === spared) continue;
       if (page.recent) page.recent = false;
       else this.#drop(id, page);
@@ -199,7 +195,7 @@ export class PageStore {
   }
 
   #drop(id: number, page: TreePage): void {
-    this.#pages[id] = undefined;
+    this.#pages.set(id, undefined);
     this.#bytes -= page.span * this.pageSize;
   }
 
@@ -217,12 +213,14 @@ export class PageStore {
 
   /** Returns a page for a single traversal: from the cache if possible, without adding it. */
   #getPassing(id: number): TreePage {
-    const page = this.#pages[id];
+    const page = this.#pages.get(id);
     if (page !== undefined) return page;
     const origin = this.#mustBeInUse(id);
     this.#misses++;
     const bytes = this.#ahead.pageAt(origin, this.highWater) ?? readWhole(this.#file, origin, this.highWater);
-    return parsePage(origin, bytes, this.highWater);
+    const passed = parsePage(origin, bytes, this.highWater);
+    this.#ahead.noteRead(passed);
+    return passed;
   }
 
   #lend(id: number): TreePage {
@@ -233,8 +231,9 @@ export class PageStore {
       this.#lentAhead.pageAt(origin, this.highWater) ?? this.#readLent(origin),
       this.highWater,
     );
+    this.#lentAhead.noteRead(page);
     if (page.leaf) return page;
-    const branch = parsePage(origin, page.bytes.slice(), this.highWater);
+    const branch = page.copy();
     this.#put(id, branch);
     return branch;
   }

@@ -99,6 +99,11 @@ export class Page implements TreePage {
     this.count = readUint16LE(bytes, 10);
   }
 
+  /** The same page in bytes of its own. */
+  copy(): Page {
+    return new Page(this.bytes.slice(), this.id, this.span);
+  }
+
   search(key: Uint8Array): number {
     const bytes = this.bytes;
     const positionAt = this.leaf ? 4 : 0;

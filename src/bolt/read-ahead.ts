@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../base/bytes.js";
 import { DiskError, type DiskFile } from "../platform/disk.js";
-import { parseHeader, type PageOrigin } from "./page.js";
+import { parseHeader, type Page, type PageOrigin } from "./page.js";
 
 /** Number of pages read at once. */
 const AHEAD_PAGES = 64;
@@ -34,18 +34,21 @@ export class ReadAhead {
   pageAt(origin: PageOrigin, highWater: number): Uint8Array | undefined {
     const { id } = origin;
     const step = id - this.#last;
-    this.#last = id;
     if (id < this.#first || id >= this.#end) {
       if (step < 1 || step > STEP_MAX || !this.#read(id, highWater)) return undefined;
     }
     let span = this.#spanOf(origin, highWater);
-    this.#last = id + span - 1;
     // The end of the buffer may cut a page off: then the buffer is filled again, beginning with this page.
     const isCutOff = id + span > this.#end && id > this.#first && span <= AHEAD_PAGES;
     if (isCutOff && this.#read(id, highWater)) span = this.#spanOf(origin, highWater);
     if (id + span > this.#end) return undefined;
     const start = (id - this.#first) * this.#pageSize;
     return this.#bytes.subarray(start, start + span * this.#pageSize);
+  }
+
+  /** Called with each page, however it was read: the step to the next one begins after its overflow pages. */
+  noteRead({ id, span }: Page): void {
+    this.#last = id + span - 1;
   }
 
   drop(): void {

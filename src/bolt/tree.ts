@@ -14,20 +14,15 @@ export interface RebalanceContext {
   readonly fill: number;
   /** Frees the pages that a removed node replaced. */
   free(id: number, span: number): void;
-  /** Returns a checked child page of a branch. @param passing for a single traversal: the page is not cached */
-  childOf(parent: TreePage, index: number, passing?: boolean): TreePage;
+  /** Returns a checked child page of a branch. */
+  childOf(parent: TreePage, index: number): TreePage;
 }
 
 /** Returns the child of a branch as a node of this transaction: it is copied on the first change. */
-export function ownChild(
-  context: Pick<RebalanceContext, "childOf">,
-  parent: Node,
-  index: number,
-  passing = false,
-): Node {
+export function ownChild(context: Pick<RebalanceContext, "childOf">, parent: Node, index: number): Node {
   const child = parent.children[index]!;
   if (typeof child !== "number") return child;
-  const node = Node.from(context.childOf(parent, index, passing), child);
+  const node = Node.from(context.childOf(parent, index), child);
   parent.children[index] = node;
   return node;
 }

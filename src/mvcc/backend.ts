@@ -29,8 +29,9 @@ import {
   SLICE_MS_MAX,
 } from "../base/limits.js";
 import type { KeyPositionCache } from "../base/key-position-cache.js";
-import { bytesFromLatin1 } from "../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
 import { parentPath, type Clock, type Disk, type Log, type Timer } from "../platform/index.js";
+import { runInSlices } from "../platform/slices.js";
 import type {
   BoltBucket,
   BoltDatabase,
@@ -40,6 +41,7 @@ import type {
   PairVisitor,
   PruneAction,
 } from "./bolt-interface.js";
+import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
 import { type CopyUpdater, type DefragmentationLimits, writeDefragmentedCopy } from "./defragmentation.js";
 import { MissedChanges } from "./missed-changes.js";
 
@@ -106,6 +108,7 @@ export interface BackendSnapshot {
 const SEQUENTIAL_FILL = 0.9;
 /** Entries visited between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 256;
+const UNHASHED_META_KEYS: readonly string[] = ["consistent_index", "term"];
 
 export class Backend implements BucketWriter {
   readonly path: string;
@@ -248,7 +251,7 @@ export class Backend implements BucketWriter {
   }
 
   /**
-   * Visits the keys in `[from, to)` in order, and deletes some of them.
+   * Visits the keys in `[from, to)` in order, and deletes some of them. The bytes are valid only until `judge` returns.
    *
    * @returns the key at which the callback stopped the walk; undefined when it reached the end
    */
@@ -259,7 +262,7 @@ export class Backend implements BucketWriter {
     judge: (key: Uint8Array, value: Uint8Array) => PruneAction,
   ): Uint8Array | undefined {
     this.#assertUsable();
-    return this.#bucket(bucket)?.prune(from, to, (key, value) => {
+    return this.#bucket(bucket)?.pruneLent(from, to, (key, value) => {
       const verdict = judge(key, value);
       if (verdict === "delete") {
         this.#missed?.noteDelete(bucket, key);
@@ -417,13 +420,14 @@ export class Backend implements BucketWriter {
       let crc = 0;
       for (const name of read.buckets()) {
         crc = crc32c(crc, name);
-        const isMeta = sameText(name, BUCKETS.meta);
-        await visitInSlices(this.#d.clock, read.bucket(name)!, undefined, undefined, (key, value) => {
-          if (isMeta && (sameText(key, "consistent_index") || sameText(key, "term"))) return;
-          crc = crc32c(crc32c(crc, key), value);
+        const isMeta = latin1FromBytes(name) === BUCKETS.meta;
+        const steps = scanBucket(read.bucket(name)!, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+          if (isMeta && UNHASHED_META_KEYS.includes(latin1FromBytes(key, keyStart, keyEnd))) return;
+          crc = crc32cOfPair(crc, key, keyStart, keyEnd, value, valueStart, valueEnd);
         });
+        await runInSlices(steps, this.#d.clock);
       }
-      return crc;
+      return crc >>> 0;
     } finally {
       read.end();
     }
@@ -731,12 +735,6 @@ export async function visitInSlices(
     low = stoppedAt;
     await clock.yield();
   }
-}
-
-function sameText(bytes: Uint8Array, text: string): boolean {
-  if (bytes.length !== text.length) return false;
-  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== text.charCodeAt(i)) return false;
-  return true;
 }
 
 /** The same name as etcd's, so that the clean-up of both servers removes it. */

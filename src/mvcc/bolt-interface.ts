@@ -76,8 +76,11 @@ export interface BoltBucket {
   /** Puts a value of this size, which the caller writes within the same turn. */
   reserve(key: Uint8Array, size: number): Uint8Array;
   delete(key: Uint8Array): boolean;
-  /** Deletes some of the keys in `[from, to)`, in order; returns the key at which the callback stopped the walk. */
-  prune(
+  /**
+   * Deletes some of the keys in `[from, to)`, in order; returns the key at which the callback stopped the walk. The bytes are valid only until
+   * `judge` returns.
+   */
+  pruneLent(
     from: Uint8Array,
     to: Uint8Array | undefined,
     judge: (key: Uint8Array, value: Uint8Array) => PruneAction,

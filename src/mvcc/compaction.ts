@@ -18,10 +18,18 @@
  */
 import { crc32c } from "../base/crc32c.js";
 import { formatDuration } from "../base/go-duration.js";
-import { COMPACTION_BATCH_BYTES_MAX, COMPACTION_BATCH_MAX, COMPACTION_PAUSE_MS, SLICE_MS_MAX } from "../base/limits.js";
+import {
+  COMPACTION_BATCH_BYTES_MAX,
+  COMPACTION_BATCH_MAX,
+  COMPACTION_PAUSE_MS,
+  REQUEST_SLICE_MS,
+} from "../base/limits.js";
 import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
 import type { Clock, Log } from "../platform/index.js";
-import { BUCKETS, visitInSlices, type Backend } from "./backend.js";
+import { runInSlices } from "../platform/slices.js";
+import { BUCKETS, type Backend } from "./backend.js";
+import type { PairVisitor } from "./bolt-interface.js";
+import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
 import { compactedError, futureError, MvccError } from "./errors.js";
 import type { KeyIndex } from "./key-index.js";
 import {
@@ -189,9 +197,7 @@ export class Compactor {
     try {
       const hasher = new KeyValueHasher(compactRevision, revision, await kept!);
       const bucket = read.bucket(KEY_BUCKET_NAME)!;
-      await visitInSlices(this.#d.clock, bucket, undefined, mainRevisionBytes(revision + 1), (key, value) =>
-        hasher.add(key, value),
-      );
+      await runInSlices(scanBucket(bucket, hasher.add), this.#d.clock);
       return { hash: hasher.hash, compactRevision, currentRevision };
     } finally {
       read.end();
@@ -257,7 +263,7 @@ export class Compactor {
       seen++;
       this.#seen++;
       bytes += value.length;
-      hasher.add(key, value);
+      hasher.add(key, 0, key.length, value, 0, value.length);
       return keep.has(mainOf(key), subOf(key)) ? "keep" : "delete";
     });
   }
@@ -303,7 +309,7 @@ export class Compactor {
     while (low !== undefined) {
       const began = clock.now();
       do low = slice(low);
-      while (low !== undefined && clock.now() - began < SLICE_MS_MAX / 2);
+      while (low !== undefined && clock.now() - began < REQUEST_SLICE_MS);
       if (low !== undefined) await clock.yield();
     }
   }
@@ -330,16 +336,18 @@ export class KeyValueHasher {
   }
 
   get hash(): number {
-    return this.#crc;
+    return this.#crc >>> 0;
   }
 
-  add(key: Uint8Array, value: Uint8Array): void {
-    const main = mainOf(key);
-    if (main > this.#revision) return;
+  /** Returns false for a revision after the last one of the hash. */
+  readonly add: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+    const main = mainOf(key, keyStart);
+    if (main > this.#revision) return false;
     if (main <= this.#compactRevision) {
-      if (this.#keep?.has(main, subOf(key)) === false) return;
-      if (main === this.#compactRevision && isTombstoneKey(key)) return;
+      if (this.#keep?.has(main, subOf(key, keyStart)) === false) return true;
+      if (main === this.#compactRevision && isTombstoneKey(key, keyStart, keyEnd)) return true;
     }
-    this.#crc = crc32c(crc32c(this.#crc, key), value);
-  }
+    this.#crc = crc32cOfPair(this.#crc, key, keyStart, keyEnd, value, valueStart, valueEnd);
+    return true;
+  };
 }

@@ -84,16 +84,16 @@ export function describeRevision(main: number, sub: number): string {
 }
 
 /**
- * A set of revisions: one bit for the first change of each transaction (the most frequent case), and a `Set` for the others.
+ * A set of revisions: one bit for the first change of each transaction (the most frequent case), and a `Map` of words of bits for the others.
  *
- * A `Set` that grows copies its content at once: with a million revisions that would block the event loop for 70 ms. Therefore each page of
+ * A `Map` that grows copies its content at once: with a million revisions that would block the event loop for 70 ms. Therefore each page of
  * main revisions has many small ones.
  */
 export class RevisionSet {
   /** By main revision: pages of bits, each allocated when its first bit is set. */
   readonly #firsts = new Map<number, Uint8Array>();
   /** In the same pages, by group. */
-  readonly #others = new Map<number, Map<number, Set<number>>>();
+  readonly #others = new Map<number, Map<number, Map<number, number>>>();
   #size = 0;
 
   get size(): number {
@@ -115,13 +115,17 @@ export class RevisionSet {
     if (groups === undefined) this.#others.set(page, (groups = new Map()));
     const number = groupOf(main, sub);
     let group = groups.get(number);
-    if (group === undefined) groups.set(number, (group = new Set()));
-    group.add(placeInGroup(main, sub));
+    if (group === undefined) groups.set(number, (group = new Map()));
+    const place = placeInGroup(main, sub);
+    group.set(place, (group.get(place) ?? 0) | bitOf(sub));
   }
 
   has(main: number, sub: number): boolean {
     const page = Math.floor(main / PAGE_REVISIONS);
-    if (sub > 0) return this.#others.get(page)?.get(groupOf(main, sub))?.has(placeInGroup(main, sub)) === true;
+    if (sub > 0) {
+      const word = this.#others.get(page)?.get(groupOf(main, sub))?.get(placeInGroup(main, sub)) ?? 0;
+      return (word & bitOf(sub)) !== 0;
+    }
     const at = main % PAGE_REVISIONS;
     const bits = this.#firsts.get(page);
     return bits !== undefined && (bits[at >>> 3]! & (1 << (at & 7))) !== 0;
@@ -139,6 +143,11 @@ function groupOf(main: number, sub: number): number {
   return Math.floor(sub / GROUP_SUBS) * GROUPS_PER_PAGE + Math.floor((main % PAGE_REVISIONS) / GROUP_MAINS);
 }
 
+/** The number of a revision's word within its group. */
 function placeInGroup(main: number, sub: number): number {
-  return (main % GROUP_MAINS) * GROUP_SUBS + (sub % GROUP_SUBS);
+  return ((main % GROUP_MAINS) * GROUP_SUBS + (sub % GROUP_SUBS)) >>> 5;
+}
+
+function bitOf(sub: number): number {
+  return 1 << (sub & 31);
 }

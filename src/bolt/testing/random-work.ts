@@ -112,7 +112,8 @@ function prune(bucket: Bucket, copy: ModelBucket, chance: Chance, from: string):
     .map(([key]) => key)
     .sort();
   let at = 0;
-  const stoppedAt = bucket.prune(bytesOf(from), to === undefined ? undefined : bytesOf(to), (key) => {
+  const method = left % 2 === 0 ? "prune" : "pruneLent";
+  const stoppedAt = bucket[method](bytesOf(from), to === undefined ? undefined : bytesOf(to), (key) => {
     if (textOf(key) !== expected[at])
       throw new Error(`the traversal from ${from} reached ${textOf(key)}, expected ${expected[at]}`);
     if (left-- === 0) return "stop";

@@ -62,7 +62,7 @@ class MemoryBucket implements BoltBucket {
     return present;
   }
 
-  prune(
+  pruneLent(
     from: Uint8Array,
     to: Uint8Array | undefined,
     judge: (key: Uint8Array, value: Uint8Array) => PruneAction,

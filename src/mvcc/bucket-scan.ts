@@ -1,0 +1,49 @@
+/** Reads a whole bucket for a checksum. No memory is allocated for its pages, so that the garbage collector has nothing to do. */
+import { EMPTY_BYTES } from "../base/bytes.js";
+import { crc32cSpan } from "../base/crc32c.js";
+import type { Steps } from "../base/steps.js";
+import { kibibytes } from "../base/units.js";
+import type { BoltBucket, PairVisitor } from "./bolt-interface.js";
+
+/** Limits of one step, which takes about a millisecond. */
+const STEP_PAIRS = 1_024;
+const STEP_BYTES = kibibytes(512);
+
+/** Visits the pairs of a pinned bucket in order, until `visit` returns false. The bytes are valid only until it returns. */
+export function* scanBucket(bucket: Pick<BoltBucket, "forEachLent">, visit: PairVisitor): Steps<void> {
+  for (let from = scanStep(bucket, EMPTY_BYTES, visit); from !== undefined; from = scanStep(bucket, from, visit)) yield;
+}
+
+/** Continues a checksum over a key and its value; the result is signed. In a page they are adjacent, which saves a call. */
+export function crc32cOfPair(
+  crc: number,
+  key: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  value: Uint8Array,
+  valueStart: number,
+  valueEnd: number,
+): number {
+  if (key === value && keyEnd === valueStart) return crc32cSpan(crc, key, keyStart, valueEnd);
+  return crc32cSpan(crc32cSpan(crc, key, keyStart, keyEnd), value, valueStart, valueEnd);
+}
+
+/** Returns the first key of the next step; undefined after the last one. */
+function scanStep(
+  bucket: Pick<BoltBucket, "forEachLent">,
+  from: Uint8Array,
+  visit: PairVisitor,
+): Uint8Array | undefined {
+  let pairs = 0;
+  let bytes = 0;
+  let next: Uint8Array | undefined;
+  bucket.forEachLent(from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+    if (pairs++ === STEP_PAIRS || bytes >= STEP_BYTES) {
+      next = key.slice(keyStart, keyEnd);
+      return false;
+    }
+    bytes += valueEnd - valueStart;
+    return visit(key, keyStart, keyEnd, value, valueStart, valueEnd);
+  });
+  return next;
+}

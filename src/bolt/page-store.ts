@@ -13,11 +13,10 @@
  */
 import type { DiskFile } from "../platform/disk.js";
 import { invariant } from "../base/errors.js";
-import { compareBytes } from "../base/bytes.js";
 import type { KeyPositionCache } from "../base/key-position-cache.js";
 import { BoltError } from "./errors.js";
 import { DEPTH_MAX } from "./format.js";
-import { damage, parseHeader, parsePage, type Page, type PageOrigin, type TreePage } from "./page.js";
+import { compareKeysAt, damage, parseHeader, parsePage, type Page, type PageOrigin, type TreePage } from "./page.js";
 import { PageTable } from "./page-table.js";
 import { ReadAhead } from "./read-ahead.js";
 
@@ -114,9 +113,9 @@ export class PageStore {
     const wrong = (detail: string): BoltError =>
       damage(this.#origin(id), "BOLT_PAGE_ORDER", 0, `${detail} given by the branch above`);
     if (count === 0) throw wrong("an empty page is not within the range of keys");
-    if (compareBytes(page.keyAt(0), parent.keyAt(index)) < 0) throw wrong("its first key is below the range of keys");
+    if (compareKeysAt(page, 0, parent, index) < 0) throw wrong("its first key is below the range of keys");
     if (index + 1 >= parent.count) return;
-    if (compareBytes(page.keyAt(count - 1), parent.keyAt(index + 1)) >= 0) {
+    if (compareKeysAt(page, count - 1, parent, index + 1) >= 0) {
       throw wrong("its last key is above the range of keys");
     }
   }

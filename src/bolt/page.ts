@@ -8,7 +8,7 @@
  * Keys and values are returned as views of the page's bytes. The bytes never change, so a view stays valid as long as it is
  * referenced; it keeps the whole page in memory.
  */
-import { isAllZero, readUint32LE } from "../base/bytes.js";
+import { compareBytes, isAllZero, readUint32LE } from "../base/bytes.js";
 import { BoltError, type BoltErrorCode } from "./errors.js";
 import {
   BUCKET_FLAG,
@@ -298,19 +298,49 @@ function checkOrder(origin: PageOrigin, page: Page): void {
     const size = readUint32LE(page.bytes, at + 4);
     const before = at - ELEMENT_BYTES;
     const startBefore = element - ELEMENT_BYTES + readUint32LE(page.bytes, before);
-    if (ascends(page.bytes, startBefore, readUint32LE(page.bytes, before + 4), start, size)) continue;
+    if (compareSpans(page.bytes, startBefore, readUint32LE(page.bytes, before + 4), page.bytes, start, size) < 0)
+      continue;
     const detail = `key ${index} of ${page.count} is not greater than the previous one`;
     throw damage(origin, "BOLT_PAGE_ORDER", start, detail);
   }
 }
 
-function ascends(bytes: Uint8Array, a: number, aSize: number, b: number, bSize: number): boolean {
+/** Compares a key of one page with a key of another. For encoded pages no views are created: a traversal does this twice for each leaf. */
+export function compareKeysAt(a: TreePage, aIndex: number, b: TreePage, bIndex: number): number {
+  if (!(a instanceof Page && b instanceof Page)) return compareBytes(a.keyAt(aIndex), b.keyAt(bIndex));
+  return compareSpans(
+    a.bytes,
+    keyStartAt(a, aIndex),
+    keySizeAt(a, aIndex),
+    b.bytes,
+    keyStartAt(b, bIndex),
+    keySizeAt(b, bIndex),
+  );
+}
+
+function keyStartAt({ bytes, leaf }: Page, index: number): number {
+  const element = PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
+  return element + readUint32LE(bytes, leaf ? element + 4 : element);
+}
+
+function keySizeAt({ bytes, leaf }: Page, index: number): number {
+  return readUint32LE(bytes, PAGE_HEADER_BYTES + index * ELEMENT_BYTES + (leaf ? 8 : 4));
+}
+
+function compareSpans(
+  a: Uint8Array,
+  aStart: number,
+  aSize: number,
+  b: Uint8Array,
+  bStart: number,
+  bSize: number,
+): number {
   const shared = aSize < bSize ? aSize : bSize;
   for (let i = 0; i < shared; i++) {
-    const difference = bytes[a + i]! - bytes[b + i]!;
-    if (difference !== 0) return difference < 0;
+    const difference = a[aStart + i]! - b[bStart + i]!;
+    if (difference !== 0) return difference;
   }
-  return aSize < bSize;
+  return aSize - bSize;
 }
 
 function checkChildren(origin: PageOrigin, page: Page, highWater: number): void {

@@ -398,7 +398,7 @@ test("a range is streamed in parts; sort orders and revision filters are rejecte
   assert.equal(await refused({ key: Buffer.alloc(0) }), "3 etcdserver: key is not provided");
 });
 
-test("a snapshot has etcd's part size, counts the remaining bytes and ends with its SHA-256", async (t) => {
+test("a snapshot has at most etcd's part size, counts the remaining bytes and ends with its SHA-256", async (t) => {
   const { client, member } = await callFixture(t);
   // Larger than the memory in which the messages are encoded, and without equal parts.
   member.database = Uint8Array.from({ length: 1_000_000 }, (_, i) => i ^ (i >>> 12));

@@ -1,5 +1,4 @@
 /** The Maintenance service. */
-import { SNAPSHOT_SLICE_BYTES } from "../base/limits.js";
 import type { Call, Handler } from "../grpc/handler.js";
 import { memberIdText } from "../membership/member.js";
 import {
@@ -26,7 +25,7 @@ import { checkAlarm } from "./checks.js";
 import { ApiError, withoutStatus } from "./errors.js";
 import { checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
 import { ServingState } from "./serving-state.js";
-import { snapshotMessages } from "./snapshot-messages.js";
+import { SNAPSHOT_CHUNK_BYTES, snapshotMessages } from "./snapshot-messages.js";
 
 export function maintenanceHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const { member, serving = new ServingState() } = dependencies;
@@ -133,5 +132,5 @@ async function moveLeader(member: MemberService, target: bigint, context: CallCo
 
 async function* snapshot({ member, clock }: ServiceDependencies, context: CallContext): AsyncGenerator<Uint8Array> {
   await requireAdminWithoutStatus(member, context);
-  yield* snapshotMessages(await member.snapshot(new Uint8Array(SNAPSHOT_SLICE_BYTES)), clock);
+  yield* snapshotMessages(await member.snapshot(new Uint8Array(SNAPSHOT_CHUNK_BYTES)), clock);
 }

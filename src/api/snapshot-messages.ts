@@ -1,5 +1,5 @@
 /**
- * The answer to `Maintenance.Snapshot`: `db` in messages of etcd's size, then its SHA-256.
+ * The answer to `Maintenance.Snapshot`: `db` in small messages, then its SHA-256.
  *
  * All messages are encoded in the same memory: new buffers for gigabytes would keep the garbage collector busy, whose
  * pauses grow with the number of keys.
@@ -13,8 +13,10 @@ import type { Clock } from "../platform/index.js";
 import { bytesFieldSize, varintSize, writeBytesField, writeVarint } from "../proto/fast/varint.js";
 import type { DatabaseStream } from "../server/contract.js";
 
-/** Bytes of `db` in one message, as in etcd. */
-const PIECE_BYTES = kibibytes(32);
+/** Bytes of `db` in one message. With etcd's 32 KiB a message is just above that size, which costs `etcdctl` a quarter more CPU time. */
+const PIECE_BYTES = kibibytes(31);
+/** Bytes of `db` that are read and hashed at once, in less than a millisecond. */
+export const SNAPSHOT_CHUNK_BYTES = 16 * PIECE_BYTES;
 /** Tags of `SnapshotResponse`. */
 const REMAINING_BYTES_TAG = 0x10;
 const BLOB_TAG = 0x1a;

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
 import { type MemberConfig, type Server, TestServers } from "../../test/support/servers.js";
-import { LoadGenerator } from "../load/generator.js";
 import { measureStart, versionCommands } from "../start-figures.js";
 import { type Cost, measureRestart, probedWalnut } from "./cost.js";
 import { measureLargeValues, type ValuesFigures } from "./large-values.js";
@@ -57,11 +56,10 @@ async function compareKill(report: Report): Promise<ScaleResults["kill"]> {
 }
 
 async function compareOn<Figures>(store: Store<Figures>, fraction: number, report: Report): Promise<Compared<Figures>> {
-  const generator = new LoadGenerator();
   return TestServers.with(async (testServers) => {
     const fill = (label: string, sizes: Sizes): Promise<MemberConfig> => {
       report(`${label}: filling the store`);
-      return fillStore(testServers, generator, store.writes(sizes), sizes);
+      return fillStore(testServers, store.writes(sizes), sizes);
     };
     const measure = async (
       label: string,
@@ -83,5 +81,5 @@ async function compareOn<Figures>(store: Store<Figures>, fraction: number, repor
     const filled = await fill(...full);
     const etcd = await measure(...full, reference(), await copyStore(testServers, filled));
     return { tenth, etcd, walnut: await measure(...full, probedWalnut(), filled) };
-  }).finally(() => generator.stop());
+  });
 }

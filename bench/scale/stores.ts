@@ -6,7 +6,7 @@ import { closeSync, cpSync, fsyncSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { walnut } from "../../test/support/binaries.js";
 import { filesBelow, type MemberConfig, type TestServers } from "../../test/support/servers.js";
-import type { LoadGenerator } from "../load/generator.js";
+import { LoadGenerator } from "../load/generator.js";
 import { keyOf, kvRequest } from "../load/requests.js";
 import { BENCH_FLAGS, runCalls } from "../load-runner.js";
 import { BATCH_PUTS, type ScenarioCall } from "../scenarios.js";
@@ -43,14 +43,18 @@ export function writesOfValues({ largeValues }: Sizes): Writes[] {
 /** Makes the writes on a new member, and stops it. */
 export async function fillStore(
   testServers: TestServers,
-  generator: LoadGenerator,
   writes: readonly Writes[],
   { snapshotCount }: Sizes,
 ): Promise<MemberConfig> {
   const memberConfig = await testServers.memberConfig();
   const server = await testServers.start(walnut(), memberConfig, { flags: BENCH_FLAGS, snapshotCount });
-  for (const [call, requests] of writes) {
-    await runCalls(generator, server, [call], { inFlight: IN_FLIGHT, seed: 1, until: { kind: "count", requests } });
+  const generator = new LoadGenerator();
+  try {
+    for (const [call, requests] of writes) {
+      await runCalls(generator, server, [call], { inFlight: IN_FLIGHT, seed: 1, until: { kind: "count", requests } });
+    }
+  } finally {
+    await generator.stop();
   }
   await server.stop();
   return memberConfig;

@@ -14,6 +14,8 @@ import { COUNT_OVERFLOW, PAGE_HEADER_BYTES, PageKind, readWide, SEAL_BYTES, writ
 import { damage, type PageOrigin } from "./page.js";
 
 const ID_BYTES = 8;
+/** Pages in one block of `#allocatedBy`: growing a single array for a large file would block the event loop. */
+const BLOCK_PAGES = 1_024;
 
 /** A set of page ids. */
 export class PageSet {
@@ -136,7 +138,7 @@ export class FreeList {
   readonly #listed: PageSet;
   readonly #pending = new Map<number, Pending>();
   /** The transaction that allocated each page since the file was opened: older readers cannot use the page. */
-  #allocatedBy = new Float64Array(0);
+  readonly #allocatedBy = new Map<number, Float64Array>();
   /** For each span: lower limit for the next search. Valid until pages are released. */
   readonly #searchFrom = new Map<number, number>();
 
@@ -182,12 +184,10 @@ export class FreeList {
 
   /** Records the transaction that allocated a page. */
   note(id: number, txid: number): void {
-    if (id >= this.#allocatedBy.length) {
-      const grown = new Float64Array(Math.max(id + 1, this.#allocatedBy.length * 2, 1024));
-      grown.set(this.#allocatedBy);
-      this.#allocatedBy = grown;
-    }
-    this.#allocatedBy[id] = txid;
+    const number = Math.floor(id / BLOCK_PAGES);
+    let block = this.#allocatedBy.get(number);
+    if (block === undefined) this.#allocatedBy.set(number, (block = new Float64Array(BLOCK_PAGES)));
+    block[id % BLOCK_PAGES] = txid;
   }
 
   /** Marks pages as unused from this transaction on. */
@@ -201,7 +201,7 @@ export class FreeList {
     for (let i = 0; i < span; i++) invariant(this.#listed.add(id + i), () => `page ${id + i} freed twice`);
     pending.ids.push(id);
     pending.spans.push(span);
-    pending.allocatedBy.push(id < this.#allocatedBy.length ? this.#allocatedBy[id]! : 0);
+    pending.allocatedBy.push(this.#allocatedBy.get(Math.floor(id / BLOCK_PAGES))?.[id % BLOCK_PAGES] ?? 0);
   }
 
   /**

@@ -69,6 +69,6 @@ export const GRPC_LIMITS: GrpcLimits = {
   queuedBytesMax: mebibytes(16),
   gatheredBytesMax: mebibytes(16),
   fieldBytesMax: mebibytes(32),
-  turnMs: SLICE_MS_MAX,
+  turnMs: SLICE_MS_MAX / 2, // applying entries and collecting garbage may follow in the same turn
   spareBytesMax: kibibytes(256),
 };

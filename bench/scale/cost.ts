@@ -4,6 +4,7 @@ import { type ServerBinary, walnut } from "../../test/support/binaries.js";
 import type { MemberConfig, Server, TestServers } from "../../test/support/servers.js";
 import { keyOf } from "../load/requests.js";
 import { BENCH_FLAGS } from "../load-runner.js";
+import { readIntoPageCache } from "../page-cache.js";
 import { PROBE_MARK, type ProbeLine } from "../probe-line.js";
 import { cpuSeconds } from "../process-stats.js";
 
@@ -31,12 +32,13 @@ export function probedWalnut(): ServerBinary {
   return walnut(["--import", new URL(`../stall-probe.js?interval=${PROBE_LINE_MS}`, import.meta.url).href]);
 }
 
-/** Starts a server. The cost is that until it has answered a linearizable read. */
+/** Starts a server with its files in the page cache. The cost is that until it has answered a linearizable read. */
 export async function measureRestart(
   testServers: TestServers,
   binary: ServerBinary,
   memberConfig: MemberConfig,
 ): Promise<{ readonly server: Server; readonly restart: Cost }> {
+  readIntoPageCache(memberConfig.dataDir);
   const began = performance.now();
   const server = await testServers.start(binary, memberConfig, { flags: BENCH_FLAGS, readyWithinMs: DEADLINE_MS });
   await server.client.revision();

@@ -251,7 +251,10 @@ export class Bucket implements CursorTarget {
     if (cursor.seek(from)) while (cursor.visitPage(visit));
   }
 
-  /** The same for callers that copy what they need: the bytes are valid only until `visit` returns. All leaves are read into one buffer. */
+  /**
+   * The same for callers that copy what they need: the bytes are valid only until `visit` returns. All leaves are read into one buffer. For a
+   * leaf from the file, `visit` is given the whole page, including its header.
+   */
   forEachLent(from: Uint8Array, visit: PairVisitor): void {
     const cursor = new Cursor(this, "lent");
     if (cursor.seek(from)) while (cursor.visitPage(visit));

@@ -1,11 +1,11 @@
 /** Applies random operations to one file, with Walnut and bbolt in turn; each must read what the other wrote. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeClock, NodeDisk } from "../../platform/node/index.js";
 import { silentLog } from "../../platform/log.js";
-import { checkBolt, openBolt, type Bucket, type WriteTransaction } from "../index.js";
+import { checkBolt, compactBolt, openBolt, type Bucket, type WriteTransaction } from "../index.js";
 import { dumpLinesOf } from "./dump-lines.js";
 import type { GoTool } from "./go-bolt.js";
 import { Chance } from "./random-work.js";
@@ -21,7 +21,8 @@ export interface DifferentialCounts {
 }
 
 /**
- * Uses one file for several rounds; in each one a random side makes the changes, and both must then read the same.
+ * Uses one file for several rounds; in each one a random side makes the changes, and both must then read the same. Walnut
+ * defragments it in every third round.
  *
  * bbolt 1.3 loses pages when it deletes a bucket that the transaction has changed: its own check then reports them as "unreachable
  * unfreed". Both checks must report the same pages, and Walnut must not lose any itself.
@@ -58,6 +59,12 @@ export async function runDifferential(tool: GoTool, seed: number, rounds: number
           lost.every((page) => before.has(page)),
           `seed ${seed} round ${round}: pages lost by Walnut`,
         );
+      if (round % 3 === 1) {
+        await defragment(file);
+        assert.deepEqual(tool.dump(file), theirs, `seed ${seed} round ${round}: defragmented`);
+        assert.deepEqual(tool.check(file), [], `seed ${seed} round ${round}: bbolt's check of the defragmented file`);
+        lost = [];
+      }
       counts.rounds++;
       counts.keysCompared += ours.length;
     }
@@ -120,6 +127,16 @@ async function applyLines(file: string, lines: readonly string[], pageSize: numb
   } finally {
     await db.close();
   }
+}
+
+async function defragment(file: string): Promise<void> {
+  const db = await openBolt(dependencies, file, { readOnly: true });
+  try {
+    await compactBolt(db.beginRead(), dependencies, `${file}.new`);
+  } finally {
+    await db.close();
+  }
+  renameSync(`${file}.new`, file);
 }
 
 /** Returns the pages that are neither in use nor free; any other problem fails the test. */

@@ -37,7 +37,7 @@ export interface LogHistory {
   readonly hardState: HardState;
   /** The entries, in order. */
   readonly ranges: readonly IndexRange[];
-  /** Last entry, or the snapshot after it. */
+  /** Last entry, or the committed snapshot after it. */
   readonly lastIndex: number;
   /** The recorded snapshots up to the commit index, in log order: only these may be loaded. */
   readonly snapshots: readonly WalSnapshot[];
@@ -188,6 +188,8 @@ export class HistorySink implements RecordSink {
   #last: number;
   #lastTerm = 0;
   #state: HardState | undefined;
+  /** A leader's snapshot whose hard state has not followed yet. After a crash between the two, the member continues without it. */
+  #received: WalSnapshot | undefined;
   #restoredAt = 0;
   #afterDamage = false;
 
@@ -204,6 +206,8 @@ export class HistorySink implements RecordSink {
     start: number,
     end: number,
   ): string | undefined {
+    if (this.#received !== undefined && index > this.#received.index) this.#installReceived();
+    this.#received = undefined;
     if (this.#afterDamage) this.#resume(term);
     this.#ranges.add(index);
     if (term !== this.#lastTerm || index !== this.#last + 1) this.#terms.set(index, term);
@@ -216,6 +220,7 @@ export class HistorySink implements RecordSink {
 
   state(state: HardState): void {
     this.#state = state;
+    if (this.#received !== undefined && state.commit >= this.#received.index) this.#installReceived();
     // Elections begin at term 2. Only `snapshot restore` writes a vote of term 1.
     if (state.term === 1 && state.vote !== 0n) this.#restoredAt = state.commit;
   }
@@ -225,20 +230,37 @@ export class HistorySink implements RecordSink {
   }
 
   snapshot(snapshot: WalSnapshot): void {
-    const { index, term } = snapshot;
+    const { index } = snapshot;
     this.#snapshots.push(snapshot);
+    if (this.#contradicts(snapshot)) {
+      // As when the log is opened: the entries after a wrong one can never be committed.
+      this.#ranges.dropAfter(index);
+      this.#last = index;
+      this.#lastTerm = this.#terms.at(index)!;
+    } else if (index <= this.#last) return;
+    this.#received = snapshot;
+    if (this.#afterDamage || index <= (this.#state?.commit ?? 0)) this.#installReceived();
+  }
+
+  #contradicts({ index, term }: WalSnapshot): boolean {
     const known = index > 0 && index <= this.#last ? this.#terms.at(index) : undefined;
-    const isReset = known !== undefined && known !== term;
-    if (!isReset && index <= this.#last) return;
-    // A leader's snapshot. If it contradicts an entry, the entries before it may be wrong, too.
-    if (isReset) this.#ranges.dropAfter(-1);
-    this.#terms.set(index, term);
-    this.#last = index;
-    this.#lastTerm = term;
+    return known !== undefined && known !== term;
+  }
+
+  #installReceived(): void {
+    const snapshot = this.#received;
+    if (snapshot === undefined) return;
+    this.#received = undefined;
+    // If it contradicts an entry, the entries before it may be wrong, too.
+    if (this.#contradicts(snapshot)) this.#ranges.dropAfter(-1);
+    this.#terms.set(snapshot.index, snapshot.term);
+    this.#last = snapshot.index;
+    this.#lastTerm = snapshot.term;
   }
 
   /** A part of the log could not be read. */
   damage(): void {
+    this.#installReceived(); // its hard state may be in that part
     this.#afterDamage = true;
   }
 

@@ -18,7 +18,8 @@ export interface SorterLimits {
   readonly runBytes: number;
 }
 
-const LIMITS: SorterLimits = { collectedBytes: mebibytes(16), runBytes: mebibytes(64) };
+/** `diff` has two sorters, and stays below 300 MB. */
+const LIMITS: SorterLimits = { collectedBytes: mebibytes(16), runBytes: mebibytes(24) };
 /** Numbers of each collected version. */
 const NUMBERS = 6;
 /** Few, so that a batch is no longer in use when the garbage collector runs, which would have to copy it. */

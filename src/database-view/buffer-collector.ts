@@ -39,6 +39,8 @@ export class BufferCollector {
 
 /** Node has the function only in contexts that are created after the flag was set. */
 function collectorOfNode(): Collect {
+  // Batches survive a collection, so V8 would allocate later ones as old objects, which these collections do not free.
+  setFlagsFromString("--no-allocation-site-pretenuring");
   setFlagsFromString("--expose-gc");
   return runInNewContext("gc") as Collect;
 }

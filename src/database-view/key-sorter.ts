@@ -1,7 +1,7 @@
 /**
  * Brings the keys of a database, which stores them in the order of their revisions, into the order of the keys, with bounded memory.
  *
- * Versions are collected until their keys take 16 MiB, sorted, and packed into a run (`key-run.ts`). When the runs take more than 64 MiB they
+ * Versions are collected until their keys take 16 MiB, sorted, and packed into a run (`key-run.ts`). When the runs take more than 24 MiB they
  * move to a temporary file. At the end the runs are merged.
  */
 import { mebibytes } from "../base/units.js";

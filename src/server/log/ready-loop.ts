@@ -32,6 +32,7 @@ import {
 import type { SnapshotStore } from "../../snap/index.js";
 import type { WalWriter } from "../../wal/index.js";
 import type { Peers } from "../../membership/peer-transport.js";
+import { logReceivedSnapshot } from "./received-snapshot.js";
 
 /** Entries applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
@@ -195,15 +196,16 @@ export class ReadyLoop {
    */
   async #install(message: Message, snapshot: Snapshot, before: Promise<void> | undefined): Promise<void> {
     const { wal, storage, snapshots } = this.#dependencies;
-    const { index, term, confState } = snapshot.metadata;
+    const { metadata } = snapshot;
     const hardState = hardStateOf(message);
     await before; //                                              earlier writes first
     await this.#events.beforeSnapshot();
     if (this.#stopped) return;
-    await snapshots.save(snapshot); //                            the file ...
-    await wal.saveSnapshot({ index, term, confState }); //        ... the log record that refers to it ...
-    await wal.save(hardState, message.entries); //                ... the hard state that makes it valid ...
-    await wal.sync(); //                                          ... a changed commit index alone is not synced
+    await snapshots.save(snapshot); //                            the file, before the record that refers to it
+    await wal.sync(); //                                          earlier saves complete, so `storage` has the log's hard state
+    if (this.#stopped) return;
+    const logged = storage.initialState().hardState;
+    await logReceivedSnapshot(wal, logged, { metadata, hardState: hardState ?? logged, entries: message.entries });
     if (this.#stopped) return;
     storage.applySnapshot(snapshot);
     if (hardState !== undefined) {
@@ -211,7 +213,7 @@ export class ReadyLoop {
       this.#events.onHardState(hardState);
     }
     storage.append(message.entries);
-    wal.releaseTo(index); //                                      only now may older segments be deleted
+    wal.releaseTo(metadata.index); //                             only now may older segments be deleted
     await this.#allApplied(); //                                  entries handed out before are older than the snapshot
     if (this.#stopped) return;
     await this.#events.installSnapshot(snapshot);

@@ -147,6 +147,11 @@ export class Oracle {
     this.#witness.onDatabaseOpen(machine, consistentIndex);
   }
 
+  /** Called when a start applies the log again. A crash must never make that necessary: etcd cannot, and the log may be deleted. */
+  onDatabaseRebuilt({ name, damaged }: Machine): void {
+    if (damaged === undefined) this.#break("db-covers-snapshot", `${name} begins with a db older than its snapshot`);
+  }
+
   /** @param line raft's log message at its start */
   onRaftBegins(machine: Machine, line: string): void {
     this.onReload(machine);

@@ -477,6 +477,7 @@ class SeedRun {
     if (message === "applied snapshot" && machine.process !== undefined) this.#onInstalled(machine, machine.process);
     if (message === "recovered v3 backend")
       this.#oracle.onDatabaseOpen(machine, Number(fields?.["consistent-index"] ?? 0));
+    else if (message.startsWith("db is missing or older")) this.#oracle.onDatabaseRebuilt(machine);
     else if (fields?.["logger"] === "raft" && message.startsWith("newRaft "))
       this.#oracle.onRaftBegins(machine, message);
   }

@@ -1,10 +1,10 @@
 /** The members of a cluster, by the 16 bits of their ID that a request ID has: from the newest `.snap` file, and from the log while it is read. */
 import { CodedError } from "../base/errors.js";
-import { decodeAttributes, decodeChangeContext, memberIdText } from "../membership/member.js";
+import { publishedAttributes } from "../membership/logged-members.js";
+import { decodeChangeContext, memberIdText } from "../membership/member.js";
 import { joinPath, parentPath, type Disk, type Log } from "../platform/index.js";
-import { RequestField, type EntryParts } from "../proto/entry-parts.js";
+import type { EntryParts } from "../proto/entry-parts.js";
 import { ConfChangeType, decodeConfChange } from "../proto/raft.js";
-import { decodeRaftRequest } from "../proto/raft-request.js";
 import { decodeV2Store, SnapshotStore } from "../snap/index.js";
 
 interface Named {
@@ -81,24 +81,9 @@ export class MemberNames {
   }
 
   /** Follows a request, if it is of a kind that publishes a member's attributes. @param parts its parts, which are in `bytes` */
-  onRequest({ kind }: EntryParts, bytes: Uint8Array, from: number, to: number): void {
-    if (kind !== RequestField.clusterMemberAttrSet && kind !== RequestField.v2) return;
-    try {
-      const decoded = decodeRaftRequest(bytes.slice(from, to));
-      if (decoded.kind === "v2") this.#onV2Request(decoded.request);
-      else if (decoded.request.clusterMemberAttrSet !== undefined) {
-        const { memberID, memberAttributes } = decoded.request.clusterMemberAttrSet;
-        this.add(memberID, memberAttributes?.name ?? "");
-      }
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-    }
-  }
-
-  /** In this form etcd up to 3.5 publishes the attributes. */
-  #onV2Request({ path, val }: { readonly path: string; readonly val: string }): void {
-    const id = /^\/0\/members\/([0-9a-f]+)\/attributes$/.exec(path)?.[1];
-    if (id !== undefined) this.add(BigInt(`0x${id}`), decodeAttributes(val).name);
+  onRequest(parts: EntryParts, bytes: Uint8Array, from: number, to: number): void {
+    const published = publishedAttributes(parts, bytes, from, to);
+    if (published !== undefined) this.add(published.id, published.name);
   }
 }
 

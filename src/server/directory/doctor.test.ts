@@ -2,6 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
+import { encodeChangeContext } from "../../membership/member.js";
+import { ConfChangeType, encodeConfChange, EntryType } from "../../proto/raft.js";
+import { encodeWalMetadata } from "../../proto/wal.js";
+import { createWal } from "../../wal/index.js";
+import { encodeMembershipUpdate } from "../log/membership-requests.js";
+import { waysOut } from "./ways-out.js";
 import { readDirectory, type DirectoryFacts } from "./read-directory.js";
 import { judge, type Verdict, type VerdictKind } from "./judge.js";
 import { completeRepair, repairDirectory } from "./repair.js";
@@ -205,6 +211,52 @@ for (const [name, [damage, code, kind, lostKeys]] of Object.entries(CASES)) {
     await stopMember(running);
   });
 }
+
+test("a damaged db beside a log that was cut off: the possible loss is stated before the repair, and not after it", async () => {
+  const { disk } = await usedDirectory();
+  const last = (await segmentsOf(disk)).at(-1)!;
+  const bytes = disk.readAll(last);
+  disk.writeAll(last, bytes.slice(0, bytes.findLastIndex((byte) => byte !== 0) - 2));
+  disk.writeAll(DB, new Uint8Array(9000).fill(7));
+  const { facts, verdict } = await examine(disk);
+  assert.equal(verdict.kind, "lossy");
+  await repairDirectory(worldOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
+  assert.equal((await examine(disk)).verdict.kind, "repairable");
+});
+
+test("without db and snapshots, the commands for a member of a cluster have the URLs from its log", async () => {
+  const disk = new SimDisk();
+  const ids = [1n, 2n, 3n];
+  const additions = ids.map((id) => {
+    const member = { id, name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: false };
+    const context = encodeChangeContext({ member, isPromote: false });
+    const data = encodeConfChange({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context });
+    return { type: EntryType.confChange, data };
+  });
+  const publications = ids.map((memberId) => {
+    const attributes = { name: `m${memberId}`, clientUrls: [`http://m${memberId}:2379`] };
+    const data = encodeMembershipUpdate(memberId, { kind: "attributes", memberId, attributes }, undefined);
+    return { type: EntryType.normal, data };
+  });
+  for (const folder of ["/data", DATA_DIR, `${DATA_DIR}/member`]) await disk.makeFolder(folder);
+  const wal = await createWal(worldOf(disk).platform, WAL, encodeWalMetadata({ nodeId: 1n, clusterId: 7n }), {
+    segmentBytes,
+  });
+  const entries = [...additions, ...publications].map((entry, i) => ({ ...entry, term: 2, index: i + 1 }));
+  await wal.save({ term: 2, vote: 0n, commit: 6 }, entries);
+  const confState = { voters: ids, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+  await wal.saveSnapshot({ index: 50, term: 2, confState }); // received from the leader
+  await wal.save({ term: 2, vote: 0n, commit: 50 }, []);
+  await wal.close();
+  const { facts, verdict } = await examine(disk);
+  const ways = waysOut(facts, verdict);
+  const endpoints = "--endpoints=http://m2:2379,http://m3:2379";
+  assert.deepEqual(ways[0]!.commands.slice(1), [
+    `walnut move-leader 2 ${endpoints}`,
+    `walnut move-leader 3 ${endpoints}`,
+  ]);
+  assert.equal(ways.at(-1)!.commands.at(-1), `walnut member add m1 --peer-urls=http://m1:2380 ${endpoints}`);
+});
 
 test("a repair that was interrupted before its last step is completed by the next one", async () => {
   const { disk, content } = await usedDirectory();

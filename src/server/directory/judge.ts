@@ -146,14 +146,19 @@ export function historyOf({ log, start }: DirectoryFacts): LogHistory | undefine
 }
 
 function countMembers(facts: DirectoryFacts): number {
-  const known = membersOf(facts).length;
+  const known = storedMembersOf(facts).length;
   if (known > 0) return known;
   const history = historyOf(facts);
   return history === undefined ? 0 : memberCountOf(history);
 }
 
-/** The members of the cluster according to `db`, or else to the newest snapshot. */
+/** The members of the cluster according to `db`, or else to the newest snapshot, or else to the log. */
 export function membersOf(facts: DirectoryFacts): readonly Member[] {
+  const stored = storedMembersOf(facts);
+  return stored.length > 0 ? stored : facts.loggedMembers;
+}
+
+function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
   const inDb = ownContentOf(facts)?.members ?? [];
   if (inDb.length > 0) return inDb;
   const { snapshots = [], unrecorded = [] } = facts.start ?? {};
@@ -167,7 +172,8 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   const isForeign = isDatabaseForeign(facts, refusal);
   const healedAt = memberCount > 1 ? end + 1 : undefined;
   if (start !== undefined && facts.log.state === "ok" && (isForeign || db.state === "damaged")) {
-    if (startsWithoutDb(facts))
+    // No other member can replace an entry that was cut off: a new log records that the loss was accepted.
+    if (startsWithoutDb(facts) && (memberCount > 1 || !isCutOff(facts)))
       return { from: "without-db", index: 0, reach: start.log.lastIndex, healedAt: undefined };
   }
   const states: { readonly from: Recovery["from"]; readonly index: number }[] = [];
@@ -226,9 +232,13 @@ function ownSnapshots(facts: DirectoryFacts): number[] {
 function findUnnoticedLoss(facts: DirectoryFacts, memberCount: number): Loss | null {
   if (facts.start === undefined || memberCount > 1) return null;
   const { lastIndex, damagedTail } = facts.start.log;
-  // A crash leaves the zeros that were written in advance. Only somebody else makes the file shorter.
-  if (damagedTail?.kind !== "cut-record" || ownContentOf(facts)?.isComplete === true) return null;
-  return { entries: null, reason: `${damagedTail.segment} was cut off in the middle of the entry after ${lastIndex}` };
+  if (!isCutOff(facts) || ownContentOf(facts)?.isComplete === true) return null;
+  return { entries: null, reason: `${damagedTail!.segment} was cut off in the middle of the entry after ${lastIndex}` };
+}
+
+/** Whether the log's file ends within a record. A crash leaves the zeros that were written in advance, so the file was truncated later. */
+function isCutOff({ start }: DirectoryFacts): boolean {
+  return start?.log.damagedTail?.kind === "cut-record";
 }
 
 function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberCount: number): Loss | null {
@@ -253,7 +263,7 @@ function isEndKnown(facts: DirectoryFacts): boolean {
   const content = ownContentOf(facts);
   if (content?.isComplete === true) return true;
   const history = historyOf(facts);
-  if (history === undefined || history.endsInDamage) return false;
+  if (history === undefined || history.endsInDamage || isCutOff(facts)) return false;
   return (content?.facts.consistentIndex ?? 0) <= history.lastIndex;
 }
 

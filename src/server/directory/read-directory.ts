@@ -9,17 +9,18 @@ import {
   type Disk,
   type Platform,
 } from "../../platform/index.js";
-import { memberIdText } from "../../membership/member.js";
+import { memberIdText, type Member } from "../../membership/member.js";
 import { parseSnapshotName } from "../../snap/format.js";
 import { SnapshotError, SnapshotStore } from "../../snap/index.js";
 import { readHistory, salvageHistory, type LogDamage, type LogHistory } from "../../wal/history.js";
-import { walExists, WalError } from "../../wal/index.js";
+import { walExists, WalError, type ScanOptions } from "../../wal/index.js";
 import { readDamagedEnd } from "../start/damaged-end.js";
 import { memberIds } from "../start/force-new-cluster.js";
 import { layoutOf, type Layout } from "../start/layout.js";
 import { gatherStartFacts } from "../start/start-facts.js";
-import { compareMembers, type StartFacts } from "../start/start-plan.js";
+import { compareMembers, loggedMemberIds, type StartFacts } from "../start/start-plan.js";
 import { readDatabase, type DatabaseReading, type Refusal } from "./read-database.js";
+import { readLoggedMembers } from "./read-members.js";
 
 /** The state of the log. A corrupted one is described by what is left of it. */
 export type LogReading =
@@ -58,6 +59,8 @@ export interface DirectoryFacts {
   readonly hasLogFolder: boolean;
   readonly snapshots: readonly SnapshotReading[];
   readonly db: DatabaseReading;
+  /** The members according to the log. Read only for a cluster whose members are in no other file. */
+  readonly loggedMembers: readonly Member[];
   /** What a start decides with; undefined when it fails before. */
   readonly start: StartFacts | undefined;
   /** An unreadable file `damaged-end`. */
@@ -92,10 +95,16 @@ export async function readDirectory(
   const directory = await findDirectory(disk, path, walDir);
   const layout = layoutOf(directory, walDir);
   const db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
-  const log = await readLog(platform, layout.walDir, segmentBytes, (done, total) => onProgress?.("log", done, total));
+  const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
+  const log = await readLog(platform, layout.walDir, segmentBytes, report);
   const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
   const start =
     log.state === "missing" ? undefined : await gatherStartFacts(platform, layout, log.history, content?.facts);
+  const whole = log.state === "ok" ? log.salvage : start?.facts.log;
+  const loggedMembers =
+    whole !== undefined && hasMembersOnlyInLog(whole, start!.facts)
+      ? await readLoggedMembers(platform, layout.walDir, whole, { onProgress: report })
+      : [];
   return {
     directory,
     walDir,
@@ -104,9 +113,15 @@ export async function readDirectory(
     hasLogFolder: (await disk.stat(layout.walDir)) !== undefined,
     snapshots: await readSnapshots(platform, layout.snapDir, log.state === "missing" ? undefined : log.history),
     db,
+    loggedMembers,
     start: start?.facts,
     marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
   };
+}
+
+function hasMembersOnlyInLog(log: LogHistory, { snapshots, db }: StartFacts): boolean {
+  const ids = loggedMemberIds(log).map(memberIdText);
+  return ids.length > 1 && snapshots.length === 0 && !ids.some((id) => db?.members.includes(id));
 }
 
 async function findDirectory(disk: Disk, path: string, walDir: string | undefined): Promise<string> {
@@ -120,15 +135,15 @@ async function findDirectory(disk: Disk, path: string, walDir: string | undefine
   );
 }
 
+type OnLogProgress = NonNullable<ScanOptions["onProgress"]>;
+
 async function readLog(
   platform: Pick<Platform, "disk" | "clock">,
   folder: string,
   segmentBytes: number | undefined,
-  onProgress: (done: number, total: number) => void,
+  report: OnLogProgress,
 ): Promise<LogReading> {
   if (!(await walExists(platform.disk, folder))) return { state: "missing" };
-  const report = (progress: { readonly bytesRead: number; readonly bytesTotal: number }): void =>
-    onProgress(progress.bytesRead, progress.bytesTotal);
   try {
     const history = await readHistory(platform, folder, { segmentBytes, onProgress: report });
     const hasGap = history.segments.length < history.allSegments.length;

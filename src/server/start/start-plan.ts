@@ -155,10 +155,15 @@ export function isLogOfAnother({ log, snapshots, unrecorded }: StartFacts): bool
 }
 
 /** Number of members according to the log. */
-export function memberCountOf({ snapshots, changes }: LogHistory): number {
+export function memberCountOf(log: LogHistory): number {
+  return loggedMemberIds(log).length;
+}
+
+/** The members according to the log. */
+export function loggedMemberIds({ snapshots, changes }: LogHistory): bigint[] {
   const newest = snapshots.findLast(({ confState }) => confState !== undefined);
   const later = changes.filter(({ index }) => index > (newest?.index ?? 0));
-  return memberIds(newest?.confState, later).length;
+  return memberIds(newest?.confState, later);
 }
 
 /** Whether the log has a record of the snapshot: only then it may be loaded. */

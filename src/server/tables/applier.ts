@@ -59,13 +59,13 @@ import {
 import type { V2Request } from "../../proto/v2-request.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome } from "./outcome.js";
+import { ATTRIBUTES_PATH } from "../../membership/logged-members.js";
 import { CONF_STATE_KEY, CONSISTENT_INDEX_KEY, META_BUCKET, TERM_KEY, type Progress } from "./progress.js";
 import { type AuthApplier, callerOf } from "./auth-applier.js";
 import { MemberError, RequestError } from "../errors.js";
 import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota } from "./quota.js";
 
 const CLUSTER_VERSION_PATH = "/0/version";
-const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
 export interface ApplierDependencies {
   readonly store: Store;

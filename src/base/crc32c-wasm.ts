@@ -13,6 +13,9 @@
  * tables, sixteen bytes per step. They are placed so that they end at the end of a step; zeros before a message have no effect
  * when the state is zero, and the state was folded into the message as well.
  *
+ * A long span that was copied, and so may be overwritten, is shortened first by a second function, `shorten`. The equation also holds for
+ * x^8 in place of x, which makes the distances whole bytes: folding needs no shifts then.
+ *
  * Layout of a memory: sixteen tables of 1 KiB (`tables`, made by `crc32c.ts`), 16 zeros, 64 bytes for the rest after folding, the bytes of the
  * owner, and 64 bytes that may be read past their end.
  */
@@ -46,8 +49,15 @@ const REST_VECTORS = 4;
 const REST_AT = TABLES * TABLE_BYTES + VECTOR_BYTES;
 const REST_BYTES = REST_VECTORS * VECTOR_BYTES;
 const BYTES_AT = REST_AT + REST_BYTES;
+/** The distances of `shorten` in bytes, and the largest one. */
+const DISTANCES = [154, 177, 183, 258, 290];
+const REACH = DISTANCES.at(-1)!;
+/** Shorter spans gain nothing by it. */
+const SHORTENED_BYTES_MIN = 3 * REACH;
+/** Number of zeros before a copied span, which `shorten` reads. */
+const SCRATCH_AT = Math.ceil(REACH / VECTOR_BYTES) * VECTOR_BYTES;
 /** Space for the owner in a memory of one page: spans are copied there in parts of this size. */
-export const SCRATCH_BYTES = PAGE_BYTES - BYTES_AT - REST_BYTES;
+export const SCRATCH_BYTES = PAGE_BYTES - BYTES_AT - REST_BYTES - SCRATCH_AT;
 
 /** Compiled once; undefined if WebAssembly is missing or not allowed. */
 let compiled: object | undefined;
@@ -62,10 +72,12 @@ export class WasmCrc32cMemory {
   /** The part of the memory for the owner. */
   readonly bytes: Uint8Array;
   readonly #run: Run;
+  readonly #shorten: Run;
 
-  private constructor({ buffer }: Memory, run: Run) {
+  private constructor({ buffer }: Memory, run: Run, shorten: Run) {
     this.bytes = new Uint8Array(buffer, BYTES_AT, buffer.byteLength - BYTES_AT - REST_BYTES);
     this.#run = run;
+    this.#shorten = shorten;
   }
 
   /**
@@ -81,7 +93,7 @@ export class WasmCrc32cMemory {
       const memory = new WebAssembly.Memory({ initial: Math.ceil((BYTES_AT + capacity + REST_BYTES) / PAGE_BYTES) });
       new Int32Array(memory.buffer, 0, TABLES * 256).set(tables);
       const { exports } = new WebAssembly.Instance(compiled, { [IMPORT]: { memory } });
-      return new WasmCrc32cMemory(memory, exports["crc"] as Run);
+      return new WasmCrc32cMemory(memory, exports["crc"] as Run, exports["shorten"] as Run);
     } catch {
       return undefined; // code generation may be forbidden, or memory too small: the tables are used instead
     }
@@ -91,24 +103,26 @@ export class WasmCrc32cMemory {
   crc32c(crc: number, start: number, end: number): number {
     return ~this.#run(~crc, BYTES_AT + start, BYTES_AT + end);
   }
+
+  /** The same for at most `SCRATCH_BYTES` of other memory. Overwrites `bytes` from `SCRATCH_AT` on; those before must be zero. */
+  crc32cOfCopy(crc: number, source: Uint8Array): number {
+    this.bytes.set(source, SCRATCH_AT);
+    const at = BYTES_AT + SCRATCH_AT;
+    const end = at + source.length;
+    if (source.length < SHORTENED_BYTES_MIN) return ~this.#run(~crc, at, end);
+    return ~this.#run(0, this.#shorten(~crc, at, end), end - REACH);
+  }
 }
 
 /** Creates the checksum function for bytes in other memory, or returns undefined without WebAssembly. */
 export function makeWasmCrc32c(tables: Int32Array): WasmCrc32c | undefined {
-  const memory = WasmCrc32cMemory.make(tables, SCRATCH_BYTES);
+  const memory = WasmCrc32cMemory.make(tables, SCRATCH_AT + SCRATCH_BYTES);
   if (memory === undefined) return undefined;
-  const scratch = memory.bytes;
   return (crc, bytes) => {
-    const { length } = bytes;
-    if (length <= SCRATCH_BYTES) {
-      scratch.set(bytes);
-      return memory.crc32c(crc, 0, length);
-    }
+    if (bytes.length <= SCRATCH_BYTES) return memory.crc32cOfCopy(crc, bytes);
     let chained = crc;
-    for (let at = 0; at < length; at += SCRATCH_BYTES) {
-      const piece = bytes.subarray(at, at + SCRATCH_BYTES);
-      scratch.set(piece);
-      chained = memory.crc32c(chained, 0, piece.length);
+    for (let at = 0; at < bytes.length; at += SCRATCH_BYTES) {
+      chained = memory.crc32cOfCopy(chained, bytes.subarray(at, at + SCRATCH_BYTES));
     }
     return chained;
   };
@@ -168,10 +182,43 @@ function moduleBytes(): Uint8Array {
     ...MAGIC_AND_VERSION,
     ...section(Section.type, [1, 0x60, 3, I32, I32, I32, 1, I32]),
     ...section(Section.import, [1, ...name(IMPORT), ...name("memory"), Kind.memory, 0, 1]), // of at least one page
-    ...section(Section.function, [1, 0]),
-    ...section(Section.export, [1, ...name("crc"), Kind.function, 0]),
-    ...section(Section.code, [1, ...sized([2, WORD_LOCALS, I32, VECTOR_LOCALS, V128, ...body(), Op.end])]),
+    ...section(Section.function, [2, 0, 0]),
+    ...section(Section.export, [2, ...name("crc"), Kind.function, 0, ...name("shorten"), Kind.function, 1]),
+    ...section(Section.code, [2, ...withLocals(body()), ...withLocals(shorten())]),
   ]);
+}
+
+const withLocals = (code: Code): Code => sized([2, WORD_LOCALS, I32, VECTOR_LOCALS, V128, ...code, Op.end]);
+/** Whether this many bytes are left. */
+const atLeast = (count: number): Code => [
+  ...add(get(Local.at), constant(count)),
+  ...get(Local.end),
+  Op.i32LessOrEqualUnsigned,
+];
+
+/**
+ * Replaces the state and the span by about `REACH` bytes with the same checksum, and returns their start. They end `REACH` bytes before the
+ * span did. `at` stays that far behind the current vector, because offsets cannot be negative.
+ */
+function shorten(): Code {
+  const read = (offset: number): Code => [...get(Local.at), ...Vector.load, ...unsigned(offset)];
+  const write = (offset: number, vector: Code): Code => [
+    ...get(Local.at),
+    ...vector,
+    ...Vector.store,
+    ...unsigned(offset),
+  ];
+  const folded = xorVectors(read(REACH), ...DISTANCES.map((distance) => read(REACH - distance)));
+  const advance = set(Local.at, add(get(Local.at), constant(VECTOR_BYTES)));
+  return [
+    ...write(0, xorVectors(read(0), [...zeroVector(), ...get(Local.crc), ...Vector.replaceI32, 0])),
+    ...set(Local.at, subtract(get(Local.at), constant(REACH))),
+    ...loopWhile(atLeast(2 * REACH + VECTOR_BYTES), [...write(REACH, folded), ...advance]),
+    ...set(Local.word, get(Local.at)),
+    // The last bytes must not be folded into each other: they move to places that were read for the last time.
+    ...loopWhile(atLeast(REACH + 1), [...write(0, folded), ...write(REACH, zeroVector()), ...advance]),
+    ...get(Local.word),
+  ];
 }
 
 function body(): Code {
@@ -179,11 +226,6 @@ function body(): Code {
   const oneByte = [
     ...set(Local.crc, xor(lookUp(0, byte, 0), shiftRight(get(Local.crc), 8))),
     ...set(Local.at, add(get(Local.at), constant(1))),
-  ];
-  const atLeast = (count: number): Code => [
-    ...add(get(Local.at), constant(count)),
-    ...get(Local.end),
-    Op.i32LessOrEqualUnsigned,
   ];
   return [
     ...when(atLeast(VECTOR_BYTES), [

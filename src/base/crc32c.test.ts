@@ -53,9 +53,9 @@ test("a checksum continued over parts equals the checksum of the whole", () => {
   );
 });
 
-test("tables, WebAssembly and the implementation chosen by size equal the reference for every length up to 1,100", () => {
+test("tables, WebAssembly and the implementation chosen by size equal the reference for every length up to 2,500", () => {
   let crc = 0;
-  for (let length = 0; length <= 1100; length++) {
+  for (let length = 0; length <= 2500; length++) {
     const start = (length * 7) % 64;
     const bytes = noise.subarray(start, start + length);
     const expected = bitwise(crc, bytes);

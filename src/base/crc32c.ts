@@ -120,7 +120,7 @@ function testedWasm(): WasmCrc32c | undefined {
 }
 
 function passesTest(implementation: Crc32c): boolean {
-  const probe = Uint8Array.from({ length: 300 }, (_, i) => (i * 7) & 0xff);
+  const probe = Uint8Array.from({ length: 900 }, (_, i) => (i * 7) & 0xff);
   const chained = implementation(crc32cPortable(0, probe.subarray(0, 9)), probe.subarray(9));
   return chained === crc32cPortable(0, probe);
 }

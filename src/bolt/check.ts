@@ -64,6 +64,7 @@ export interface CheckSource {
 const PROBLEMS_MAX = 1000;
 const SLICE_MS = SLICE_MS_MAX / 2;
 const PAGES_PER_LOOK = 16;
+const ROOM_PAGES = 16;
 
 /** Checks the whole file. Corruption is reported, not thrown; a disk error is thrown as `DiskError`. */
 export function checkFile(source: CheckSource, onProgress?: OnProgress): Promise<CheckedFile> {
@@ -77,6 +78,8 @@ class Walk {
   readonly #buckets: BucketFigures[] = [];
   readonly #used: PageSet;
   readonly #ahead: ReadAhead;
+  /** Buffer for a page that was not read ahead. */
+  readonly #room: Uint8Array;
   #read = 0;
   /** The clock is read again when this number of pages was read. */
   #nextLook = 0;
@@ -87,6 +90,7 @@ class Walk {
     this.#onProgress = onProgress;
     this.#used = new PageSet(source.meta.highWater);
     this.#ahead = new ReadAhead(source.file, source.meta.pageSize, true);
+    this.#room = new Uint8Array(ROOM_PAGES * source.meta.pageSize);
     this.#sliceBegan = source.clock.now();
   }
 
@@ -166,8 +170,9 @@ class Walk {
       throw damage(origin, "BOLT_PAGE_BOUNDS", 0, `a pointer outside the file's pages [2, ${highWater})`);
     }
     if (this.#used.has(origin.id)) throw damage(origin, "BOLT_PAGE_SHARED", 0, "the page is in use twice");
-    const bytes = this.#ahead.pageAt(origin, highWater) ?? readWhole(this.#source.file, origin, highWater);
+    const bytes = this.#ahead.pageAt(origin, highWater) ?? readWhole(this.#source.file, origin, highWater, this.#room);
     const page = parsePage(origin, bytes, highWater);
+    this.#ahead.noteRead(page);
     for (let i = 0; i < page.span; i++) {
       if (!this.#used.add(origin.id + i)) {
         throw damage({ ...origin, id: origin.id + i }, "BOLT_PAGE_SHARED", 0, "the page is in use twice");

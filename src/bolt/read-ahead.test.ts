@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimClock, SimDisk } from "../../sim/index.js";
 import { silentLog } from "../platform/log.js";
+import { checkFile } from "./check.js";
 import { openBolt } from "./index.js";
 import { PageStore } from "./page-store.js";
 import { bytesOf } from "./testing/model-bucket.js";
@@ -24,4 +25,8 @@ test("leaves of ten pages each are read ahead, several with one system call", as
   const pages = new PageStore(file, PATH, db.pageSize, db.pages.highWater, 0);
   for (let i = 10; i < LEAVES; i++) assert.deepEqual(pages.lendChildOf(root, i).keyAt(0), Uint8Array.of(i));
   assert.ok(reads.mock.callCount() < LEAVES / 4, `${reads.mock.callCount()} reads`);
+  reads.mock.resetCalls();
+  const { problems } = await checkFile({ file, path: PATH, clock: d.clock, meta: db.beginRead().state.meta });
+  assert.deepEqual(problems, []);
+  assert.ok(reads.mock.callCount() < LEAVES / 2, `${reads.mock.callCount()} reads for the check of the file`);
 });

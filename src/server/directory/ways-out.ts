@@ -43,9 +43,14 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
 function ownerWay({ directory, layout, walDir, hasLogFolder }: DirectoryFacts): WayOut {
   const paths = [layout.memberDir, ...(walDir === undefined || !hasLogFolder ? [] : [walDir])].map(shellWord).join(" ");
   return {
-    title: "As root, give the files to the owner of the directory",
+    title:
+      "As root, give the files to the owner of the directory. Only then can they be checked, and repaired if nothing is lost by it",
     loses: null,
-    commands: [`chown -R --reference=${shellWord(directory)} ${paths}`, `chmod -R u+rwX ${paths}`],
+    commands: [
+      `chown -R --reference=${shellWord(directory)} ${paths}`,
+      `chmod -R u+rwX ${paths}`,
+      `${doctorCommand({ dataDir: directory, walDir })} --fix`,
+    ],
   };
 }
 

@@ -7,6 +7,7 @@ import { BENCH_FLAGS } from "../load-runner.js";
 import { readIntoPageCache } from "../page-cache.js";
 import { PROBE_MARK, type ProbeLine } from "../probe-line.js";
 import { cpuSeconds } from "../process-stats.js";
+import { startIdleThread } from "./idle-thread.js";
 
 /** Time limit of a start or a call. */
 export const DEADLINE_MS = 600_000;
@@ -23,6 +24,8 @@ export interface Cost {
   readonly stallMs?: number;
   /** The most CPU time of one turn. A stall far above it means that the thread waited, for the disk or for a processor. */
   readonly turnCpuMs?: number;
+  /** The longest stall of an idle thread in another process meanwhile. */
+  readonly idleStallMs?: number;
   /** The slowest of the gets that were sent meanwhile. */
   readonly readMs?: number;
 }
@@ -48,14 +51,17 @@ export async function measureRestart(
 /** Runs a task. @param server etcd, or `probedWalnut` */
 export async function costOf(server: Server, task: () => Promise<unknown>): Promise<Cost> {
   if (server.binary.family !== "walnut") return timesOf(server, task);
+  const endIdleThread = await startIdleThread();
   const from = await nextProbeLine(server);
   const times = await timesOf(server, task);
   await nextProbeLine(server);
+  const idleStallMs = await endIdleThread();
   const lines = server.log.filter(isProbeLine).map(parseProbeLine);
   if (lines[0]!.at > from) throw new Error("lines of the probe were dropped from the log, so a stall may be missing");
   const during = lines.filter(({ at }) => at > from);
   return {
     ...times,
+    idleStallMs,
     stallMs: Math.max(...during.map(({ longestMs }) => longestMs)),
     turnCpuMs: Math.max(...during.map(({ ranMs }) => ranMs)),
   };

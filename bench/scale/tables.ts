@@ -29,7 +29,10 @@ export function scaleTables(results: ScaleResults, etcdName: string): string {
       ["lower is better", etcdName, "walnut"],
       rows.map((row) => comparisonCells(row, fraction)),
     ),
-    table(["Walnut's event loop, ms", "most CPU time in a turn", "longest stall"], tasks.flatMap(stallCells)),
+    table(
+      ["Walnut's event loop, ms", "stall of an idle thread", "most CPU time in a turn", "longest stall"],
+      tasks.flatMap(stallCells),
+    ),
     table(
       ["Walnut's CPU time per item, µs", "a tenth of the size", "full size", "growth"],
       tasks.map((task) => growthCells(task, fraction)),
@@ -111,9 +114,18 @@ function comparisonCells([title, etcd, walnut, target]: Row, fraction: number): 
   return [...figures, String(target), verdict(walnut <= target)];
 }
 
-function stallCells([title, , , { stallMs, turnCpuMs }]: Task): string[][] {
-  if (stallMs === undefined || turnCpuMs === undefined) return [];
-  return [[title, readable(turnCpuMs), readable(stallMs), String(STALL_MS_MAX), verdict(stallMs <= STALL_MS_MAX)]];
+function stallCells([title, , , { stallMs, turnCpuMs, idleStallMs }]: Task): string[][] {
+  if (stallMs === undefined || turnCpuMs === undefined || idleStallMs === undefined) return [];
+  return [
+    [
+      title,
+      readable(idleStallMs),
+      readable(turnCpuMs),
+      readable(stallMs),
+      String(STALL_MS_MAX),
+      verdict(stallMs <= STALL_MS_MAX),
+    ],
+  ];
 }
 
 function growthCells([title, items, tenth, full]: Task, fraction: number): string[] {

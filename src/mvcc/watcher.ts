@@ -31,6 +31,17 @@ export interface WatcherOptions {
   readonly reportsProgress: boolean;
 }
 
+export function equalOptions(a: WatcherOptions, b: WatcherOptions): boolean {
+  return (
+    a.startRevision === b.startRevision &&
+    a.withoutPuts === b.withoutPuts &&
+    a.withoutDeletes === b.withoutDeletes &&
+    a.withPrevious === b.withPrevious &&
+    a.inFragments === b.inFragments &&
+    a.reportsProgress === b.reportsProgress
+  );
+}
+
 export type WatcherState = "synced" | "delayed" | "unsynced" | "stalled" | "compacted" | "cancelled";
 
 /** Only `Watchers` changes the fields below `options`. */

@@ -254,7 +254,7 @@ export class ReadyLoop {
     if (this.#applying) return;
     const { clock } = this.#dependencies;
     let now = clock.now();
-    const until = now + SLICE_MS_MAX;
+    const until = now + SLICE_MS_MAX / 2; // reading requests takes the other half of a turn
     for (let message = this.#applyQueue[0]; message !== undefined; message = this.#applyQueue[0]) {
       while (this.#applyFrom < message.entries.length) {
         const pause = this.#events.pauseBeforeApply() ?? (now >= until ? clock.yield() : undefined);

@@ -23,6 +23,7 @@ import {
   type WatchLimits,
   type WatchReceiver,
 } from "../../mvcc/index.js";
+import { equalOptions, type WatcherOptions } from "../../mvcc/watcher.js";
 import type { Clock, Random, Timer } from "../../platform/index.js";
 import { BackgroundPacer } from "../../platform/background-pacer.js";
 import type { CallContext } from "../contract.js";
@@ -173,6 +174,8 @@ class Stream implements WatchStream, WatchReceiver {
   /** Watchers with events since the last tick, which need no progress notification now. */
   #hadEvents: Set<Watcher> | undefined;
   #isClosed = false;
+  /** Shared by watchers with equal options: the garbage collector copies all that thousands of new watchers keep. */
+  #lastOptions: WatcherOptions | undefined;
   /** Pending requests; the first one is running. */
   #waiting: (() => void | Promise<void>)[] = [];
 
@@ -237,7 +240,8 @@ class Stream implements WatchStream, WatchReceiver {
     if (watchId !== 0 && this.#byId.has(watchId)) {
       throw new WatchError("WATCH_ID_TAKEN", `watch ID ${watchId} is already in use in this stream`);
     }
-    return new Watcher(watchId === 0 ? this.#freeId() : watchId, span, this, request);
+    if (this.#lastOptions === undefined || !equalOptions(this.#lastOptions, request)) this.#lastOptions = request;
+    return new Watcher(watchId === 0 ? this.#freeId() : watchId, span, this, this.#lastOptions);
   }
 
   /** Runs the requests of a client in order, because each may have to wait for the permission check of the previous one. */

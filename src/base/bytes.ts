@@ -333,3 +333,11 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   }
   return whole;
 }
+
+/** A view of `bytes[start, end)` that is a plain Uint8Array, even of Node's Buffer. */
+export function plainView(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  if (start === end) return EMPTY_BYTES;
+  // Reading `buffer` calls into V8's runtime.
+  if (bytes.constructor === Uint8Array) return bytes.subarray(start, end);
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}

@@ -7,13 +7,15 @@
  * clears the slot immediately.
  *
  * Open addressing with linear probing; when a slot becomes free, later entries are moved into it, so that no deletion marks are needed. The table
- * doubles when half of it is used, and halves at an eighth.
+ * doubles when half of it is used, and halves at an eighth, down to `SLOTS_KEPT`.
  *
  * Invariant: between the home slot of a key and the slot in which it is there is no free one.
  */
 import { invariant } from "./errors.js";
 
 const SLOTS_MIN = 16;
+/** Calls end in batches: a smaller table would shrink and grow again for each. */
+const SLOTS_KEPT = 2_048;
 /** 2^32 divided by the golden ratio: distributes consecutive numbers, and numbers at equal distances. */
 const SPREAD = 0x9e37_79b1;
 
@@ -70,7 +72,7 @@ export class NumberTable<Value extends object> {
       if (keys[slot] !== key) continue;
       this.#closeGap(slot);
       this.#size--;
-      if (this.#size * 8 < keys.length && keys.length > SLOTS_MIN) this.#resize(keys.length / 2);
+      if (this.#size * 8 < keys.length && keys.length > SLOTS_KEPT) this.#resize(keys.length / 2);
       return value;
     }
   }

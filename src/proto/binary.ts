@@ -12,9 +12,10 @@
  *   codecs (`fast/`, `wal.ts`, `raft.ts`), which throw.
  */
 import { Arena } from "../base/arena.js";
-import { EMPTY_BYTES, WireError } from "../base/bytes.js";
+import { EMPTY_BYTES, plainView, WireError } from "../base/bytes.js";
 import { TXN_LEVELS_MAX } from "../base/limits.js";
 import { latin1FromBytes, textFromUtf8, utf8FromText } from "../base/text.js";
+import { bigintOf, requestIdOf } from "./request-id.js";
 
 /** Limit of nested messages. A nested transaction needs two levels, and its log entry some more. */
 const DEPTH_MAX = 2 * TXN_LEVELS_MAX + 10;
@@ -123,8 +124,8 @@ export class BinaryWriter {
   /** Only the generated code of oneofs passes a `number`. */
   int64(value: bigint | number): this {
     if (typeof value === "number") return this.int64Number(value);
-    const bits = BigInt.asUintN(64, value);
-    return this.#varint(Number(bits & 0xffff_ffffn), Number(bits >> 32n));
+    const { high, low } = requestIdOf(value);
+    return this.#varint(low >>> 0, high >>> 0);
   }
 
   uint64(value: bigint | number): this {
@@ -247,8 +248,7 @@ export class BinaryReader {
 
   uint64(): bigint {
     const low = this.#halves();
-    const high = this.#high;
-    return high === 0 ? BigInt(low) : (BigInt(high) << 32n) | BigInt(low);
+    return bigintOf({ high: this.#high | 0, low: low | 0 });
   }
 
   /** A view of the input. */
@@ -259,10 +259,8 @@ export class BinaryReader {
     if (size > bytes.length - start) {
       throw new WireError("WIRE_TRUNCATED", `a field of ${size} bytes at byte ${start}, ${bytes.length - start} left`);
     }
-    if (size === 0) return EMPTY_BYTES;
     this.pos = start + size;
-    // Not subarray: if the input is an instance of a subclass (Node's Buffer), the result must not be.
-    return new Uint8Array(bytes.buffer, bytes.byteOffset + start, size);
+    return plainView(bytes, start, start + size);
   }
 
   string(): string {

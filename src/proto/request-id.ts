@@ -10,11 +10,18 @@ export interface RequestId {
   readonly low: number;
 }
 
+/** Converts without arithmetic on bigints, each step of which allocates one. */
+const bits = new DataView(new ArrayBuffer(8));
+
+/** A negative integer counts as its two's complement. */
 export function requestIdOf(id: bigint): RequestId {
-  return { high: Number(BigInt.asIntN(32, id >> 32n)), low: Number(BigInt.asIntN(32, id)) };
+  bits.setBigUint64(0, id);
+  return { high: bits.getInt32(0), low: bits.getInt32(4) };
 }
 
 /** As an unsigned integer. */
 export function bigintOf({ high, low }: RequestId): bigint {
-  return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
+  bits.setInt32(0, high);
+  bits.setInt32(4, low);
+  return bits.getBigUint64(0);
 }

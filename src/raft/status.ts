@@ -25,7 +25,8 @@ export interface Status extends BasicStatus {
 
 export function basicStatusOf(core: RaftState): BasicStatus {
   const { id, leader, role, leadTransferee } = core;
-  return { id, ...core.hardState(), leader, role, applied: core.log.applied, leadTransferee };
+  const { term, vote, commit } = core.hardState();
+  return { id, term, vote, commit, leader, role, applied: core.log.applied, leadTransferee };
 }
 
 export function statusOf(core: RaftState): Status {

@@ -6,7 +6,7 @@
  * returns undefined for any other: the caller then uses the generated codec, which supports all forms and reports errors.
  */
 import { Arena } from "../../base/arena.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EMPTY_BYTES, plainView } from "../../base/bytes.js";
 import type { PutRequest } from "../generated/etcdserverpb/kv.js";
 import type { RequestId } from "../request-id.js";
 import {
@@ -102,14 +102,14 @@ export function decodePut(bytes: Uint8Array, start = 0, end = bytes.length): Put
     const from = at + 1 + shortVarintSize(bytes, at + 1);
     const to = from + shortVarint(bytes, at + 1);
     if (from === at + 1 || to > end) return undefined;
-    key = viewOf(bytes, from, to);
+    key = plainView(bytes, from, to);
     at = to;
   }
   if (at < end && bytes[at] === TAG_VALUE) {
     const from = at + 1 + shortVarintSize(bytes, at + 1);
     const to = from + shortVarint(bytes, at + 1);
     if (from === at + 1 || to > end) return undefined;
-    value = viewOf(bytes, from, to);
+    value = plainView(bytes, from, to);
     at = to;
   }
   if (at < end && bytes[at] === TAG_LEASE) {
@@ -126,11 +126,6 @@ export function decodePut(bytes: Uint8Array, start = 0, end = bytes.length): Put
   const ignoreLease = isFlag(bytes, at, end, TAG_IGNORE_LEASE);
   if (ignoreLease) at += 2;
   return at === end ? { key, value, lease, prevKv, ignoreValue, ignoreLease } : undefined;
-}
-
-/** Not subarray: if the input is an instance of a subclass (Node's Buffer), the result must not be. */
-function viewOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
-  return from === to ? EMPTY_BYTES : new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from);
 }
 
 function isFlag(bytes: Uint8Array, at: number, end: number, tag: number): boolean {

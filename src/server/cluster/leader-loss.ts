@@ -2,6 +2,7 @@
  * Ends streams whose clients require a leader (`hasleader` metadata) when there has been none for three election timeouts, as in etcd. New calls are
  * rejected at once, but reopening a stream costs the client more than repeating a call.
  */
+import { Callbacks } from "../../base/callbacks.js";
 import type { Steps } from "../../base/steps.js";
 import type { Clock, Timer } from "../../platform/clock.js";
 import { runInSlices } from "../../platform/slices.js";
@@ -18,7 +19,7 @@ export interface LeaderLossDependencies {
 
 export class LeaderLoss {
   readonly #d: LeaderLossDependencies;
-  readonly #waiting = new Set<(error: RequestError) => void>();
+  readonly #waiting = new Callbacks<(error: RequestError) => void>();
   #timer: Timer | undefined;
   #leaderless = 0;
 
@@ -28,26 +29,24 @@ export class LeaderLoss {
 
   /** Registers a callback that ends a stream, once, when the leader is lost. @returns a function that removes it */
   onLost(end: (error: RequestError) => void): () => void {
-    const waiting = (error: RequestError): void => end(error);
-    this.#waiting.add(waiting);
+    const remove = this.#waiting.add(end);
     this.#timer ??= this.#d.clock.every(this.#d.electionMs, () => this.#check());
     return () => {
-      this.#waiting.delete(waiting);
+      remove();
       this.#maybeStopTimer();
     };
   }
 
   /** Removes all callbacks. */
   close(): void {
-    this.#waiting.clear();
+    this.#waiting.takeAll();
     this.#maybeStopTimer();
   }
 
   #check(): void {
     this.#leaderless = this.#d.hasLeader() ? 0 : this.#leaderless + 1;
     if (this.#leaderless < LEADERLESS_CHECKS_MAX) return;
-    const lost = [...this.#waiting];
-    this.#waiting.clear();
+    const lost = this.#waiting.takeAll();
     this.#maybeStopTimer();
     const error = new RequestError("SERVER_NO_LEADER", "no leader was known for three election timeouts");
     void runInSlices(this.#endAll(lost, error), this.#d.clock); // an election must not wait for thousands of streams
@@ -61,7 +60,7 @@ export class LeaderLoss {
   }
 
   #maybeStopTimer(): void {
-    if (this.#waiting.size > 0) return;
+    if (!this.#waiting.isEmpty) return;
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#leaderless = 0;

@@ -1,4 +1,5 @@
 /** Ends open streams when the member stops. Those that require a leader also end when there has been none for too long. */
+import { Callbacks } from "../../base/callbacks.js";
 import type { RequestError } from "../errors.js";
 import type { LeaderLoss } from "../cluster/leader-loss.js";
 import type { WatchStreams } from "./watch-streams.js";
@@ -6,7 +7,7 @@ import type { WatchStreams } from "./watch-streams.js";
 export class OpenStreams {
   readonly #watches: WatchStreams;
   readonly #leaderLoss: LeaderLoss;
-  readonly #open = new Set<(error: unknown) => void>();
+  readonly #open = new Callbacks<(error: unknown) => void>();
   /** The error for new streams after the end of the member. */
   #closed: RequestError | undefined;
 
@@ -21,11 +22,12 @@ export class OpenStreams {
       end(this.#closed);
       return () => undefined;
     }
-    this.#open.add(end);
-    const removeLossCallback = requiresLeader ? this.#leaderLoss.onLost(end) : undefined;
+    const remove = this.#open.add(end);
+    if (!requiresLeader) return remove;
+    const removeLossCallback = this.#leaderLoss.onLost(end);
     return () => {
-      this.#open.delete(end);
-      removeLossCallback?.();
+      remove();
+      removeLossCallback();
     };
   }
 
@@ -33,8 +35,7 @@ export class OpenStreams {
   end(error: RequestError): void {
     this.#watches.close(error);
     this.#closed ??= error;
-    const open = [...this.#open];
-    this.#open.clear();
+    const open = this.#open.takeAll();
     this.#leaderLoss.close();
     for (const end of open) end(this.#closed);
   }

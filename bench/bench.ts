@@ -35,9 +35,11 @@ import { LOAD_SCENARIOS } from "./scenarios.js";
 
 const PAGE = join(PROJECT, "docs", "performance.md");
 const PICTURE = "bench.svg";
+/** The page has this table for the oldest and the newest version of Node. */
+const EVERYDAY = `everyday on Node ${Number.parseInt(process.versions.node, 10)}`;
 const EVERYDAY_MARKS = {
-  begin: "<!-- everyday: what follows is written by `npm run bench -- --against etcd --write` -->",
-  end: "<!-- everyday: end -->",
+  begin: `<!-- ${EVERYDAY}: what follows is written by \`npm run bench -- --against etcd --write\` -->`,
+  end: `<!-- ${EVERYDAY}: end -->`,
 };
 const WARM_UP_SECONDS = 1;
 const CEILING_IN_FLIGHT = [1, 100, 1_000];
@@ -233,6 +235,7 @@ async function main(): Promise<void> {
 /** Prints the table of `everyday/`, or writes it to `docs/`. */
 async function runEveryday(against: string, rounds: number, writes: boolean): Promise<void> {
   if (against !== "etcd") throw new Error(`--against ${against}: only etcd is supported`);
+  if (writes) placeReport(readFileSync(PAGE, "utf8"), "", EVERYDAY_MARKS); // missing markers are reported before the run
   const generator = new LoadGenerator();
   try {
     const machine = describeMachine(tmpdir());

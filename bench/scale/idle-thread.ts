@@ -19,11 +19,11 @@ export async function startIdleThread(): Promise<() => Promise<number>> {
 
 if (!isMainThread) {
   let longestMs = 0;
-  parentPort!.postMessage("started");
+  parentPort!.postMessage("started", []);
   for (let began = performance.now(); Atomics.wait(workerData as Int32Array, 0, 0, SLEEP_MS) === "timed-out";) {
     const now = performance.now();
     longestMs = Math.max(longestMs, now - began - SLEEP_MS);
     began = now;
   }
-  parentPort!.postMessage(longestMs);
+  parentPort!.postMessage(longestMs, []);
 }

@@ -22,7 +22,7 @@ test(
 test("a missed target is marked, a stall counts as elapsed time, and limits in seconds apply only at full size", () => {
   const full = {
     restart: { seconds: 5, cpuSeconds: 5 },
-    snapshot: { seconds: 10, cpuSeconds: 13, stallMs: 21, turnCpuMs: 3 },
+    snapshot: { seconds: 10, cpuSeconds: 13, stallMs: 21, idleStallMs: 1, turnCpuMs: 3 },
     snapshotBytes: 5e9,
   };
   const tenth = { ...full, restart: { seconds: 1, cpuSeconds: 0.5 }, snapshot: { seconds: 1, cpuSeconds: 1 } };

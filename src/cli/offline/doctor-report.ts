@@ -123,7 +123,9 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
   else if (kind === "repairable") lines.push(`Walnut starts, and repairs the directory: ${repairs(facts, plan!)}.`);
   else lines.push(plan === undefined ? "Starts as a new member." : "Starts, but without everything that was written.");
   if (kind === "healthy") return lines;
-  if (lost === null) {
+  if (facts.db.state === "damaged" && facts.db.refusal.code === "DATA_DIR_UNUSABLE") {
+    lines.push("Whether data is lost is unknown until db can be opened.");
+  } else if (lost === null) {
     const elsewhere = memberCount > 1 && refusal !== undefined ? ", if a majority of the other members is healthy" : "";
     lines.push(`Nothing is lost${elsewhere}.`);
   } else {

@@ -43,13 +43,12 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
 function ownerWay({ directory, layout, walDir, hasLogFolder }: DirectoryFacts): WayOut {
   const paths = [layout.memberDir, ...(walDir === undefined || !hasLogFolder ? [] : [walDir])].map(shellWord).join(" ");
   return {
-    title:
-      "As root, give the files to the owner of the directory. Only then can they be checked, and repaired if nothing is lost by it",
+    title: "As root, give the files to the owner of the directory, and check it again",
     loses: null,
     commands: [
       `chown -R --reference=${shellWord(directory)} ${paths}`,
       `chmod -R u+rwX ${paths}`,
-      `${doctorCommand({ dataDir: directory, walDir })} --fix`,
+      doctorCommand({ dataDir: directory, walDir }),
     ],
   };
 }

@@ -1,6 +1,7 @@
 /** What `walnut doctor --json` says about a directory, without a process for each. */
 import { CodedError } from "../../../src/base/errors.js";
 import { verdictJson } from "../../../src/cli/offline/doctor-report.js";
+import { keepOwner } from "../../../src/cli/offline/keep-owner.js";
 import { NodeClock, NodeDisk } from "../../../src/platform/node/index.js";
 import { judge, type Verdict } from "../../../src/server/directory/judge.js";
 import { readDirectory, type DirectoryFacts } from "../../../src/server/directory/read-directory.js";
@@ -52,4 +53,5 @@ export async function diagnose(dataDir: string, walDir: string | undefined): Pro
 export async function repair({ facts, verdict }: Diagnosis): Promise<void> {
   if (await completeRepair(platform.disk, facts.layout)) return;
   await repairDirectory(platform, facts, verdict.recovery!);
+  keepOwner(facts.layout);
 }

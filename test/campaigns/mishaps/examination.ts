@@ -32,6 +32,7 @@ export class Examination {
   readonly #chooseWay: ChooseWay;
   readonly #faults: string[] = [];
   #hasServed = false;
+  #isRepeated = false;
   /** Whether a command has replaced the member, so that the cluster is another one than before. */
   hasReplacedMember = false;
   /** Number of ways out that were run in a shell. */
@@ -98,6 +99,7 @@ export class Examination {
   /** Keeps a copy of the damaged directory. */
   #keep(): void {
     const { folder } = this.#subject;
+    rmSync(`${folder}.kept`, { recursive: true, force: true });
     copyTree(folder, `${folder}.kept`);
   }
 
@@ -119,6 +121,12 @@ export class Examination {
     const error = await this.#shell.run(way.commands, subject.folder);
     if (error !== undefined) {
       this.#faults.push(`${who} fails: ${error}`);
+      return;
+    }
+    if (way.title.endsWith("check it again") && !this.#isRepeated) {
+      // The files can be read now, and may have other damage: the new verdict must be true, too.
+      this.#isRepeated = true;
+      await this.run();
       return;
     }
     if (way.title.includes("while the other members are stopped")) await this.#companions?.forget(); // they would elect anew

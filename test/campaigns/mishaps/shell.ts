@@ -38,8 +38,9 @@ export class CommandShell {
         await pause(RETRY_MS);
         ({ code, stdout, stderr } = await run("sh", ["-c", command], { env, cwd }));
       }
-      // `doctor --fix` ends with the new verdict: 2 if the next start completes the repair.
-      const isDone = code === 0 || (code === 2 && command.startsWith("walnut doctor "));
+      // `doctor` ends with its verdict; after `--fix` that is 2 if the next start completes the repair.
+      const verdicts = command.includes(" --fix") ? [2] : [2, 3, 4];
+      const isDone = code === 0 || (command.startsWith("walnut doctor ") && verdicts.some((each) => each === code));
       if (!isDone) return `exit code ${code}: ${(stderr || stdout).trim()}`;
     }
     return undefined;

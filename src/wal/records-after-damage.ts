@@ -197,7 +197,7 @@ function evidenceIn(found: readonly Found[], before: LogBefore): string | undefi
     if (record.kind === "entry") {
       const lostBefore = before.last !== undefined && !entries && record.index > before.last + 1;
       if (lostBefore && record.adjacent && previous?.kind === "state") {
-        return `${describe(record)} begins a later save than the entries after ${before.last}`;
+        return `${describe(record)} was written later than the entries after ${before.last}`;
       }
       entries = true;
     } else if (record.kind === "state") {

@@ -168,7 +168,7 @@ class SegmentScanner {
     }
     const expected = this.crc === undefined ? crc : chainCrc(this.crc, bytes, dataStart, dataEnd);
     if (expected !== crc)
-      return `the stored checksum is ${checksumText(crc)}, that of the bytes is ${checksumText(expected)}`;
+      return `the stored checksum is ${checksumText(crc)}, the computed one is ${checksumText(expected)}`;
     this.crc = crc;
     return undefined;
   }

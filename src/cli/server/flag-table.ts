@@ -123,7 +123,7 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "4294967295",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection; the limit is 1000 if this flag is 0 or left at etcd's default.",
+    help: "Maximum number of concurrent calls on a connection. Both 0 and the default, which is etcd's, mean 1000.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway below /v3/." },
   "grpc-keepalive-min-time": {

@@ -252,7 +252,7 @@ export const CANARIES: readonly Canary[] = [
     name: "defragmented-without-index",
     what: "the defragmented file has the last changes without their consistent index",
     changes: [
-      change("src/mvcc/backend.js", "this.#beforeCommit(this);\n            copy.repeatAll();", "copy.repeatAll();"),
+      change("src/mvcc/defragmenter.js", "batches.beforeCommit();\n            copy.repeatAll();", "copy.repeatAll();"),
     ],
   },
   {

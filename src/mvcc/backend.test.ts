@@ -4,7 +4,8 @@ import { settle, SimClock, SimDisk, SimRandom } from "../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
 import { openBolt } from "../bolt/index.js";
 import { silentLog } from "../platform/index.js";
-import { Backend, type BackendError, type BackendOptions } from "./backend.js";
+import { Backend, type BackendOptions } from "./backend.js";
+import type { BackendError } from "./errors.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { MemoryBolt } from "./testing/memory-bolt.js";
 

@@ -15,22 +15,15 @@
  *   for `room` between their writes;
  * - after a failed commit all writes are rejected: `failed` has the reason, and `onFailure` was called once.
  *
- * `defragmentation.ts` describes how the file is rewritten while reads and writes go on.
+ * `defragmenter.ts` rewrites the file while reads and writes go on.
  */
 import type { BucketTable } from "../base/bucket-table.js";
-import { CodedError, describeError, invariant } from "../base/errors.js";
+import { describeError, invariant } from "../base/errors.js";
 import { crc32c } from "../base/crc32c.js";
-import { formatDuration } from "../base/go-duration.js";
-import {
-  BATCH_BYTES_MAX,
-  BATCH_INTERVAL_MS,
-  BATCH_WRITES_MAX,
-  BATCHES_QUEUED_MAX,
-  SLICE_MS_MAX,
-} from "../base/limits.js";
+import { BATCH_BYTES_MAX, BATCH_INTERVAL_MS, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../base/limits.js";
 import type { KeyPositionCache } from "../base/key-position-cache.js";
 import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
-import { parentPath, type Clock, type Disk, type Log, type Timer } from "../platform/index.js";
+import type { Clock, Disk, Log, Timer } from "../platform/index.js";
 import { runInSlices } from "../platform/slices.js";
 import type {
   BoltBucket,
@@ -42,8 +35,11 @@ import type {
   PruneAction,
 } from "./bolt-interface.js";
 import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
-import { type CopyUpdater, type DefragmentationLimits, writeDefragmentedCopy } from "./defragmentation.js";
+import type { DefragmentationLimits } from "./defragmentation.js";
+import { type BatchControl, defragmentationPath, Defragmenter } from "./defragmenter.js";
+import { BackendError } from "./errors.js";
 import { MissedChanges } from "./missed-changes.js";
+import { PinnedReads } from "./pinned-reads.js";
 
 /** The buckets of etcd 3.5's `db`. */
 export const BUCKETS = {
@@ -58,13 +54,6 @@ export const BUCKETS = {
   authUsers: "authUsers",
   authRoles: "authRoles",
 } as const;
-
-/** `BACKEND_FAILED`: a commit failed, so all writes are rejected. `DEFRAGMENT_FAILED`: `db` is unchanged. */
-export class BackendError extends CodedError<
-  "BACKEND_FAILED" | "BACKEND_CLOSED" | "DEFRAGMENT_FAILED" | "DEFRAGMENT_BUSY"
-> {
-  override readonly name = "BackendError";
-}
 
 /** Writes into the open transaction. */
 export interface BucketWriter extends BucketTable {
@@ -106,8 +95,6 @@ export interface BackendSnapshot {
 
 /** Fill of pages of the bucket `key`, whose keys are only appended: etcd's value for sequential puts. */
 const SEQUENTIAL_FILL = 0.9;
-/** Entries visited between two checks of the clock. */
-const ENTRIES_PER_CLOCK_CHECK = 256;
 const UNHASHED_META_KEYS: readonly string[] = ["consistent_index", "term"];
 
 export class Backend implements BucketWriter {
@@ -140,12 +127,9 @@ export class Backend implements BucketWriter {
   #held: Promise<void> | undefined;
   /** Resolves when a change that takes several turns has ended. */
   #longChange: Promise<void> | undefined;
-  #defragmentation: Promise<void> | undefined;
   #commits = 0;
-  /** Number of pinned reads of each database. */
-  readonly #openReads = new Map<BoltDatabase, number>();
-  /** Databases that were replaced while they had pinned reads. */
-  readonly #retired = new Set<BoltDatabase>();
+  readonly #reads: PinnedReads;
+  readonly #defragmenter: Defragmenter;
 
   private constructor(d: BackendDependencies, path: string, options: BackendOptions, database: BoltDatabase) {
     this.#d = d;
@@ -157,11 +141,14 @@ export class Backend implements BucketWriter {
     this.onFailure = options.onFailure ?? (() => undefined);
     this.#database = database;
     this.#write = database.beginWrite();
+    this.#reads = new PinnedReads(d.log);
+    this.#defragmenter = new Defragmenter(d, options);
   }
 
   /** Opens `db`; creates it when it is missing. Removes the temporary file of an interrupted defragmentation. */
   static async open(d: BackendDependencies, path: string, options: BackendOptions): Promise<Backend> {
-    if ((await d.disk.stat(temporaryPath(path))) !== undefined) await d.disk.removeFile(temporaryPath(path));
+    const temporary = defragmentationPath(path);
+    if ((await d.disk.stat(temporary)) !== undefined) await d.disk.removeFile(temporary);
     return new Backend(d, path, options, await options.engine.open(d, path));
   }
 
@@ -182,9 +169,7 @@ export class Backend implements BucketWriter {
 
   /** Open read transactions: one shared by all reads of keys, and one for each running snapshot or hash. */
   get openReadCount(): number {
-    let count = 1; // the open batch, which reads of keys use
-    for (const reads of this.#openReads.values()) count += reads;
-    return count;
+    return 1 + this.#reads.count; // the open batch, which reads of keys use
   }
 
   /** Why writes are rejected; undefined if no commit has failed. */
@@ -441,24 +426,22 @@ export class Backend implements BucketWriter {
    */
   async defragment(): Promise<void> {
     this.#assertUsable();
-    if (this.#defragmentation !== undefined)
-      throw new BackendError("DEFRAGMENT_BUSY", `${this.path} is being defragmented already`);
-    const began = this.#d.clock.now();
-    const before = { size: this.sizeBytes, inUse: this.sizeInUseBytes };
-    this.#d.log.info("defragmenting", { path: this.path, "current-db-size-bytes": before.size });
-    this.#defragmentation = this.#copyAndReplace();
-    try {
-      await this.#defragmentation;
-    } finally {
-      this.#defragmentation = undefined;
-    }
-    this.#d.log.info("finished defragmenting directory", {
-      path: this.path,
-      "current-db-size-bytes-diff": this.sizeBytes - before.size,
-      "current-db-size-bytes": this.sizeBytes,
-      "current-db-size-in-use-bytes-diff": this.sizeInUseBytes - before.inUse,
-      "current-db-size-in-use-bytes": this.sizeInUseBytes,
-      took: formatDuration(this.#d.clock.now() - began),
+    let release: (() => void) | undefined;
+    await this.#defragmenter.run(this, {
+      pinAndRecord: () => this.#pinAndRecord(),
+      holdCommits: async () => {
+        while (this.#beforeCommits !== undefined) await this.#beforeCommits;
+        this.#assertUsable();
+        this.#held = new Promise((resolve) => (release = resolve));
+      },
+      beforeCommit: () => this.#beforeCommit(this),
+      switchTo: (database, missed) => this.#switchTo(database, missed),
+      fail: (cause) => this.#fail(cause),
+      resume: () => {
+        this.#missed = undefined;
+        this.#held = undefined;
+        release?.();
+      },
     });
   }
 
@@ -468,7 +451,8 @@ export class Backend implements BucketWriter {
   async close(): Promise<void> {
     if (this.#closed) return;
     try {
-      if (this.#defragmentation !== undefined) await this.#defragmentation.catch(() => undefined);
+      const defragmentation = this.#defragmenter.whenEnded();
+      if (defragmentation !== undefined) await defragmentation;
       while (this.#failed === undefined && (this.#pendingWrites > 0 || this.#inFlight !== undefined)) {
         await this.commitNow();
       }
@@ -478,7 +462,8 @@ export class Backend implements BucketWriter {
       this.#disarmTimer();
       if (this.#failed === undefined && this.#commits > 0) await this.#writeFreeList();
       this.#write.rollback();
-      for (const database of [this.#database, ...this.#retired]) await database.close();
+      await this.#database.close();
+      await this.#reads.closeRetired();
     }
   }
 
@@ -497,47 +482,19 @@ export class Backend implements BucketWriter {
    */
   async closeAfterReads(): Promise<void> {
     if (this.#closed) return;
-    if (this.#defragmentation !== undefined) await this.#defragmentation.catch(() => undefined);
+    const defragmentation = this.#defragmenter.whenEnded();
+    if (defragmentation !== undefined) await defragmentation;
     this.#closed = true;
     this.#disarmTimer();
     this.#pendingWrites = 0;
     this.#pendingBytes = 0;
     await this.#inFlight?.catch(() => undefined); // it was reported through `onFailure`
     this.#write.rollback();
-    if (this.#openReads.has(this.#database)) this.#retired.add(this.#database);
-    else await this.#database.close();
+    await this.#reads.retire(this.#database);
   }
 
-  /** Wraps a read so that its database stays open until the read ends, even if the file is replaced. */
   #track(read: BoltRead): BoltRead {
-    const database = this.#database;
-    this.#openReads.set(database, (this.#openReads.get(database) ?? 0) + 1);
-    let open = true;
-    return {
-      sizeBytes: read.sizeBytes,
-      bucket: (name) => read.bucket(name),
-      buckets: () => read.buckets(),
-      copy: (room) => read.copy(room),
-      end: () => {
-        if (!open) return;
-        open = false;
-        read.end();
-        this.#readEnded(database);
-      },
-    };
-  }
-
-  #readEnded(database: BoltDatabase): void {
-    const left = this.#openReads.get(database)! - 1;
-    if (left > 0) {
-      this.#openReads.set(database, left);
-      return;
-    }
-    this.#openReads.delete(database);
-    if (!this.#retired.delete(database)) return;
-    database.close().catch((error: unknown) => {
-      this.#d.log.warn("failed to close a database file that was replaced", { error: describeError(error) });
-    });
+    return this.#reads.track(this.#database, read);
   }
 
   #bucket(name: string): BoltBucket | undefined {
@@ -652,92 +609,26 @@ export class Backend implements BucketWriter {
     return this.#failed;
   }
 
-  async #copyAndReplace(): Promise<void> {
-    const temporary = temporaryPath(this.path);
-    let release: (() => void) | undefined;
-    const holdCommits = async (): Promise<void> => {
-      while (this.#beforeCommits !== undefined) await this.#beforeCommits;
-      this.#assertUsable();
-      this.#held = new Promise((resolve) => (release = resolve));
-    };
-    // The hook and the last changes in one turn: after the rename a crash must find the consistent index that belongs to them.
-    const finish = (copy: CopyUpdater): void => {
-      this.#beforeCommit(this);
-      copy.repeatAll();
-    };
-    try {
-      const missed = new MissedChanges(BUCKETS.key, SEQUENTIAL_FILL);
-      const read = await this.#pinCurrent(() => {
-        missed.begin(this.#bucket(BUCKETS.key)?.lastKey());
-        this.#missed = missed;
-      });
-      const { engine, defragmentation = {} } = this.#options;
-      const backend = { missed, current: this, holdCommits, finish };
-      await writeDefragmentedCopy(this.#d, engine, temporary, read, backend, defragmentation);
-      await this.#replaceFile(temporary, missed);
-    } catch (error) {
-      if (this.#failed !== undefined) throw this.#failed;
-      await this.#d.disk.removeFile(temporary).catch(() => undefined); // the first failure is the one to report
-      const detail = `${this.path} could not be defragmented and stays in use unchanged: ${describeError(error)}`;
-      throw new BackendError("DEFRAGMENT_FAILED", detail, { cause: error });
-    } finally {
-      this.#missed = undefined;
-      this.#held = undefined;
-      release?.();
-    }
+  async #pinAndRecord(): ReturnType<BatchControl["pinAndRecord"]> {
+    const missed = new MissedChanges(BUCKETS.key, SEQUENTIAL_FILL);
+    const read = await this.#pinCurrent(() => {
+      missed.begin(this.#bucket(BUCKETS.key)?.lastKey());
+      this.#missed = missed;
+    });
+    return { read, missed };
   }
 
-  /** Replaces the file with its copy. If this fails after the rename, a restart may find either of them. */
-  async #replaceFile(temporary: string, missed: MissedChanges): Promise<void> {
+  /** Continues the open batch in another file, which lacks only the `missed` changes. */
+  async #switchTo(database: BoltDatabase, missed: MissedChanges): Promise<void> {
     const old = this.#database;
-    await this.#d.disk.rename(temporary, this.path);
-    try {
-      await this.#d.disk.syncFolder(parentPath(this.path));
-      const database = await this.#options.engine.open(this.#d, this.path);
-      const pending = { writes: this.#pendingWrites, bytes: this.#pendingBytes };
-      const write = database.beginWrite();
-      missed.repeat(write, this, Infinity);
-      this.#write.rollback();
-      this.#use(database, write);
-      this.#pendingWrites = pending.writes;
-      this.#pendingBytes = pending.bytes;
-      if (this.#openReads.has(old)) this.#retired.add(old);
-      else await old.close();
-    } catch (error) {
-      throw this.#fail(error);
-    }
+    const pending = { writes: this.#pendingWrites, bytes: this.#pendingBytes };
+    const write = database.beginWrite();
+    missed.repeat(write, this, Infinity);
+    this.#write.rollback();
+    this.#use(database, write);
+    this.#pendingWrites = pending.writes;
+    this.#pendingBytes = pending.bytes;
+    await this.#reads.retire(old);
     if (this.#pendingWrites > 0) this.#armTimer();
   }
-}
-
-/** Visits `[from, to)` of a pinned bucket in slices of a few milliseconds, between which the event loop runs. */
-export async function visitInSlices(
-  clock: Clock,
-  bucket: Pick<BoltBucket, "forEach">,
-  from: Uint8Array | undefined,
-  to: Uint8Array | undefined,
-  visit: (key: Uint8Array, value: Uint8Array) => void,
-): Promise<void> {
-  let low = from;
-  for (;;) {
-    const began = clock.now();
-    let steps = 0;
-    let stoppedAt: Uint8Array | undefined;
-    bucket.forEach(low, to, (key, value) => {
-      if (++steps % ENTRIES_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX / 2) {
-        stoppedAt = key;
-        return false;
-      }
-      visit(key, value);
-      return true;
-    });
-    if (stoppedAt === undefined) return;
-    low = stoppedAt;
-    await clock.yield();
-  }
-}
-
-/** The same name as etcd's, so that the clean-up of both servers removes it. */
-function temporaryPath(path: string): string {
-  return `${path}.tmp.defragment`;
 }

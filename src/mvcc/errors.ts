@@ -32,3 +32,10 @@ export function corruptError(path: string, main: number, sub: number, what: stri
   const detail = `${path}: revision ${describeRevision(main, sub)} ${what}; restore this member from a healthy one`;
   return new MvccError("MVCC_CORRUPT", detail, { cause });
 }
+
+/** `BACKEND_FAILED`: a commit failed, so all writes are rejected. `DEFRAGMENT_FAILED`: `db` is unchanged. */
+export class BackendError extends CodedError<
+  "BACKEND_FAILED" | "BACKEND_CLOSED" | "DEFRAGMENT_FAILED" | "DEFRAGMENT_BUSY"
+> {
+  override readonly name = "BackendError";
+}

@@ -2,6 +2,7 @@
 export * from "./backend.js";
 export type * from "./bolt-interface.js";
 export * from "./bolt-engine.js";
+export { visitInSlices } from "./bucket-scan.js";
 export {
   readMarks,
   type CompactionMarks,
@@ -10,7 +11,7 @@ export {
   type KeyValueHash,
   type StoredHash,
 } from "./compaction.js";
-export { MvccError, type MvccErrorCode } from "./errors.js";
+export { BackendError, MvccError, type MvccErrorCode } from "./errors.js";
 export type { KeySpan } from "./key-index.js";
 export * from "./lease-attacher.js";
 export * from "./operation-counts.js";

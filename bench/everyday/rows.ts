@@ -12,6 +12,7 @@ export interface Figures extends StartFigures, ObjectFigures {
   readonly keepAlives: number;
   readonly writtenMegabytes: number;
   readonly cluster: ClusterFigures;
+  readonly messages: number;
   readonly kill: KillFigures;
   readonly progressPuts: number;
 }
@@ -52,6 +53,7 @@ export const ROWS: readonly Row[] = [
   ...createRows("three members: the first 10,000 creates", (round) => round.cluster, 2),
   ["the same, writes to files and sockets for 1,000 creates", (round) => round.cluster.writeCalls, "less"],
   ["the same, syncs of the log for 1,000 creates", (round) => round.cluster.logSyncs, "less"],
+  ["the same, raft messages for 1,000 creates", (round) => round.messages, "less"],
   [
     "three members, 16 callers, the leader killed after 2 s: puts per second in 10 s",
     (round) => round.kill.puts,

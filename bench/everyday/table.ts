@@ -7,7 +7,7 @@ import type { LoadGenerator } from "../load/generator.js";
 import { measureStart, versionCommands } from "../start-figures.js";
 import { measureKeepAlives, measureObjects, measureWarmPuts, measureWritten, measureYoungPuts } from "./one-member.js";
 import { type Figures, ROWS, rowText } from "./rows.js";
-import { measureClusterObjects, measureLeaderKill, measureProgress } from "./three-members.js";
+import { countClusterMessages, measureClusterObjects, measureLeaderKill, measureProgress } from "./three-members.js";
 
 async function measure(binary: ServerBinary, generator: LoadGenerator): Promise<Figures> {
   const start = await measureStart(binary, versionCommands().get(binary.family)!);
@@ -20,6 +20,7 @@ async function measure(binary: ServerBinary, generator: LoadGenerator): Promise<
     keepAlives: await measureKeepAlives(binary),
     writtenMegabytes: await measureWritten(binary, generator),
     cluster: await measureClusterObjects(binary),
+    messages: await countClusterMessages(binary),
     kill,
     progressPuts: await measureProgress(binary),
   };

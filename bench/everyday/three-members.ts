@@ -7,19 +7,22 @@ import { TestServers } from "../../test/support/servers.js";
 import { BENCH_FLAGS } from "../load-runner.js";
 import { cpuSeconds } from "../process-stats.js";
 import { ApiServer } from "./api-server.js";
-import { countLogSyncs, type CreateFigures, measureCreates } from "./creates.js";
+import { countLogSyncs, type CreateFigures, IN_FLIGHT, measureCreates } from "./creates.js";
+import { MessageCounter } from "./message-counter.js";
 
 const MEMBERS = 3;
+const COUNTED_CREATES = 3_000;
 const CALLERS = 16;
 const KILL_AFTER_MS = 2_000;
 const KILL_RUN_MS = 10_000;
 const WATCHERS = 10;
 const WATCH_MS = 5_000;
 
+const membersOf = (binary: ServerBinary): ServerBinary[] => Array.from({ length: MEMBERS }, () => binary);
+
 async function withCluster<T>(binary: ServerBinary, work: (cluster: Cluster) => Promise<T>): Promise<T> {
   return TestServers.with(async (testServers) => {
-    const binaries = Array.from({ length: MEMBERS }, () => binary);
-    return work(await Cluster.start(testServers, binaries, { flags: BENCH_FLAGS }));
+    return work(await Cluster.start(testServers, membersOf(binary), { flags: BENCH_FLAGS }));
   });
 }
 
@@ -39,6 +42,27 @@ export async function measureClusterObjects(binary: ServerBinary): Promise<Clust
     const figures = await measureCreates(apiServer, servers);
     apiServer.close();
     return { ...figures, logSyncs: await countLogSyncs(servers) };
+  });
+}
+
+/** Raft messages of all members for 1,000 creates. It has its own cluster, because counting slows the members down. */
+export async function countClusterMessages(binary: ServerBinary): Promise<number> {
+  const counter = new MessageCounter();
+  return TestServers.with(async (testServers) => {
+    try {
+      const cluster = await Cluster.start(testServers, membersOf(binary), {
+        flags: BENCH_FLAGS,
+        placement: async (memberConfig) => ({ flags: await counter.intercept(memberConfig) }),
+      });
+      const apiServer = new ApiServer((await cluster.leader()).address);
+      const before = counter.messages;
+      await apiServer.create(COUNTED_CREATES, IN_FLIGHT);
+      apiServer.close();
+      await cluster.settled();
+      return ((counter.messages - before) * 1000) / COUNTED_CREATES;
+    } finally {
+      counter.close();
+    }
   });
 }
 

@@ -78,7 +78,8 @@ async function help(topic: readonly string[]): Promise<void> {
     const { runClientCommand } = await import("./commands/index.js");
     process.exitCode = await runClientCommand([...topic, "--help"]);
   } else {
-    if (first !== undefined && first !== "help") process.stderr.write(`Unknown help topic [\`${topic.join(" ")}\`]\n`);
+    const isKnown = first === undefined || ["help", "--help", "-h"].includes(first);
+    if (!isKnown) process.stderr.write(`Unknown help topic [\`${topic.join(" ")}\`]\n`);
     await printHelp();
   }
 }

@@ -104,16 +104,13 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut endpoint hashkv --cluster --rev=1000",
   ],
   export: [
-    "Print keys and values, Kubernetes objects as YAML",
+    "Print keys and values; decode Kubernetes objects to YAML",
     "walnut export default.etcd --format=yaml --prefix=/registry/deployments/",
     "walnut export backup.db > keys.jsonl",
   ],
   get: ["Read a key or a range of keys", "walnut get greeting", "walnut get --prefix app/ --keys-only"],
   help: ["Show the help of a command", "walnut help put"],
-  history: [
-    "Show every version of a key that a data directory still has, and who made it",
-    "walnut history default.etcd app/config",
-  ],
+  history: ["Show each retained version of a key, and who wrote it", "walnut history default.etcd app/config"],
   lease: ["Grant, renew, revoke or list leases"],
   "lease grant": ["Grant a lease with a time to live in seconds", "walnut lease grant 60"],
   "lease revoke": ["Revoke a lease and delete its keys", "walnut lease revoke 32695410dcc0ca06"],
@@ -134,7 +131,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut lock nightly -- ./job.sh",
   ],
   log: [
-    "Show what happened in a data directory, in order: when, who, what",
+    "List the write requests in a data directory, with time and user",
     "walnut log default.etcd --prefix app/ --from 14:00 --to 14:05",
     "walnut log default.etcd --follow",
   ],

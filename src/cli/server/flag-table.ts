@@ -123,9 +123,9 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "4294967295",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. Both 0 and the default, which is etcd's, mean 1000.",
+    help: "Maximum number of concurrent calls on a connection. 0 and 4294967295 (etcd's default) are treated as 1000.",
   },
-  "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway below /v3/." },
+  "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {
     kind: "duration",
     default: "5s",
@@ -299,7 +299,7 @@ const SECURITY = {
   "cipher-suites": {
     kind: "list",
     default: "",
-    help: "Allowed cipher suites for TLS 1.2, by Go's names; Go's default set if empty.",
+    help: "Allowed cipher suites for TLS 1.2, named as in Go. If empty, Go's default set is used.",
   },
   "tls-min-version": { kind: "text", default: "TLS1.2", help: "Minimum TLS version: TLS1.2 or TLS1.3." },
   "tls-max-version": {
@@ -375,7 +375,7 @@ const MONITORING = {
   "enable-pprof": {
     kind: "boolean",
     default: "false",
-    help: "Serve CPU and heap profiles of this process below /debug/pprof/ on the client URLs, in V8's formats.",
+    help: "Serve CPU and heap profiles of this process under /debug/pprof/ on the client URLs, in V8's formats.",
   },
   metrics: {
     kind: "text",
@@ -399,12 +399,12 @@ const EXPERIMENTAL = {
   "experimental-initial-corrupt-check": {
     kind: "boolean",
     default: "false",
-    help: "Compare the keys with those of the other members before this member serves clients.",
+    help: "Check for data corruption against the other members before serving clients.",
   },
   "experimental-corrupt-check-time": {
     kind: "duration",
     default: "0s",
-    help: "Interval between comparisons of the keys of all members; 0s disables them.",
+    help: "Interval between cluster corruption checks; 0s disables them.",
   },
   "experimental-compact-hash-check-enabled": {
     kind: "boolean",
@@ -419,7 +419,7 @@ const EXPERIMENTAL = {
   "experimental-enable-lease-checkpoint": {
     kind: "boolean",
     default: "false",
-    help: "Replicate the remaining time of long leases. Otherwise each change of leader extends them to their full time.",
+    help: "Replicate the remaining TTL of long-lived leases. Otherwise a leader change resets them to their full TTL.",
   },
   "experimental-enable-lease-checkpoint-persist": {
     kind: "boolean",

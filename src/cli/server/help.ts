@@ -16,7 +16,7 @@ const MISHAPS = [
   ["a key is gone, or was changed", "walnut history DIR KEY, then walnut undo"],
   ["who did this?", "walnut log DIR"],
   ["the database is full", "walnut sizes --endpoints URL"],
-  ["back to an earlier moment", "walnut recover DIR --to 14:02 -o before.db"],
+  ["restore to a point in time", "walnut recover DIR --to 14:02 -o before.db"],
 ] as const;
 
 /** @param columns the terminal's width; 0 or undefined where there is no terminal */
@@ -53,7 +53,10 @@ export function serverHelp(columns?: number): string {
     ...groups,
     "",
     "Accepted and ignored:",
-    paragraph("Where ignoring a flag makes a difference, a warning in the log says what to use instead.", 2),
+    paragraph(
+      "Where ignoring a flag makes a difference, a warning in the log says what to use instead. --discovery and --proxy are rejected if the data directory is empty.",
+      2,
+    ),
     paragraph(
       Object.keys(IGNORED_FLAGS)
         .map((name) => `--${name}`)

@@ -60,7 +60,7 @@ export class PrefixSizes {
   /**
    * @param prefix of all keys that will be added
    * @param depth number of `/` after the prefix at which keys are divided; by default the largest prefixes are divided further as long as
-   *   that tells more
+   *   that is more informative
    */
   constructor(prefix: Uint8Array = new Uint8Array(0), depth?: number) {
     this.#depth = depth;

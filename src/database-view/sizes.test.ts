@@ -64,7 +64,7 @@ const listed = (sizes: PrefixSizes, partsMax: number): string[] =>
     return `${new TextDecoder().decode(prefix)}${suffix} ${keys}/${versions}`;
   });
 
-test("large prefixes are divided where that tells more, or at a given depth", () => {
+test("large prefixes are divided where that is more informative, or at a given depth", () => {
   const many = Object.fromEntries(Array.from({ length: 1_200 }, (_, i) => [`small-${i}`, 1]));
   const byShare = new PrefixSizes();
   registry(byShare, { pods: 3_000, events: 2_000, ...many });

@@ -209,11 +209,11 @@ export class Watcher extends EventEmitter {
     this.#id = null;
   }
 
-  #end(tell: () => void): void {
+  #end(notify: () => void): void {
     if (this.#over) return;
     this.#over = true;
     this.#stream?.cancel();
-    callListeners(tell);
+    callListeners(notify);
   }
 }
 

@@ -138,7 +138,7 @@ export interface VersionsView {
   readonly skipped: number;
   readonly total: number;
   readonly notes: readonly string[];
-  /** Whether a replay of the log can tell more. */
+  /** Whether a replay of the log can add information. */
   readonly canReplay: boolean;
 }
 

@@ -10,7 +10,7 @@ import {
   startMember,
   stopMember,
   timePassesUntil,
-  worldOf,
+  machineOf,
 } from "../server/testing/fixture.js";
 import { historyLines, readKeyHistory, type KeyVersion } from "./index.js";
 import { UTC } from "./testing/read-log.js";
@@ -19,22 +19,22 @@ import { describeChanges } from "./value-changes.js";
 const WAL = `${DATA_DIR}/member/wal`;
 
 test("when the member has deleted old segments, versions since then have their requests, and older ones have none", async () => {
-  const world = worldOf(new SimDisk());
-  const running = await startMember(world);
+  const machine = machineOf(new SimDisk());
+  const running = await startMember(machine);
   const expected: (string | undefined)[] = [];
   for (let i = 0; i < 70; i++) {
     const value = i % 7 === 6 ? undefined : `${i % 3}`.repeat(100); // only a few different values
     await timePassesUntil<unknown>(
-      world,
+      machine,
       value === undefined ? running.member.deleteRange(deleteRequest("k")) : running.member.put(putRequest("k", value)),
     );
-    await timePassesUntil(world, running.member.put(putRequest(`other ${i}`, "x".repeat(100))));
+    await timePassesUntil(machine, running.member.put(putRequest(`other ${i}`, "x".repeat(100))));
     expected.push(value);
   }
-  world.clock.advance(31_000); // old segments are deleted every 30 seconds
+  machine.clock.advance(31_000); // old segments are deleted every 30 seconds
   await stopMember(running);
 
-  const d = { ...world, timesOf: () => Promise.resolve(undefined) };
+  const d = { ...machine, timesOf: () => Promise.resolve(undefined) };
   const { versions, notes } = await readKeyHistory(d, WAL, bytesOf("k"), {
     onProgress: () => undefined,
     scratch: "/data/scratch",

@@ -13,7 +13,7 @@ import {
   stopMember,
   timePassesUntil,
   txnRequest,
-  worldOf,
+  machineOf,
 } from "../server/testing/fixture.js";
 import { FOLDER, WalFixture } from "../wal/testing/fixture.js";
 import { indexAtTime } from "./index.js";
@@ -22,18 +22,18 @@ import { readLog, UTC } from "./testing/read-log.js";
 const WAL = `${DATA_DIR}/member/wal`;
 
 test("entries of Walnut have the time of their request, also after a restart", async () => {
-  const world = worldOf(new SimDisk());
+  const machine = machineOf(new SimDisk());
   const expected: string[] = [];
   for (const round of [1, 2]) {
-    const running = await startMember(world);
+    const running = await startMember(machine);
     for (let i = 0; i < 12; i++) {
-      world.clock.advance(2_000);
-      expected.push(`${UTC.local(world.clock.wallNow())}  put "a/${i % 3}" "${round}-${i}"`);
-      await timePassesUntil(world, running.member.put(putRequest(`a/${i % 3}`, `${round}-${i}`)));
+      machine.clock.advance(2_000);
+      expected.push(`${UTC.local(machine.clock.wallNow())}  put "a/${i % 3}" "${round}-${i}"`);
+      await timePassesUntil(machine, running.member.put(putRequest(`a/${i % 3}`, `${round}-${i}`)));
     }
     await stopMember(running);
   }
-  const { lines, notes, damaged } = await readLog(world, WAL);
+  const { lines, notes, damaged } = await readLog(machine, WAL);
   const puts = lines.filter((line) => line.includes("put "));
   assert.deepEqual(
     puts.map((line) => line.replace(/^\d+  (.*?)  \S+  -  /, "$1  ")),
@@ -43,9 +43,12 @@ test("entries of Walnut have the time of their request, also after a restart", a
   assert.deepEqual([notes, damaged], [[], false]);
 
   const timesOf = (): Promise<undefined> => Promise.resolve(undefined);
-  const json = (await readLog(world, WAL, { json: true })).lines.map((line) => JSON.parse(line) as Dated);
+  const json = (await readLog(machine, WAL, { json: true })).lines.map((line) => JSON.parse(line) as Dated);
   for (const { index, time } of json.slice(-5)) {
-    assert.deepEqual(await indexAtTime({ ...world, timesOf }, WAL, Date.parse(time) + 1), { low: index, high: index });
+    assert.deepEqual(await indexAtTime({ ...machine, timesOf }, WAL, Date.parse(time) + 1), {
+      low: index,
+      high: index,
+    });
   }
 });
 
@@ -55,12 +58,12 @@ interface Dated {
 }
 
 test("filters show each request that can change a key, in transactions and ranges, too", async () => {
-  const world = worldOf(new SimDisk());
-  const running = await startMember(world, { snapshotCount: 1000, segmentBytes: 1_000_000 });
+  const machine = machineOf(new SimDisk());
+  const running = await startMember(machine, { snapshotCount: 1000, segmentBytes: 1_000_000 });
   const { member } = running;
   const run = async <Value>(promise: Promise<Value>): Promise<Value> => {
-    const value = await timePassesUntil(world, promise);
-    world.clock.advance(1_500);
+    const value = await timePassesUntil(machine, promise);
+    machine.clock.advance(1_500);
     return value;
   };
   const put = (key: string): ReturnType<typeof txnRequest>["success"][number] => ({
@@ -77,7 +80,7 @@ test("filters show each request that can change a key, in transactions and range
   await stopMember(running);
 
   const kinds = async (options: Parameters<typeof readLog>[2]): Promise<string[]> =>
-    (await readLog(world, WAL, options)).lines.map((line) => line.replace(/^.*?  -  /, ""));
+    (await readLog(machine, WAL, options)).lines.map((line) => line.replace(/^.*?  -  /, ""));
   const lease = ID.toString(16).padStart(16, "0");
   const ofA = [
     `put "app/a" "1" lease=${lease}`,
@@ -89,15 +92,15 @@ test("filters show each request that can change a key, in transactions and range
   assert.deepEqual(await kinds({ key: "app/c" }), [ofA[1], ofA[2], 'delete ["app/b", "app/z")']);
   assert.deepEqual(await kinds({ lease: ID }), [`grant lease ${lease} for 100 s`, ofA[0], ofA[3]]);
   assert.deepEqual(await kinds({ user: bytesOf("ann") }), []);
-  const all = await readLog(world, WAL, { json: true });
+  const all = await readLog(machine, WAL, { json: true });
   const json = all.lines.map((text) => JSON.parse(text) as Dated);
   const at = json.find(({ index }) => index === 6)!;
-  const window = await readLog(world, WAL, { json: true, fromMs: Date.parse(at.time), toMs: Date.parse(at.time) });
+  const window = await readLog(machine, WAL, { json: true, fromMs: Date.parse(at.time), toMs: Date.parse(at.time) });
   assert.deepEqual(
     window.lines,
     all.lines.filter((text) => text.includes(at.time)),
   );
-  const part = await readLog(world, WAL, { json: true, fromIndex: 6, toIndex: 8 });
+  const part = await readLog(machine, WAL, { json: true, fromIndex: 6, toIndex: 8 });
   assert.deepEqual(part.lines, all.lines.slice(json.indexOf(at), json.indexOf(at) + 3));
 });
 

@@ -57,7 +57,7 @@ test("equal puts are counted from the end, and those before the compaction are o
   assert.deepEqual(match(rows("a", "b"), [put("b"), put("a"), put("b")]), ["older", 0, 1]);
 });
 
-test("a delete without effect is told from the one that deleted the key", () => {
+test("a delete without effect is distinguished from the one that deleted the key", () => {
   assert.deepEqual(match(rows("a", undefined, "b"), [put("a"), deletion, deletion, put("b")]), [0, 1, "nothing", 2]);
 });
 

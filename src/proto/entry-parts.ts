@@ -4,7 +4,7 @@
  */
 import type { RequestId } from "./request-id.js";
 
-/** Field numbers of `InternalRaftRequest`, by which the kinds of request are told apart. */
+/** Field numbers of `InternalRaftRequest`, which identify the kind of request. */
 export const RequestField = {
   none: 0,
   v2: 2,

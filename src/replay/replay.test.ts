@@ -15,8 +15,8 @@ import {
   stopMember,
   textOf,
   timePassesUntil,
-  worldOf,
-  type World,
+  machineOf,
+  type Machine,
 } from "../server/testing/fixture.js";
 import { recover, replay, ReplayError, visitChanges, type RecoverOptions } from "./index.js";
 
@@ -24,8 +24,8 @@ const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/
 const PUTS = 60;
 
 /** A stopped member that put `key/0` to `key/59`, then deleted `key/1…`. */
-async function stoppedMember(): Promise<World> {
-  const running = await startMember(worldOf(new SimDisk()));
+async function stoppedMember(): Promise<Machine> {
+  const running = await startMember(machineOf(new SimDisk()));
   const { member } = running;
   for (let i = 0; i < PUTS; i++) await timePassesUntil(running, member.put(putRequest(`key/${i}`, `value ${i}`)));
   await timePassesUntil(running, member.deleteRange(deleteRequest("key/1", { rangeEnd: bytesOf("key/2") })));
@@ -34,31 +34,31 @@ async function stoppedMember(): Promise<World> {
 }
 
 async function recoverTo(
-  world: World,
+  machine: Machine,
   options: Pick<RecoverOptions, "to" | "output" | "base">,
 ): ReturnType<typeof recover> {
-  const d = { ...world.platform, sha256: () => createHash("sha256") };
-  return timePassesUntil(world, recover(d, { ...SOURCES, ...options }));
+  const d = { ...machine.platform, sha256: () => createHash("sha256") };
+  return timePassesUntil(machine, recover(d, { ...SOURCES, ...options }));
 }
 
 /** The same without the oldest segments of its log, which a member deletes after a while. */
-async function memberWithoutOldLog(): Promise<World> {
-  const world = await stoppedMember();
-  const segments = (await world.disk.list(SOURCES.walFolder)).filter(({ name }) => name.endsWith(".wal"));
+async function memberWithoutOldLog(): Promise<Machine> {
+  const machine = await stoppedMember();
+  const segments = (await machine.disk.list(SOURCES.walFolder)).filter(({ name }) => name.endsWith(".wal"));
   assert.ok(segments.length > 1);
-  for (const { name } of segments.slice(0, -1)) await world.disk.removeFile(`${SOURCES.walFolder}/${name}`);
-  return world;
+  for (const { name } of segments.slice(0, -1)) await machine.disk.removeFile(`${SOURCES.walFolder}/${name}`);
+  return machine;
 }
 
 test("each entry is replayed with the keys that it changed", async () => {
-  const world = await stoppedMember();
+  const machine = await stoppedMember();
   const deleted: string[] = [];
   // The whole index of the keys is in a file.
   const memory = openFileMemory(join(tmpdir(), `walnut-replay-${process.pid}`), 0);
   const replayed = await timePassesUntil(
-    world,
+    machine,
     replay(
-      { ...world.platform, openFileMemory: () => memory },
+      { ...machine.platform, openFileMemory: () => memory },
       {
         ...SOURCES,
         database: "/data/scratch",
@@ -78,34 +78,34 @@ test("each entry is replayed with the keys that it changed", async () => {
 });
 
 test("a log without its beginning needs an older database, and the error says what can be reached", async () => {
-  const world = await memberWithoutOldLog();
-  await assert.rejects(recoverTo(world, { to: { index: 12 }, output: "/data/new.db" }), (error: unknown) => {
+  const machine = await memberWithoutOldLog();
+  await assert.rejects(recoverTo(machine, { to: { index: 12 }, output: "/data/new.db" }), (error: unknown) => {
     assert.ok(error instanceof ReplayError);
     assert.equal(error.code, "REPLAY_NOT_REACHED");
     assert.match(error.message, /the log begins at entry \d+.*\n.*history of revisions 1 to 62/);
     return true;
   });
   assert.deepEqual(
-    (await world.disk.list("/data")).map(({ name }) => name),
+    (await machine.disk.list("/data")).map(({ name }) => name),
     ["member-1"],
     "nothing is left of the attempt",
   );
   // The history of db has the keys before the deletion.
-  const { index, revision, base } = await recoverTo(world, { to: { revision: PUTS + 1 }, output: "/data/new.db" });
+  const { index, revision, base } = await recoverTo(machine, { to: { revision: PUTS + 1 }, output: "/data/new.db" });
   assert.deepEqual(
     { index, revision, base },
     { index: undefined, revision: PUTS + 1, base: `${SOURCES.snapFolder}/db` },
   );
-  await assert.rejects(recoverTo(world, { to: undefined, output: "/data/new.db" }), { code: "REPLAY_OUTPUT_EXISTS" });
+  await assert.rejects(recoverTo(machine, { to: undefined, output: "/data/new.db" }), { code: "REPLAY_OUTPUT_EXISTS" });
 });
 
 test("undo finds the old values in the history of db", async () => {
-  const world = await memberWithoutOldLog();
+  const machine = await memberWithoutOldLog();
   const found: string[] = [];
   const at = { revision: PUTS + 2 };
   await timePassesUntil(
-    world,
-    visitChanges(world.platform, { ...SOURCES, at, scratch: "/data/scratch" }, ({ changes }) => {
+    machine,
+    visitChanges(machine.platform, { ...SOURCES, at, scratch: "/data/scratch" }, ({ changes }) => {
       for (const { key, before } of changes) found.push(`${textOf(key)}=${textOf(before!.value)}`);
       return Promise.resolve();
     }),

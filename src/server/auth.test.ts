@@ -19,16 +19,16 @@ import {
   stopMember,
   timePassesUntil,
   txnRequest,
-  worldOf,
-  type World,
+  machineOf,
+  type Machine,
 } from "./testing/fixture.js";
 
-const credentialsOf = ({ platform }: World): Credentials => ({
+const credentialsOf = ({ platform }: Machine): Credentials => ({
   hasher: plainHasher,
   tokens: new SimpleTokens(platform.clock, platform.random),
 });
 
-const start = (world: World): Promise<RunningMember> => startMember(world, {}, credentialsOf(world));
+const start = (machine: Machine): Promise<RunningMember> => startMember(machine, {}, credentialsOf(machine));
 
 interface AuthFixture extends RunningMember {
   /** The outcome of a call: `done`, or its error code. */
@@ -70,8 +70,8 @@ const userAdd = (name: string): AuthRequests["authUserAdd"]["request"] => ({
 });
 
 /** A member with the user `root`, and `alice`, who may read and write below `a/`; authentication is enabled. */
-async function guardedMember(world = worldOf(new SimDisk())): Promise<AuthFixture> {
-  const fixture = authFixtureOf(await start(world));
+async function guardedMember(machine = machineOf(new SimDisk())): Promise<AuthFixture> {
+  const fixture = authFixtureOf(await start(machine));
   for (const name of ["root", "alice"]) await fixture.call("authUserAdd", userAdd(name));
   await fixture.call("authUserGrantRole", { user: "root", role: "root" });
   await fixture.call("authRoleAdd", { name: "role" });
@@ -241,8 +241,8 @@ test("the log contains no password", async () => {
 });
 
 test("a token becomes invalid when the password changes, the user is deleted, or the member restarts", async () => {
-  const world = worldOf(new SimDisk());
-  const fixture = await guardedMember(world);
+  const machine = machineOf(new SimDisk());
+  const fixture = await guardedMember(machine);
   const [first, root] = [await fixture.login("alice"), await fixture.login("root")];
   const reads = (context: CallContext): Promise<string> =>
     fixture.outcome(() => fixture.member.range(rangeRequest("a/1"), context));
@@ -254,7 +254,7 @@ test("a token becomes invalid when the password changes, the user is deleted, or
   assert.equal(await reads(second), "AUTH_TOKEN_INVALID");
   await stopMember(fixture);
 
-  const again = authFixtureOf(await start(worldOf(fixture.disk, 2)));
+  const again = authFixtureOf(await start(machineOf(fixture.disk, 2)));
   assert.equal(await again.outcome(() => again.member.range(rangeRequest("a/1"), root)), "AUTH_TOKEN_INVALID");
   assert.equal(
     await again.outcome(async () => again.member.range(rangeRequest("a/1"), await again.login("root"))),
@@ -313,8 +313,8 @@ test("the common name of a certificate is used only if client certificates are r
     fixture.outcome(() => fixture.member.range(rangeRequest("a/1"), context));
   assert.equal(await reads(first, named), "AUTH_USER_EMPTY");
   await stopMember(first);
-  const world = worldOf(first.disk, 2);
-  const second = authFixtureOf(await startMember(world, { clientCertAuth: true }, credentialsOf(world)));
+  const machine = machineOf(first.disk, 2);
+  const second = authFixtureOf(await startMember(machine, { clientCertAuth: true }, credentialsOf(machine)));
   assert.equal(await reads(second, named), "done");
   assert.equal(await reads(second, { commonName: "mallory" }), DENIED);
   assert.equal(await reads(second, { ...named, token: "x" }), "AUTH_TOKEN_INVALID");
@@ -324,7 +324,7 @@ test("the common name of a certificate is used only if client certificates are r
 test("users and roles survive a restart and a crash", async () => {
   const fixture = await guardedMember();
   await stopMember(fixture);
-  const again = authFixtureOf(await start(worldOf(fixture.disk, 2)));
+  const again = authFixtureOf(await start(machineOf(fixture.disk, 2)));
   const alice = await again.login("alice");
   assert.equal(await again.outcome(() => again.member.put(putRequest("a/1", "1"), alice)), "done");
   assert.equal(await again.outcome(() => again.member.put(putRequest("b", "1"), alice)), DENIED);
@@ -333,7 +333,7 @@ test("users and roles survive a restart and a crash", async () => {
 });
 
 test("a member without a password hasher accepts only users without a password", async () => {
-  const fixture = authFixtureOf(await startMember(worldOf(new SimDisk())));
+  const fixture = authFixtureOf(await startMember(machineOf(new SimDisk())));
   assert.equal(
     await fixture.outcome(() => fixture.member.auth.call("authUserAdd", userAdd("alice"))),
     "SERVER_NOT_SUPPORTED",

@@ -15,7 +15,7 @@ import {
   startMember,
   stopMember,
   timePassesUntil,
-  worldOf,
+  machineOf,
   type RunningMember,
 } from "./testing/fixture.js";
 
@@ -47,7 +47,7 @@ async function record(syncOnLoop: boolean): Promise<{ disk: SimDisk; acknowledge
   const disk = new SimDisk();
   const atOnce = countWritesAtOnce(disk);
   const acknowledged: Acknowledged[] = [];
-  let running: RunningMember = await startMember(worldOf(disk), { ...OPTIONS, syncOnLoop });
+  let running: RunningMember = await startMember(machineOf(disk), { ...OPTIONS, syncOnLoop });
   for (let i = 0; i < PUTS; i++) {
     const key = `key-${i % KEYS}`;
     const value = i % 7 === 6 ? undefined : `value-${i}-${"y".repeat(60)}`;
@@ -62,7 +62,7 @@ async function record(syncOnLoop: boolean): Promise<{ disk: SimDisk; acknowledge
     if (i === 60) await running.clock.run(31_000); // and once for a purge
     if (i === 40) {
       await stopMember(running);
-      running = await startMember(worldOf(disk), { ...OPTIONS, syncOnLoop });
+      running = await startMember(machineOf(disk), { ...OPTIONS, syncOnLoop });
     }
   }
   await stopMember(running);
@@ -94,7 +94,7 @@ async function checkAfterPowerLoss(
   at: number,
   where: string,
 ): Promise<void> {
-  const running = await startMember(worldOf(disk), OPTIONS);
+  const running = await startMember(machineOf(disk), OPTIONS);
   const before = acknowledged.filter((one) => one.at <= at);
   const next = acknowledged[before.length];
   await checkContent(running, before, next, where);
@@ -173,7 +173,7 @@ async function failAgainWhileBooting(
   for (let second = 1 + (at % 5); second < length; second += Math.max(STEP, Math.ceil(length / 3))) {
     const random = new SimRandom(at * 7 + second);
     const state = left.platterAt(second, mode, random);
-    const rebooted = await startMember(worldOf(state), OPTIONS);
+    const rebooted = await startMember(machineOf(state), OPTIONS);
     const before = acknowledged.filter((one) => one.at <= at);
     await checkContent(rebooted, before, acknowledged[before.length], `${where}, and again at ${second}`);
     await stopMember(rebooted);

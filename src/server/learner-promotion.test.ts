@@ -11,7 +11,7 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-  worldOf,
+  machineOf,
   type RunningMember,
 } from "./testing/fixture.js";
 
@@ -53,13 +53,13 @@ class OneLearner implements PeerTransport {
 }
 
 async function startLeader(transport: PeerTransport): Promise<RunningMember> {
-  const world = worldOf(new SimDisk());
+  const machine = machineOf(new SimDisk());
   const failures: unknown[] = [];
   const options = { ...tinyOptions, snapshotCount: 1_000, catchUpEntries: 1_000, strictReconfigCheck: false };
-  const starting = Member.start({ platform: world.platform, peers: transport }, options, {
+  const starting = Member.start({ platform: machine.platform, peers: transport }, options, {
     onFailure: (error) => failures.push(error),
   });
-  return { ...world, member: await timePassesUntil(world, starting), failures };
+  return { ...machine, member: await timePassesUntil(machine, starting), failures };
 }
 
 test("a learner is not promoted before the leader has sent it all missing entries, whatever index it acknowledges", async () => {

@@ -14,7 +14,7 @@ import {
   stopMember,
   timePassesUntil,
   txnRequest,
-  worldOf,
+  machineOf,
   type RunningMember,
 } from "./testing/fixture.js";
 
@@ -24,9 +24,9 @@ const SLOWLY: Partial<MemberOptions> = { appliedKeysPerTurnMax: 0 };
 const DELETE_ALL = deleteRequest("key-", { rangeEnd: bytesOf("key.") });
 
 async function filled(options: Partial<MemberOptions>): Promise<RunningMember> {
-  const world = worldOf(new SimDisk());
-  world.clock.yield = nextTurn; // a real turn of the loop, so that other work runs in between
-  const running = await startMember(world, options);
+  const machine = machineOf(new SimDisk());
+  machine.clock.yield = nextTurn; // a real turn of the loop, so that other work runs in between
+  const running = await startMember(machine, options);
   const { member } = running;
   await timePassesUntil(running, member.leaseGrant({ ID: 7n, TTL: 1_000 }));
   const puts = Array.from({ length: KEYS }, (_, i) => member.put(putRequest(`key-${i}`, `${i}`, { lease: 7n })));
@@ -87,7 +87,7 @@ test("a commit, a snapshot and a hash requested during a long change contain all
   seen.delete(await before);
   assert.deepEqual([...seen], [hash]);
   await stopMember(running);
-  const again = await startMember(worldOf(running.disk));
+  const again = await startMember(machineOf(running.disk));
   assert.equal((await timePassesUntil(again, again.member.hashKv({ revision: 0 }))).hash, hash);
   await stopMember(again);
 });
@@ -107,7 +107,7 @@ test("a member stopped during a long entry finishes it; after a failure, db has 
     }
     await stopMember(running);
     await answered;
-    const again = await startMember(worldOf(running.disk));
+    const again = await startMember(machineOf(running.disk));
     const left = [...(await contentOf(again.member)).keys()];
     const others = left.filter((key) => key === "other"); // its sync failed: it may or may not be in the log
     assert.deepEqual(left, others, end);

@@ -17,11 +17,11 @@ import {
   textOf,
   timePassesUntil,
   txnRequest,
-  worldOf,
+  machineOf,
 } from "./testing/fixture.js";
 
 test("a put is acknowledged, can be read linearizably, and survives a restart", async () => {
-  const first = await startMember(worldOf(new SimDisk()));
+  const first = await startMember(machineOf(new SimDisk()));
   const { header } = await timePassesUntil(first, first.member.put(putRequest("greeting", "hello")));
   assert.equal(header?.revision, 2);
   assert.equal(header?.memberId, first.member.memberId);
@@ -32,7 +32,7 @@ test("a put is acknowledged, can be read linearizably, and survives a restart", 
   );
   await stopMember(first);
 
-  const second = await startMember(worldOf(first.disk));
+  const second = await startMember(machineOf(first.disk));
   assert.deepEqual(await contentOf(second.member), new Map([["greeting", { value: "hello", revision: 2 }]]));
   assert.equal(second.member.memberId, first.member.memberId);
   assert.equal(second.member.clusterId, first.member.clusterId);
@@ -40,7 +40,7 @@ test("a put is acknowledged, can be read linearizably, and survives a restart", 
 });
 
 test("calls with a receiver deliver the same answers and errors as those with a promise, exactly once", async () => {
-  const running = await startMember(worldOf(new SimDisk()), { requestBytesMax: 1000 });
+  const running = await startMember(machineOf(new SimDisk()), { requestBytesMax: 1000 });
   const { member } = running;
   const results: string[] = [];
   const receiver = (
@@ -79,7 +79,7 @@ test("calls with a receiver deliver the same answers and errors as those with a 
 });
 
 test("a new member publishes its name and sets the cluster version", async () => {
-  const running = await startMember(worldOf(new SimDisk()), { advertiseClientUrls: ["http://10.0.0.1:2379"] });
+  const running = await startMember(machineOf(new SimDisk()), { advertiseClientUrls: ["http://10.0.0.1:2379"] });
   const { members } = await timePassesUntil(running, running.member.memberList(true));
   assert.deepEqual(
     members.map(({ name, clientUrls, peerUrls }) => ({ name, clientUrls, peerUrls })),
@@ -91,7 +91,7 @@ test("a new member publishes its name and sets the cluster version", async () =>
 });
 
 test("a member with a request limit of 0 starts, and serves reads", async () => {
-  const running = await startMember(worldOf(new SimDisk()), { requestBytesMax: 0 });
+  const running = await startMember(machineOf(new SimDisk()), { requestBytesMax: 0 });
   await assert.rejects(timePassesUntil(running, running.member.put(putRequest("a", ""))), {
     code: "SERVER_REQUEST_TOO_LARGE",
   });
@@ -100,7 +100,7 @@ test("a member with a request limit of 0 starts, and serves reads", async () => 
 });
 
 test("old snapshots and log segments are purged, and the member restarts from the newest snapshot", async () => {
-  const first = await startMember(worldOf(new SimDisk()), { segmentsKept: 2, snapshotsKept: 2 });
+  const first = await startMember(machineOf(new SimDisk()), { segmentsKept: 2, snapshotsKept: 2 });
   for (let i = 0; i < 200; i++) {
     await timePassesUntil(first, first.member.put(putRequest(`key-${i % 10}`, `value-${i}-${"x".repeat(100)}`)));
   }
@@ -112,7 +112,7 @@ test("old snapshots and log segments are purged, and the member restarts from th
   const before = await contentOf(first.member);
   await stopMember(first);
 
-  const second = await startMember(worldOf(first.disk));
+  const second = await startMember(machineOf(first.disk));
   assert.deepEqual(await contentOf(second.member), before);
   assert.equal(second.member.clusterVersion(), "3.5.0");
   assert.equal((await second.member.memberList(false)).members[0]?.name, "default");
@@ -121,7 +121,7 @@ test("old snapshots and log segments are purged, and the member restarts from th
 });
 
 test("a transaction is atomic, and a read-only transaction writes no log entry", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   const { member } = running;
   const both = txnRequest({
     success: [
@@ -151,7 +151,7 @@ test("a transaction is atomic, and a read-only transaction writes no log entry",
 });
 
 test("a read of a compacted revision is rejected, and a physical compaction is durable when it is acknowledged", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   const { member } = running;
   for (let i = 0; i < 5; i++) await timePassesUntil(running, member.put(putRequest("a", String(i))));
   await timePassesUntil(running, member.deleteRange(deleteRequest("a")));
@@ -166,14 +166,14 @@ test("a read of a compacted revision is rejected, and a physical compaction is d
     code: "MVCC_FUTURE_REVISION",
   });
   const hash = await timePassesUntil(running, member.hashKv({ revision: 0 }));
-  const second = await startMember(worldOf(running.disk.kill()));
+  const second = await startMember(machineOf(running.disk.kill()));
   assert.deepEqual((await timePassesUntil(second, second.member.hashKv({ revision: 0 }))).hash, hash.hash);
   await stopMember(second);
 });
 
 test("a member over its quota raises the NOSPACE alarm and rejects puts, also after a restart, until the alarm is disarmed", async () => {
   const options = { quotaBytes: 40_000 };
-  const first = await startMember(worldOf(new SimDisk()), options);
+  const first = await startMember(machineOf(new SimDisk()), options);
   const fill = async (running: typeof first): Promise<void> => {
     for (let i = 0; i < 100; i++)
       await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "x".repeat(1000))));
@@ -186,7 +186,7 @@ test("a member over its quota raises the NOSPACE alarm and rejects puts, also af
   await timePassesUntil(first, first.member.deleteRange(deleteRequest("k", { rangeEnd: bytesOf("l") })));
   await stopMember(first);
 
-  const second = await startMember(worldOf(first.disk), { quotaBytes: 0 });
+  const second = await startMember(machineOf(first.disk), { quotaBytes: 0 });
   await assert.rejects(timePassesUntil(second, second.member.put(putRequest("a", "1"))), { code: "SERVER_NO_SPACE" });
   assert.match(second.member.status().errors.join(), /NOSPACE/);
   await timePassesUntil(
@@ -202,7 +202,7 @@ test("a member over its quota raises the NOSPACE alarm and rejects puts, also af
 });
 
 test("a request larger than the limit is rejected and not proposed", async () => {
-  const running = await startMember(worldOf(new SimDisk()), { requestBytesMax: 1000 });
+  const running = await startMember(machineOf(new SimDisk()), { requestBytesMax: 1000 });
   const index = running.member.status().raftIndex;
   await assert.rejects(running.member.put(putRequest("a", "x".repeat(1000))), { code: "SERVER_REQUEST_TOO_LARGE" });
   assert.equal(running.member.status().raftIndex, index);
@@ -210,7 +210,7 @@ test("a request larger than the limit is rejected and not proposed", async () =>
 });
 
 test("requests after a stop are rejected; pending requests are answered or rejected", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   const underWay = running.member.put(putRequest("a", "1")).then(
     () => "answered",
     (error: { code: string }) => error.code,
@@ -223,7 +223,7 @@ test("requests after a stop are rejected; pending requests are answered or rejec
 });
 
 test("after a failed sync nothing is acknowledged, and acknowledged writes survive the restart", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   await timePassesUntil(running, running.member.put(putRequest("before", "1")));
   running.disk.fail({ kinds: ["datasync"], nth: 1, code: "DISK_IO" });
   await assert.rejects(timePassesUntil(running, running.member.put(putRequest("lost", "1"))), {
@@ -232,7 +232,7 @@ test("after a failed sync nothing is acknowledged, and acknowledged writes survi
   assert.equal(running.failures.length, 1);
   await assert.rejects(running.member.put(putRequest("later", "1")), { code: "SERVER_STOPPED" });
   await timePassesUntil(running, running.member.stop());
-  const second = await startMember(worldOf(running.disk.kill()));
+  const second = await startMember(machineOf(running.disk.kill()));
   const content = await contentOf(second.member);
   assert.equal(content.get("before")?.value, "1");
   assert.equal(content.has("later"), false);
@@ -240,7 +240,7 @@ test("after a failed sync nothing is acknowledged, and acknowledged writes survi
 });
 
 test("a key is deleted when its lease expires, and kept while the lease is renewed", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   const { member, clock } = running;
   const grant = await timePassesUntil(running, member.leaseGrant({ ID: 7n, TTL: 10 }));
   assert.deepEqual([grant.ID, grant.TTL, grant.header?.revision], [7n, 10, 1]);
@@ -269,18 +269,18 @@ test("a key is deleted when its lease expires, and kept while the lease is renew
 });
 
 test("after a restart a lease still exists and has its full TTL", async () => {
-  const first = await startMember(worldOf(new SimDisk()));
+  const first = await startMember(machineOf(new SimDisk()));
   await timePassesUntil(first, first.member.leaseGrant({ ID: -7n, TTL: 10 }));
   await timePassesUntil(first, first.member.put(putRequest("a", "1", { lease: -7n })));
   await first.clock.run(9_000);
   await stopMember(first);
-  const second = await startMember(worldOf(first.disk));
+  const second = await startMember(machineOf(first.disk));
   await second.clock.run(9_500);
   assert.deepEqual([...(await contentOf(second.member)).keys()], ["a"], "the lease has its full TTL again");
   await second.clock.run(3_000);
   assert.equal((await contentOf(second.member)).size, 0);
   await stopMember(second);
-  const third = await startMember(worldOf(second.disk));
+  const third = await startMember(machineOf(second.disk));
   assert.equal((await timePassesUntil(third, third.member.leaseLeases())).ids.length, 0);
   await stopMember(third);
 });

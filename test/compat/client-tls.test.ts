@@ -330,12 +330,12 @@ test("HTTP and HTTPS URLs, unix sockets, separate ports for HTTP and metrics", {
   const protocolOf = (name: string, served: Served | undefined): string[] =>
     served === undefined ? [] : [served.status === 200 ? name : `${name} ${served.status}`];
   /** What a port serves: plain HTTP, plain HTTP/2, and HTTP over TLS with either protocol. */
-  const protocols = async (door: TlsAddress, path = "/version"): Promise<string[]> => {
+  const protocols = async (address: TlsAddress, path = "/version"): Promise<string[]> => {
     const request = get.replace("/version", path);
-    const plain = (await readAnswer(door, request)).startsWith("HTTP/1.1 200");
-    const http2 = await answersHttp2(door, preface);
-    const secure = await connectTls(door);
-    const secureHttp2 = await connectTls(door, { alpn: ["h2"] });
+    const plain = (await readAnswer(address, request)).startsWith("HTTP/1.1 200");
+    const http2 = await answersHttp2(address, preface);
+    const secure = await connectTls(address);
+    const secureHttp2 = await connectTls(address, { alpn: ["h2"] });
     return [
       ...(plain ? ["http"] : []),
       ...(http2 ? ["http2"] : []),
@@ -758,8 +758,8 @@ async function until<Found>(look: () => Found | undefined): Promise<Found> {
   throw new Error("nothing was found within ten seconds");
 }
 
-async function answersHttp2(door: TlsAddress, preface: string): Promise<boolean> {
-  const socket = net.connect("port" in door ? { ...door, host: "127.0.0.1" } : door);
+async function answersHttp2(address: TlsAddress, preface: string): Promise<boolean> {
+  const socket = net.connect("port" in address ? { ...address, host: "127.0.0.1" } : address);
   socket.write(preface, "latin1");
   const answer = await new Promise<Buffer>((resolve) => {
     socket.once("data", resolve);

@@ -11,18 +11,18 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-  worldOf,
+  machineOf,
 } from "../../server/testing/fixture.js";
 import { verdictText } from "./doctor-report.js";
 
 test("doctor says so where Walnut starts, but etcd does not", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   for (let i = 0; i < 30; i++) await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
   await stopMember(running);
   const { disk } = running;
   const examine = async (): Promise<string> => {
     const { segmentBytes } = tinyOptions;
-    const facts = await readDirectory(worldOf(disk).platform, DATA_DIR, { segmentBytes });
+    const facts = await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes });
     const verdict = judge(facts);
     return verdictText(facts, verdict, waysOut(facts, verdict)).join("\n");
   };

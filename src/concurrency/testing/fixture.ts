@@ -13,7 +13,7 @@ import {
   stopMember,
   textOf,
   timePassesUntil,
-  worldOf,
+  machineOf,
 } from "../../server/testing/fixture.js";
 import { Elections, Locks, type Requests } from "../index.js";
 
@@ -76,7 +76,7 @@ export async function concurrencyFixture(
   t: TestContext,
   change: (member: Member) => Requests = (member) => member,
 ): Promise<ConcurrencyFixture> {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   const { member, clock } = running;
   let stopped = false;
   const stop = async (): Promise<void> => {

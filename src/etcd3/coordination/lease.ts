@@ -165,7 +165,7 @@ export class Lease extends EventEmitter {
       this.#stream = stream;
       let sentAt = 0;
       const renew = (): void => {
-        this.#tell("keepaliveFired");
+        this.#emitEvent("keepaliveFired");
         sentAt = elapsedMs();
         stream.write({ ID: id });
         // Without a response by then, another connection may do better.
@@ -182,11 +182,11 @@ export class Lease extends EventEmitter {
         if (this.revoked()) return;
         if (response.TTL === "0") return void this.#lose(new EtcdLeaseInvalidError(id));
         this.#renewed(sentAt);
-        this.#tell("keepaliveSucceeded", response);
+        this.#emitEvent("keepaliveSucceeded", response);
         stopTimer(this.#nextRenewal);
         if (!this.revoked()) this.#nextRenewal = startTimer(this.#ttlMs / 3, renew);
       });
-      this.#tell("keepaliveEstablished");
+      this.#emitEvent("keepaliveEstablished");
       renew();
     } catch (error) {
       if (!this.revoked()) this.#retry(id, error as Error);
@@ -194,7 +194,7 @@ export class Lease extends EventEmitter {
   }
 
   #retry(id: string, error: Error): void {
-    this.#tell("keepaliveFailed", error);
+    this.#emitEvent("keepaliveFailed", error);
     stopTimer(this.#nextRenewal);
     if (!this.revoked()) this.#nextRenewal = startTimer(RETRY_MS, () => void this.#establish(id));
   }
@@ -212,11 +212,11 @@ export class Lease extends EventEmitter {
   #lose<E extends Error>(error: E): E {
     if (this.revoked()) return error;
     this.release();
-    this.#tell("lost", error);
+    this.#emitEvent("lost", error);
     return error;
   }
 
-  #tell(event: string, value?: unknown): void {
+  #emitEvent(event: string, value?: unknown): void {
     callListeners(() => void this.emit(event, value));
   }
 

@@ -38,8 +38,8 @@ export class KeepAliveStream
     if (this.#stop.signal.aborted) return;
     this.#ending = true;
     this.#stop.abort();
-    this.#tell("end");
-    this.#tell("close");
+    this.#emitEvent("end");
+    this.#emitEvent("close");
   }
 
   async #renew(id: bigint): Promise<void> {
@@ -51,20 +51,20 @@ export class KeepAliveStream
         response = { header: headerOf(header), ID: String(id), TTL: String(TTL) };
         break;
       }
-      if (!signal.aborted) this.#tell("data", response);
+      if (!signal.aborted) this.#emitEvent("data", response);
     } catch (error) {
       if (signal.aborted) return;
       this.#ending = true;
       this.#stop.abort();
-      this.#tell("error", errorOfCall(error));
-      this.#tell("close");
+      this.#emitEvent("error", errorOfCall(error));
+      this.#emitEvent("close");
     } finally {
       this.#pending--;
       if (this.#ending && this.#pending === 0) this.cancel();
     }
   }
 
-  #tell(event: string, value?: unknown): void {
+  #emitEvent(event: string, value?: unknown): void {
     callListeners(() => void this.emit(event, value));
   }
 }

@@ -58,8 +58,8 @@ export class WatchStream extends EventEmitter implements IDuplexStream<IWatchReq
     this.#ended = true;
     for (const watch of this.#watches.values()) watch.close();
     this.#watches.clear();
-    this.#tell("end");
-    this.#tell("close");
+    this.#emitEvent("end");
+    this.#emitEvent("close");
   }
 
   #create(create: IWatchCreateRequest): void {
@@ -68,8 +68,8 @@ export class WatchStream extends EventEmitter implements IDuplexStream<IWatchReq
     const watch = this.#client.watch(
       { ...request, watchId: 0 },
       {
-        connected: (answer) => this.#tell("data", { ...responseOf(answer), watch_id: id }),
-        disconnected: (error) => this.#tell("disconnected", errorOfCall(error)),
+        connected: (answer) => this.#emitEvent("data", { ...responseOf(answer), watch_id: id }),
+        disconnected: (error) => this.#emitEvent("disconnected", errorOfCall(error)),
       },
     );
     this.#watches.set(id, watch);
@@ -81,11 +81,11 @@ export class WatchStream extends EventEmitter implements IDuplexStream<IWatchReq
       for await (const answer of watch.answers()) {
         if (this.#watches.get(id) !== watch) return;
         if (answer.canceled) this.#watches.delete(id);
-        this.#tell("data", { ...responseOf(answer), watch_id: id });
+        this.#emitEvent("data", { ...responseOf(answer), watch_id: id });
       }
     } catch (error) {
       if (!this.#watches.delete(id)) return;
-      this.#tell("data", { ...canceled(id), cancel_reason: errorOfCall(error).message });
+      this.#emitEvent("data", { ...canceled(id), cancel_reason: errorOfCall(error).message });
     }
   }
 
@@ -94,10 +94,10 @@ export class WatchStream extends EventEmitter implements IDuplexStream<IWatchReq
     if (watch === undefined) return;
     this.#watches.delete(id);
     watch.close();
-    this.#tell("data", canceled(id));
+    this.#emitEvent("data", canceled(id));
   }
 
-  #tell(event: string, value?: unknown): void {
+  #emitEvent(event: string, value?: unknown): void {
     callListeners(() => void this.emit(event, value));
   }
 }

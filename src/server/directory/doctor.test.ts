@@ -19,7 +19,7 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-  worldOf,
+  machineOf,
 } from "../testing/fixture.js";
 
 const DB = `${DATA_DIR}/member/snap/db`;
@@ -40,12 +40,12 @@ let used: Promise<Used> | undefined;
 /** A member with 60 keys, several snapshots and several segments. */
 async function usedDirectory(): Promise<Used> {
   used ??= (async (): Promise<Used> => {
-    const first = await startMember(worldOf(new SimDisk()));
+    const first = await startMember(machineOf(new SimDisk()));
     await timePassesUntil(first, first.member.put(putRequest("k0", "v")));
     await stopMember(first);
     const oldDb = first.disk.readAll(DB);
     const old = first.disk.copy();
-    const running = await startMember(worldOf(first.disk));
+    const running = await startMember(machineOf(first.disk));
     for (let i = 1; i < 60; i++) {
       await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
     }
@@ -69,7 +69,7 @@ function zeroSector(disk: SimDisk, path: string, sector: number): void {
 
 async function examine(disk: SimDisk): Promise<{ facts: DirectoryFacts; verdict: Verdict }> {
   const before = disk.tree();
-  const facts = await readDirectory(worldOf(disk).platform, DATA_DIR, { segmentBytes });
+  const facts = await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes });
   assert.deepEqual(disk.tree(), before, "reading changes nothing");
   assert.deepEqual(disk.openHandles(), []);
   return { facts, verdict: judge(facts) };
@@ -133,7 +133,7 @@ const CASES: Readonly<Record<string, readonly [Damage, code: string | null, Verd
   ],
   "db removed, and the log of another cluster": [
     async (disk) => {
-      const other = await startMember(worldOf(new SimDisk()), { initialClusterToken: "another" });
+      const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
       await stopMember(other);
       await replaceLog(disk, other.disk);
       await disk.removeFile(DB);
@@ -144,7 +144,7 @@ const CASES: Readonly<Record<string, readonly [Damage, code: string | null, Verd
   ],
   "a damaged log and the db of another cluster": [
     async (disk) => {
-      const other = await startMember(worldOf(new SimDisk()), { initialClusterToken: "another" });
+      const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
       for (let i = 0; i < 60; i++) await timePassesUntil(other, other.member.put(putRequest(`other${i}`, "v")));
       await stopMember(other);
       disk.writeAll(DB, other.disk.readAll(DB));
@@ -156,7 +156,7 @@ const CASES: Readonly<Record<string, readonly [Damage, code: string | null, Verd
   ],
   "the log removed, and the db of another cluster": [
     async (disk) => {
-      const other = await startMember(worldOf(new SimDisk()), { initialClusterToken: "another" });
+      const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
       await timePassesUntil(other, other.member.put(putRequest("other", "v")));
       await stopMember(other);
       disk.writeAll(DB, other.disk.readAll(DB));
@@ -195,15 +195,15 @@ for (const [name, [damage, code, kind, lostKeys]] of Object.entries(CASES)) {
     assert.deepEqual([verdict.refusal?.code ?? null, verdict.kind], [code, kind], verdict.refusal?.detail);
     assert.equal(verdict.lost === null, lostKeys === 0, JSON.stringify(verdict.lost));
     if (code !== null) {
-      await assert.rejects(startMember(worldOf(disk.copy())), { code });
+      await assert.rejects(startMember(machineOf(disk.copy())), { code });
       if (verdict.recovery === undefined) {
         assert.equal(lostKeys, content.size);
         return;
       }
-      await repairDirectory(worldOf(disk).platform, facts, verdict.recovery, { segmentBytes });
+      await repairDirectory(machineOf(disk).platform, facts, verdict.recovery, { segmentBytes });
       assert.ok((await examine(disk)).verdict.starts);
     }
-    const running = await startMember(worldOf(disk));
+    const running = await startMember(machineOf(disk));
     const found = await contentOf(running.member);
     assert.equal(found.size, content.size - lostKeys);
     for (const [key, value] of found) assert.deepEqual(value, content.get(key), key);
@@ -220,7 +220,7 @@ test("a damaged db beside a log that was cut off: the possible loss is stated be
   disk.writeAll(DB, new Uint8Array(9000).fill(7));
   const { facts, verdict } = await examine(disk);
   assert.equal(verdict.kind, "lossy");
-  await repairDirectory(worldOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
+  await repairDirectory(machineOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
   assert.equal((await examine(disk)).verdict.kind, "repairable");
 });
 
@@ -239,7 +239,7 @@ test("without db and snapshots, the commands for a member of a cluster have the 
     return { type: EntryType.normal, data };
   });
   for (const folder of ["/data", DATA_DIR, `${DATA_DIR}/member`]) await disk.makeFolder(folder);
-  const wal = await createWal(worldOf(disk).platform, WAL, encodeWalMetadata({ nodeId: 1n, clusterId: 7n }), {
+  const wal = await createWal(machineOf(disk).platform, WAL, encodeWalMetadata({ nodeId: 1n, clusterId: 7n }), {
     segmentBytes,
   });
   const entries = [...additions, ...publications].map((entry, i) => ({ ...entry, term: 2, index: i + 1 }));
@@ -263,14 +263,14 @@ test("a repair that was interrupted before its last step is completed by the nex
   zeroSector(disk, (await segmentsOf(disk))[0]!, 2);
   const { facts, verdict } = await examine(disk);
   disk.fail({ kinds: ["rename"], pathEnd: "/wal.repaired", nth: 1, code: "DISK_IO" });
-  await assert.rejects(repairDirectory(worldOf(disk).platform, facts, verdict.recovery!, { segmentBytes }), {
+  await assert.rejects(repairDirectory(machineOf(disk).platform, facts, verdict.recovery!, { segmentBytes }), {
     code: "DISK_IO",
   });
   assert.equal(disk.faultsArmed, 0);
   assert.equal(await disk.stat(WAL), undefined);
   assert.equal(await completeRepair(disk, facts.layout), true);
   assert.equal(await completeRepair(disk, facts.layout), false);
-  const running = await startMember(worldOf(disk));
+  const running = await startMember(machineOf(disk));
   assert.deepEqual(await contentOf(running.member), content);
   await stopMember(running);
 });

@@ -15,7 +15,7 @@ import {
   stopMember,
   textOf,
   timePassesUntil,
-  worldOf,
+  machineOf,
 } from "../testing/fixture.js";
 
 const REVISION = 9;
@@ -98,7 +98,7 @@ test("pieces are read only when the client requests them", async () => {
 });
 
 async function memberWithKeys(count: number): Promise<RunningMember> {
-  const m = await startMember(worldOf(new SimDisk()));
+  const m = await startMember(machineOf(new SimDisk()));
   for (let i = 0; i < count; i++) {
     await timePassesUntil(m, m.member.put(putRequest(`k${String(i).padStart(3, "0")}`, "1")));
   }

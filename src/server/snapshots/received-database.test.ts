@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
 import { layoutOf } from "../start/layout.js";
 import { checkReceivedDatabase } from "./received-database.js";
-import { DATA_DIR, putRequest, startMember, stopMember, timePassesUntil, worldOf } from "../testing/fixture.js";
+import { DATA_DIR, putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
 
 const { dbPath } = layoutOf(DATA_DIR);
 
 /** A member's database after a few puts, and its last applied index. */
 async function databaseOf(disk: SimDisk): Promise<{ bytes: Uint8Array; index: number }> {
-  const running = await startMember(worldOf(disk));
+  const running = await startMember(machineOf(disk));
   for (let i = 0; i < 50; i++) {
     await timePassesUntil(running, running.member.put(putRequest(`key-${i}`, "x".repeat(200))));
   }
@@ -21,7 +21,7 @@ async function databaseOf(disk: SimDisk): Promise<{ bytes: Uint8Array; index: nu
 test("a complete database is accepted; a truncated, changed or outdated one is rejected with the reason", async () => {
   const { bytes, index } = await databaseOf(new SimDisk());
   const verdictOn = async (received: Uint8Array, atIndex: number): Promise<string> => {
-    const { platform, disk } = worldOf(new SimDisk());
+    const { platform, disk } = machineOf(new SimDisk());
     const file = await disk.open("/received", "create");
     await file.write([received], 0);
     await file.close();

@@ -11,14 +11,14 @@ import {
   startMember,
   stopMember,
   timePassesUntil,
-  worldOf,
+  machineOf,
 } from "../testing/fixture.js";
 
 const DB = `${DATA_DIR}/member/snap/db`;
 
 /** A directory with data, a snapshot and several log segments. */
 async function usedDirectory(options: Partial<MemberOptions> = {}): Promise<SimDisk> {
-  const running = await startMember(worldOf(new SimDisk()), options);
+  const running = await startMember(machineOf(new SimDisk()), options);
   for (let i = 0; i < 60; i++) await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "x".repeat(80))));
   await stopMember(running);
   return running.disk;
@@ -32,7 +32,7 @@ async function refuses(
   options: Partial<MemberOptions> = {},
 ): Promise<void> {
   const before = disk.tree();
-  await assert.rejects(startMember(worldOf(disk), options), (error: Error & { code: string }) => {
+  await assert.rejects(startMember(machineOf(disk), options), (error: Error & { code: string }) => {
     assert.equal(error.code, code, error.message);
     assert.match(error.message, sentence);
     return true;
@@ -42,10 +42,10 @@ async function refuses(
 }
 
 async function changeDb(disk: SimDisk, change: (backend: Backend) => void): Promise<void> {
-  const world = worldOf(disk);
-  const backend = await Backend.open(world.platform, DB, { engine: boltEngine });
+  const machine = machineOf(disk);
+  const backend = await Backend.open(machine.platform, DB, { engine: boltEngine });
   change(backend);
-  await timePassesUntil(world, backend.close());
+  await timePassesUntil(machine, backend.close());
 }
 
 /** Removes the segment with entry 1, as a purge does. */
@@ -55,11 +55,11 @@ async function purgeFirstSegment(disk: SimDisk): Promise<void> {
 }
 
 test("a db that is missing, empty or older than the snapshots is rebuilt from the log, if the log has all entries", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   await timePassesUntil(running, running.member.put(putRequest("early", "1")));
   await stopMember(running);
   const old = running.disk.readAll(DB);
-  const again = await startMember(worldOf(running.disk));
+  const again = await startMember(machineOf(running.disk));
   for (let i = 0; i < 60; i++) await timePassesUntil(again, again.member.put(putRequest(`k${i}`, "x".repeat(80))));
   const content = await contentOf(again.member);
   await stopMember(again);
@@ -68,7 +68,7 @@ test("a db that is missing, empty or older than the snapshots is rebuilt from th
     if (db === undefined) await disk.removeFile(DB);
     else disk.writeAll(DB, db);
     const purged = disk.copy();
-    const rebuilt = await startMember(worldOf(disk));
+    const rebuilt = await startMember(machineOf(disk));
     assert.deepEqual(await contentOf(rebuilt.member), content);
     await stopMember(rebuilt);
     await purgeFirstSegment(purged);
@@ -114,7 +114,7 @@ test("a snapshot file of another cluster is set aside, and the start uses an old
   const folder = `${DATA_DIR}/member/snap`;
   const newest = (await disk.list(folder)).findLast(({ name }) => name.endsWith(".snap"))!.name;
   disk.writeAll(`${folder}/${newest}`, other.readAll(`${folder}/${newest}`));
-  const running = await startMember(worldOf(disk));
+  const running = await startMember(machineOf(disk));
   await timePassesUntil(running, running.member.put(putRequest("after", "1")));
   assert.equal((await contentOf(running.member)).size, 61);
   await stopMember(running);
@@ -123,7 +123,7 @@ test("a snapshot file of another cluster is set aside, and the start uses an old
 
 test("a log with the db of another cluster is rejected", async () => {
   const disk = await usedDirectory();
-  const other = await startMember(worldOf(new SimDisk()), { initialClusterToken: "another" });
+  const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
   await timePassesUntil(other, other.member.put(putRequest("a", "1")));
   await stopMember(other);
   disk.writeAll(DB, other.disk.readAll(DB));
@@ -139,7 +139,7 @@ test("a log with the db of another cluster is rejected", async () => {
 });
 
 test("a member starts again after a crash while it applied entries from before it was added", async () => {
-  const { disk, ...first } = await startMember(worldOf(new SimDisk()));
+  const { disk, ...first } = await startMember(machineOf(new SimDisk()));
   await stopMember({ disk, ...first });
   await changeDb(disk, (backend) => {
     const [own] = backend.keys("members");
@@ -149,24 +149,24 @@ test("a member starts again after a crash while it applied entries from before i
     backend.delete("members", own!);
     backend.put("meta", utf8FromText("consistent_index"), new Uint8Array(8));
   });
-  const again = await startMember(worldOf(disk));
+  const again = await startMember(machineOf(disk));
   const { members } = await again.member.memberList(false);
   assert.ok(members.some(({ id }) => id === again.member.memberId));
   await stopMember(again);
 });
 
 test("a directory is rejected while another server uses it", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
-  await assert.rejects(startMember({ ...worldOf(running.disk), clock: running.clock }), { code: "DATA_DIR_LOCKED" });
+  const running = await startMember(machineOf(new SimDisk()));
+  await assert.rejects(startMember({ ...machineOf(running.disk), clock: running.clock }), { code: "DATA_DIR_LOCKED" });
   await stopMember(running);
 });
 
 test("on a full disk the first start fails with a clear error; with free space the next one succeeds", async () => {
   const disk = new SimDisk({ capacityBytes: 3000 });
-  await assert.rejects(startMember(worldOf(disk)), /(BOLT|WAL|DISK|DATA_DIR)_[A-Z_]+: .*member/);
+  await assert.rejects(startMember(machineOf(disk)), /(BOLT|WAL|DISK|DATA_DIR)_[A-Z_]+: .*member/);
   assert.deepEqual(disk.openHandles(), []);
   disk.capacityBytes = 1e9;
-  await stopMember(await startMember(worldOf(disk)));
+  await stopMember(await startMember(machineOf(disk)));
 });
 
 test("invalid options are rejected before anything is created", async () => {
@@ -204,16 +204,16 @@ test("invalid options are rejected before anything is created", async () => {
 
 test("a restarted member reads the members from the log and ignores the flags of a first start", async () => {
   const disk = new SimDisk();
-  await stopMember(await startMember(worldOf(disk)));
+  await stopMember(await startMember(machineOf(disk)));
   const flags = { name: "other", initialCluster: new Map([["third", ["http://c:1"]]]) };
-  const member = await startMember(worldOf(disk), flags);
+  const member = await startMember(machineOf(disk), flags);
   assert.equal(member.member.name, "other");
   await stopMember(member);
 });
 
 test("after a power loss before the first log entry, a start with the same flags succeeds, and with other flags is rejected", async () => {
   const made = new SimDisk();
-  await stopMember(await startMember(worldOf(made)));
+  await stopMember(await startMember(machineOf(made)));
   // The first write to the log after its creation contains its first entries.
   const logMade = made.journal.findIndex(
     (operation) => operation.kind === "rename" && operation.path.endsWith("wal.tmp"),
@@ -228,7 +228,7 @@ test("after a power loss before the first log entry, a start with the same flags
   await refuses(empty.copy(), "CLUSTER_MISMATCH", /was made for member 8e9e05c52164694d of cluster/, {
     initialClusterToken: "another",
   });
-  await stopMember(await startMember(worldOf(empty)));
+  await stopMember(await startMember(machineOf(empty)));
 });
 
 test("after a first start is killed at any folder sync, the next start makes all names durable", async () => {
@@ -237,10 +237,10 @@ test("after a first start is killed at any folder sync, the next start makes all
     const killed = await firstStartKilledAt(nth);
     if (killed === undefined) break;
     kills++;
-    const running = await startMember(worldOf(killed));
+    const running = await startMember(machineOf(killed));
     await timePassesUntil(running, running.member.put(putRequest("key", "acknowledged")));
     const left = running.disk.crash({ mode: "lost", random: new SimRandom(nth) });
-    const again = await startMember(worldOf(left));
+    const again = await startMember(machineOf(left));
     assert.equal((await contentOf(again.member)).get("key")?.value, "acknowledged", `killed at folder sync ${nth}`);
     await stopMember(again);
   }
@@ -258,8 +258,8 @@ async function firstStartKilledAt(nth: number): Promise<SimDisk | undefined> {
       return new Promise(() => undefined);
     },
   });
-  const world = worldOf(disk);
-  const starting = startMember(world).catch(() => undefined);
+  const machine = machineOf(disk);
+  const starting = startMember(machine).catch(() => undefined);
   for (let turn = 0; turn < 100 && !start.isStuck; turn++) await settle();
   if (start.isStuck) return disk.kill();
   const running = await starting;

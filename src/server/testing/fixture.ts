@@ -20,14 +20,14 @@ const noNetwork: Network = {
   connect: () => Promise.reject(new Error("no network here")),
 };
 
-export interface World {
+export interface Machine {
   readonly disk: SimDisk;
   readonly clock: SimClock;
   readonly log: RecordingLog;
   readonly platform: Platform;
 }
 
-export function worldOf(disk: SimDisk, seed = 1): World {
+export function machineOf(disk: SimDisk, seed = 1): Machine {
   const clock = new SimClock();
   const log = recordingLog();
   return { disk, clock, log, platform: { disk, clock, log, random: new SimRandom(seed), network: noNetwork } };
@@ -41,43 +41,43 @@ export const tinyOptions: MemberOptions = {
   catchUpEntries: 5,
 };
 
-export interface RunningMember extends World {
+export interface RunningMember extends Machine {
   readonly member: Member;
   readonly failures: unknown[];
 }
 
 /** Boots a member while advancing the clock. Throws the error if it does not start. */
 export async function startMember(
-  world: World,
+  machine: Machine,
   options: Partial<MemberOptions> = {},
   credentials?: Credentials,
 ): Promise<RunningMember> {
   const failures: unknown[] = [];
   const starting = Member.start(
-    { platform: world.platform, ...(credentials === undefined ? {} : { credentials }) },
+    { platform: machine.platform, ...(credentials === undefined ? {} : { credentials }) },
     { ...tinyOptions, ...options },
     {
       onFailure: (error) => failures.push(error),
     },
   );
   try {
-    const member = await timePassesUntil(world, starting);
-    return { ...world, member, failures };
+    const member = await timePassesUntil(machine, starting);
+    return { ...machine, member, failures };
   } catch (error) {
-    const lines = world.log.lines.map(({ level, message, fields }) => `${level} ${message} ${inspect(fields)}`);
+    const lines = machine.log.lines.map(({ level, message, fields }) => `${level} ${message} ${inspect(fields)}`);
     if (!(error instanceof assert.AssertionError)) throw error;
     throw new Error(`${error.message}\n${lines.join("\n")}`, { cause: error });
   }
 }
 
 /** Advances the clock until the promise settles. */
-export async function timePassesUntil<Value>(world: Pick<World, "clock">, promise: Promise<Value>): Promise<Value> {
+export async function timePassesUntil<Value>(machine: Pick<Machine, "clock">, promise: Promise<Value>): Promise<Value> {
   const state = { settled: false };
   const watched = promise.finally(() => (state.settled = true));
   watched.catch(() => undefined); // it is awaited below
   for (let turn = 0; !state.settled && turn < 1_000; turn++) {
     await settle();
-    if (!state.settled) world.clock.advance(50);
+    if (!state.settled) machine.clock.advance(50);
   }
   assert.ok(state.settled, "the promise did not settle within 1,000 turns of the simulated clock");
   return watched;

@@ -8,7 +8,7 @@ import { storeFixture, type StoreFixture } from "../../mvcc/testing/fixture.js";
 import { Event } from "../../proto/generated/mvccpb/kv.js";
 import { LeaderLoss } from "../cluster/leader-loss.js";
 import { RequestError } from "../errors.js";
-import { putRequest, startMember, stopMember, timePassesUntil, worldOf } from "../testing/fixture.js";
+import { putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "./watch-contract.js";
 import { WatchStreams, type WatchStreamsDependencies } from "./watch-streams.js";
 
@@ -271,7 +271,7 @@ test("an unreadable history stops the member", async (t) => {
 });
 
 test("a member sends applied changes to its watchers, and ends their streams when it stops", async () => {
-  const running = await startMember(worldOf(new SimDisk()));
+  const running = await startMember(machineOf(new SimDisk()));
   const { member, clock } = running;
   const received = new RecordingReceiver();
   const stream = member.watch(received, { requiresLeader: true });
@@ -285,12 +285,12 @@ test("a member sends applied changes to its watchers, and ends their streams whe
 
 test("a watcher that resumes after a restart misses no events", async () => {
   const disk = new SimDisk();
-  const first = await startMember(worldOf(disk));
+  const first = await startMember(machineOf(disk));
   for (const value of ["1", "2", "3"]) {
     await timePassesUntil(first, first.member.put(putRequest("a", value)));
   }
   await stopMember(first);
-  const second = await startMember(worldOf(disk, 2));
+  const second = await startMember(machineOf(disk, 2));
   const received = new RecordingReceiver();
   second.member.watch(received, { requiresLeader: false }).create(creation({ startRevision: 3 }));
   await settle();

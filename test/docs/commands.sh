@@ -149,6 +149,13 @@ walnut() {
         await has_archived "$4"
       fi
       ;;
+    open)
+      rm -f "$STAGE/open.out"
+      until_interrupted open "$PROJECT/dist/package/walnut.cjs" "$@"
+      await grep -qs "^Open this address" "$STAGE/open.out"
+      command curl -sf -o /dev/null "$(head -n 1 "$STAGE/open.out")"
+      interrupt
+      ;;
     elect | make-mirror) until_interrupted "$1" "ETCDCTL_ENDPOINTS=127.0.0.1:$CLIENT_PORT" "$PROJECT/dist/package/walnut.cjs" "$@" ;;
     "" | --name* | --data-dir* | --config-file* | --listen-* | --enable-*) start_server "walnut-$RANDOM" "$PROJECT/dist/package/walnut.cjs" "$@" ;;
     *) client "$PROJECT/dist/package/walnut.cjs" "$@" ;;

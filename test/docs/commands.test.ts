@@ -18,7 +18,9 @@ const HOW_TO = readdirSync(join(PROJECT, "docs/how-to")).map((name) => `docs/how
 const ON_TOOLS = ["log", "recover"].map((name) => `docs/tools/${name}.md`);
 
 /** Pages on tools that read a directory. They share one, with copies and a snapshot. */
-const ON_ONE_DIRECTORY = ["sizes", "diff", "export", "doctor", "archive"].map((name) => `docs/tools/${name}.md`);
+const ON_ONE_DIRECTORY = ["sizes", "diff", "export", "open", "doctor", "archive"].map(
+  (name) => `docs/tools/${name}.md`,
+);
 
 const pages = ["README.md", ...readdirSync(join(PROJECT, "docs")).map((name) => `docs/${name}`), ...ON_TOOLS].filter(
   (path) => path.endsWith(".md") && hasCommands(readFileSync(join(PROJECT, path), "utf8")),

@@ -74,10 +74,15 @@ if (files.length === 0) {
   process.exit(1);
 }
 
+// Node 20 reads the extra certificates at every start, which takes longer than most commands of the tests. Only npm needs them.
+const { NODE_EXTRA_CA_CERTS: certificates, ...env } = process.env;
+if (certificates !== undefined) env.WALNUT_NPM_CA_CERTS = certificates;
+
 /** Runs these files, prints their output, and resolves with the number of tests for each result, and the failed ones. */
 function runFiles(jobs, names) {
   const runner = join(import.meta.dirname, "test-files.mjs");
   const child = spawn(process.execPath, ["--enable-source-maps", runner, jobs, ...names], {
+    env,
     stdio: ["ignore", "pipe", "inherit", "ipc"],
   });
   const counts = { pass: 0, fail: 0, skipped: 0, cancelled: 0, todo: 0 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { writeUint64BE } from "../base/bytes.js";
 import { utf8FromText } from "../base/text.js";
 import { openBolt } from "../bolt/index.js";
@@ -13,6 +13,8 @@ import { Archiver, type ArchiverOptions, type SnapshotSource } from "./archiver.
 import { fetchArchive, neededFiles } from "./fetch.js";
 import { listNames } from "./layout.js";
 import { metricsPage } from "./metrics.js";
+import { readArchivedLog } from "./read-log.js";
+import { readState, writeState } from "./state.js";
 import { ARCHIVE, ArchiveFixture } from "./testing/fixture.js";
 
 const SMALL = { segmentBytes: 1024 };
@@ -180,4 +182,83 @@ test("only the files are fetched that a recovery from an entry on needs", () => 
   assert.deepEqual(neededFiles(all, 0), all);
   assert.deepEqual(neededFiles(all, 15), [...segments.slice(2), name(15, 16, "db"), name(25, 26, "db")]);
   assert.deepEqual(neededFiles(all, undefined), [...segments.slice(4), name(25, 26, "db")]);
+});
+
+const CONF_STATE = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+
+/** Runs an archiver until it has a snapshot of the server's state. `stop` ends it cleanly. */
+async function startArchiver(
+  t: TestContext,
+  { disk, log }: ArchiveFixture,
+  server: FakeServer,
+  options: Partial<ArchiverOptions> = {},
+): Promise<{ archiver: Archiver; stop: () => Promise<void> }> {
+  const archiver = await Archiver.open(
+    { disk, log, clock: new FastClock(), sha256: () => createHash("sha256") },
+    {
+      walFolder: "/data/wal",
+      archive: ARCHIVE,
+      server,
+      copyIntervalMs: 100,
+      snapshotIntervalMs: 1e12,
+      keepMs: undefined,
+      bytesPerSecondMax: 1e9,
+      ...options,
+    },
+  );
+  const running = archiver.run();
+  const stop = (): Promise<void> => {
+    archiver.stop();
+    return running;
+  };
+  t.after(stop);
+  await until(() => archiver.figures.snapshotIndex > 0 && archiver.figures.copiedAt > 0);
+  return { archiver, stop };
+}
+
+async function rangesIn({ disk }: ArchiveFixture, archive: string): Promise<number[][]> {
+  const { parts, damage } = await readArchivedLog(disk, archive);
+  assert.deepEqual(damage, []);
+  return parts.map(({ first, last }) => [first, last]);
+}
+
+test("a log that begins after a snapshot has no gap, even if archive.json has one; a later gap counts", async (t) => {
+  const fixture = new ArchiveFixture();
+  const server = new FakeServer(fixture);
+  const wal = await fixture.create();
+  await wal.saveSnapshot({ index: 304, term: 1, confState: CONF_STATE });
+  await save(wal, server, 305, 310);
+  const first = await startArchiver(t, fixture, server);
+  await first.stop();
+  assert.equal(first.archiver.figures.gaps, 0);
+  assert.deepEqual(await rangesIn(fixture, ARCHIVE), [[305, 309]]);
+
+  const stored = (await readState(fixture.disk, ARCHIVE))!;
+  await writeState(fixture.disk, ARCHIVE, { ...stored, gaps: [{ low: 1, high: 305, foundAt: 1 }] });
+  await wal.saveSnapshot({ index: 400, term: 1, confState: CONF_STATE });
+  await save(wal, server, 401, 405);
+  const second = await startArchiver(t, fixture, server);
+  await second.stop();
+  assert.equal(second.archiver.figures.gaps, 1);
+  assert.deepEqual(await rangesIn(fixture, ARCHIVE), [
+    [305, 309],
+    [401, 404],
+  ]);
+  await wal.close();
+});
+
+test("a log whose old segments were purged before the first start has no gap", async (t) => {
+  const fixture = new ArchiveFixture();
+  const server = new FakeServer(fixture);
+  const wal = await fixture.create(SMALL);
+  await save(wal, server, 1, 60);
+  await wal.saveSnapshot({ index: 59, term: 1, confState: CONF_STATE });
+  wal.releaseTo(59);
+  await wal.purge(2);
+  const { archiver, stop } = await startArchiver(t, fixture, server);
+  await stop();
+  assert.equal(archiver.figures.gaps, 0);
+  const ranges = await rangesIn(fixture, ARCHIVE);
+  assert.ok(ranges.length === 1 && ranges[0]![0]! > 1 && ranges[0]![1] === 59, JSON.stringify(ranges));
+  await wal.close();
 });

@@ -19,7 +19,7 @@ import { LogCopier } from "./log-copier.js";
 import { expiredFiles } from "./retention.js";
 import { Retry } from "./retry.js";
 import { saveSnapshot, type SnapshotDependencies } from "./save-snapshot.js";
-import { needsSnapshot, readState, writeState, type ArchiveState } from "./state.js";
+import { needsSnapshot, precedesArchive, readState, writeState, type ArchiveState } from "./state.js";
 import { Throttle } from "./throttle.js";
 
 /** The server's client API, as far as the archiver needs it. */
@@ -141,11 +141,14 @@ export class Archiver {
         await d.disk.makeFolder(joinPath(archive, folder));
       }
       await d.disk.syncFolder(archive);
-      const state = (await readState(d.disk, archive)) ?? NO_STATE;
+      const snapshots = await listSnapshots(d.disk, archive);
+      const stored = (await readState(d.disk, archive)) ?? NO_STATE;
+      // Earlier versions noted the entries before the beginning of the log as a gap.
+      const state = { ...stored, gaps: stored.gaps.filter((gap) => !precedesArchive(gap, snapshots[0]?.index)) };
       const { runCommand } = options;
       const carrier = runCommand === undefined ? undefined : await Carrier.open(d.disk, archive, runCommand);
       const archiver = new Archiver(d, options, lock, state, carrier);
-      const newest = (await listSnapshots(d.disk, archive)).at(-1);
+      const newest = snapshots.at(-1);
       archiver.figures.snapshotIndex = newest?.index ?? 0;
       archiver.figures.snapshotRevision = newest?.revision ?? 0;
       archiver.figures.snapshotAt = state.snapshotAt;
@@ -309,7 +312,9 @@ export class Archiver {
   }
 
   async #recordGap(low: number, high: number): Promise<void> {
-    const { log, clock } = this.#d;
+    const { disk, log, clock } = this.#d;
+    const [oldest] = await listSnapshots(disk, this.#options.archive);
+    if (precedesArchive({ low, high }, oldest?.index)) return;
     const last = this.#state.gaps.at(-1);
     if (last?.low === low && last.high === high) return; // found before an error, and now again
     const gap = { low, high, foundAt: clock.wallNow() };

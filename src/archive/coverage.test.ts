@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { segmentName } from "../wal/index.js";
-import { bestSnapshot, reachableRanges } from "./coverage.js";
+import { bestSnapshot, missingEntries, reachableRanges } from "./coverage.js";
 import { snapshotName } from "./layout.js";
 import type { LogPart } from "./read-log.js";
 import { expiredFiles } from "./retention.js";
@@ -47,4 +47,10 @@ test("retention keeps the newest snapshot before the oldest point, and the log f
     [5, 15],
     [0, 10],
   ]);
+});
+
+test("entries before the log are missing only if a snapshot precedes them", () => {
+  assert.deepEqual(missingEntries([part(305, 400)], snapshots(304)), []);
+  assert.deepEqual(missingEntries([part(305, 400)], snapshots(200, 310)), [{ low: 201, high: 304 }]);
+  assert.deepEqual(missingEntries([part(305, 400), part(501, 600)], snapshots(310)), [{ low: 401, high: 500 }]);
 });

@@ -40,3 +40,17 @@ export function bestSnapshot(snapshots: readonly SnapshotName[], to: Point | und
   if (to === undefined) return snapshots.at(-1);
   return snapshots.findLast(({ index, revision }) => ("index" in to ? index <= to.index : revision <= to.revision));
 }
+
+/** Entries that are not in the archive, `low` to `high`. */
+export interface MissingEntries {
+  readonly low: number;
+  readonly high: number;
+}
+
+/** The entries between the parts of the log, and those between the oldest snapshot and the log. @param parts,snapshots oldest first */
+export function missingEntries(parts: readonly LogPart[], snapshots: readonly SnapshotName[]): MissingEntries[] {
+  const between = parts.slice(1).map(({ first }, at) => ({ low: parts[at]!.last + 1, high: first - 1 }));
+  const [part, snapshot] = [parts[0], snapshots[0]];
+  if (part === undefined || snapshot === undefined || snapshot.index + 1 >= part.first) return between;
+  return [{ low: snapshot.index + 1, high: part.first - 1 }, ...between];
+}

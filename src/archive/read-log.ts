@@ -73,6 +73,10 @@ class PartsReader {
       const part = this.#part!;
       part.bytes += records.bytes.length;
       if (records.missing === undefined) continue;
+      if (records.missing.low === 1 && this.#parts.length === 0) {
+        part.first = records.missing.high; // the log begins after a snapshot: no entry precedes the range
+        continue;
+      }
       part.last = records.missing.low - 1;
       this.#beginPart(records.missing.high);
     }

@@ -131,6 +131,7 @@ export class SegmentFollower {
       }
       this.#lastHeader = { offset: offset + at, bytes: bytes.slice(at, at + Math.min(HEADER_BYTES, total)) };
       at += total;
+      if (missing !== undefined) break; // a second range would hide this one
     }
     if (at === 0) return undefined;
     this.offset = offset + at;

@@ -54,3 +54,11 @@ export function needsSnapshot(state: ArchiveState, newestSnapshotIndex: number |
   const gap = state.gaps.at(-1);
   return newestSnapshotIndex === undefined || (gap !== undefined && newestSnapshotIndex + 1 < gap.high);
 }
+
+/** Whether entries precede everything in the archive: the log begins after them, and no snapshot needs them. They are no gap. */
+export function precedesArchive(
+  { low, high }: Pick<Gap, "low" | "high">,
+  oldestSnapshotIndex: number | undefined,
+): boolean {
+  return low === 1 && (oldestSnapshotIndex === undefined || oldestSnapshotIndex + 1 >= high);
+}

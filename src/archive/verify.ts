@@ -12,7 +12,7 @@ import { StateMachine } from "../replay/state-machine.js";
 import { timeOfEntry } from "./arrival-times.js";
 import { ArchiveError } from "./errors.js";
 import { listSegments } from "../wal/index.js";
-import { reachableRanges, type Reach } from "./coverage.js";
+import { missingEntries, reachableRanges, type MissingEntries, type Reach } from "./coverage.js";
 import { listSnapshots, SNAPSHOTS_FOLDER, WAL_FOLDER, type SnapshotName } from "./layout.js";
 import { readArchivedLog, type LogDamage, type LogPart } from "./read-log.js";
 import type { Digest } from "./save-snapshot.js";
@@ -29,12 +29,6 @@ export interface VerifyOptions {
   /** A folder for two databases, which are removed afterwards. */
   readonly scratch: string;
   readonly onProgress?: (step: string, done: number, total: number) => void;
-}
-
-/** Entries that are not in the archive, `low` to `high`. */
-export interface MissingEntries {
-  readonly low: number;
-  readonly high: number;
 }
 
 /** The state after the last archived entry, as it was recovered. */
@@ -92,7 +86,7 @@ export async function verifyArchive(
   }
   const intact = snapshots.filter(({ isIntact }) => isIntact);
   const reachable = reachableRanges(parts, intact);
-  const missing = parts.slice(1).map(({ first }, at) => ({ low: parts[at]!.last + 1, high: first - 1 }));
+  const missing = missingEntries(parts, intact);
   const recovered = reachable.length === 0 ? undefined : await recoverNewest(d, archive, parts, intact, options);
   const dated = await Promise.all(
     reachable.map(async ({ from, to }) => ({

@@ -16,6 +16,7 @@ import { metricsPage } from "./metrics.js";
 import { readArchivedLog } from "./read-log.js";
 import { readState, writeState } from "./state.js";
 import { ARCHIVE, ArchiveFixture } from "./testing/fixture.js";
+import { verifyArchive, type VerifyDependencies } from "./verify.js";
 
 const SMALL = { segmentBytes: 1024 };
 const HASTE = 100;
@@ -261,4 +262,22 @@ test("a log whose old segments were purged before the first start has no gap", a
   const ranges = await rangesIn(fixture, ARCHIVE);
   assert.ok(ranges.length === 1 && ranges[0]![0]! > 1 && ranges[0]![1] === 59, JSON.stringify(ranges));
   await wal.close();
+});
+
+test("a restore command that fails is reported with the file and the way out", async () => {
+  const { disk } = new ArchiveFixture();
+  await assert.rejects(
+    fetchArchive(disk, "/data/new", () => Promise.reject(new Error("`false`: exit code 1")), 0),
+    {
+      code: "ARCHIVE_FETCH_FAILED",
+      message: /cannot fetch carried\.txt: `false`: exit code 1\. Check that --restore-command/,
+    },
+  );
+});
+
+test("a folder that is no archive is refused with the command that makes one", async () => {
+  const { disk } = new ArchiveFixture();
+  await assert.rejects(verifyArchive({ disk } as unknown as VerifyDependencies, "/data", { scratch: "/data" }), {
+    message: /`walnut archive run --to`/,
+  });
 });

@@ -6,9 +6,10 @@ import { CodedError } from "../base/errors.js";
  * - `ARCHIVE_OTHER_LOG` the archive and the log belong to different members, clusters or histories
  * - `ARCHIVE_NOT_FOUND` there is no archive in the folder
  * - `ARCHIVE_SNAPSHOT_INVALID` the received snapshot is incomplete, or its SHA-256 does not match
+ * - `ARCHIVE_FETCH_FAILED` the restore command failed for a file
  */
 export type ArchiveErrorCode =
-  "ARCHIVE_LOCKED" | "ARCHIVE_OTHER_LOG" | "ARCHIVE_NOT_FOUND" | "ARCHIVE_SNAPSHOT_INVALID";
+  "ARCHIVE_LOCKED" | "ARCHIVE_OTHER_LOG" | "ARCHIVE_NOT_FOUND" | "ARCHIVE_SNAPSHOT_INVALID" | "ARCHIVE_FETCH_FAILED";
 
 /** An error of an archive, with a stable `code`. */
 export class ArchiveError extends CodedError<ArchiveErrorCode> {

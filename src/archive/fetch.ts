@@ -28,7 +28,7 @@ export interface Fetched {
  * Fetches the files that are missing in the folder. What was fetched stays when a command fails, so a second run continues.
  *
  * @param from the first entry after which the state must be recoverable; undefined for the newest snapshot
- * @throws ArchiveError `ARCHIVE_NOT_FOUND`; the command's error
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND`, `ARCHIVE_FETCH_FAILED`
  */
 export async function fetchArchive(
   disk: Disk,
@@ -78,8 +78,18 @@ export function neededFiles(names: readonly string[], from: number | undefined):
 /** The file appears complete: the command writes it under a temporary name. */
 async function fetchFile(disk: Disk, archive: string, run: RunCommand, name: string): Promise<void> {
   const path = pathInArchive(name);
-  await run(path + UNFINISHED, name);
   const temporary = joinPath(archive, path + UNFINISHED);
+  // What an interrupted command left must not pass for the result of this one.
+  if ((await disk.stat(temporary)) !== undefined) await disk.removeFile(temporary);
+  try {
+    await run(path + UNFINISHED, name);
+  } catch (error) {
+    throw new ArchiveError(
+      "ARCHIVE_FETCH_FAILED",
+      `cannot fetch ${name}: ${error instanceof Error ? error.message : String(error)}. ` +
+        "Check that --restore-command copies the file %f to the path %p, then run `walnut archive fetch` again: it continues",
+    );
+  }
   if ((await disk.stat(temporary))?.kind !== "file") {
     throw new ArchiveError(
       "ARCHIVE_NOT_FOUND",

@@ -7,7 +7,7 @@ import { print } from "./print.js";
 import { withBar } from "./progress-bar.js";
 import { ShellCommand } from "./shell-command.js";
 
-/** @throws ArchiveError; an Error when the command fails */
+/** @throws ArchiveError */
 export async function fetchFiles(path: string, { restoreCommand, all, index }: FetchFlags): Promise<void> {
   const archive = resolve(path);
   const command = new ShellCommand(restoreCommand, archive);

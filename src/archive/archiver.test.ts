@@ -10,6 +10,7 @@ import { entries, METADATA, state } from "../wal/testing/fixture.js";
 import { decodeWalMetadata } from "../proto/wal.js";
 import type { WalWriter } from "../wal/index.js";
 import { Archiver, type ArchiverOptions, type SnapshotSource } from "./archiver.js";
+import { timeOfEntry } from "./arrival-times.js";
 import { fetchArchive, neededFiles } from "./fetch.js";
 import { listNames } from "./layout.js";
 import { metricsPage } from "./metrics.js";
@@ -280,4 +281,69 @@ test("a folder that is no archive is refused with the command that makes one", a
   await assert.rejects(verifyArchive({ disk } as unknown as VerifyDependencies, "/data", { scratch: "/data" }), {
     message: /`walnut archive run --to`/,
   });
+});
+
+/** Storage to which files are carried, and from which they are fetched to `/data/new`. */
+class Remote {
+  readonly files = new Map<string, Uint8Array>();
+  /** Whether the command is killed in the middle of each partial segment. */
+  isTearing = false;
+  readonly #fixture: ArchiveFixture;
+
+  constructor(fixture: ArchiveFixture) {
+    this.#fixture = fixture;
+  }
+
+  readonly carry = async (path: string, name: string): Promise<void> => {
+    const file = await this.#fixture.disk.open(`${ARCHIVE}/${path}`, "read");
+    const bytes = new Uint8Array(await file.size());
+    await file.read(bytes, 0);
+    await file.close();
+    const isTorn = this.isTearing && name.includes(".wal.partial");
+    this.files.set(name, isTorn ? bytes.subarray(0, 10) : bytes);
+    if (isTorn) throw new Error("ended by SIGKILL");
+  };
+
+  /** Fetches everything, and returns the ranges of entries. */
+  async fetch(): Promise<number[][]> {
+    const { disk } = this.#fixture;
+    const restore = async (path: string, name: string): Promise<void> => {
+      const file = await disk.open(`/data/new/${path}`, "replace");
+      await file.write([this.files.get(name)!], 0);
+      await file.close();
+    };
+    await fetchArchive(disk, "/data/new", restore, 0);
+    return rangesIn(this.#fixture, "/data/new");
+  }
+}
+
+test("the open segment is carried at the timeout and at a stop; the finished one supersedes it", async (t) => {
+  const fixture = new ArchiveFixture();
+  const [server, remote] = [new FakeServer(fixture), new Remote(fixture)];
+  const wal = await fixture.create({ segmentBytes: 4096 });
+  await save(wal, server, 1, 3);
+  const first = await startArchiver(t, fixture, server, { runCommand: remote.carry, archiveTimeoutMs: 500 });
+  await until(() => remote.files.has("carried.txt"));
+  await save(wal, server, 3, 5);
+  await until(async () => (await remote.fetch())[0]?.[1] === 4);
+  await first.stop();
+
+  const options = { runCommand: remote.carry, archiveTimeoutMs: 1e12 };
+  const second = await startArchiver(t, fixture, server, options);
+  await save(wal, server, 5, 7);
+  await second.stop();
+  assert.deepEqual(await remote.fetch(), [[1, 6]]);
+  assert.notEqual(await timeOfEntry(fixture.disk, "/data/new", 6), undefined);
+
+  remote.isTearing = true;
+  await save(wal, server, 7, 9);
+  await (await startArchiver(t, fixture, server, options)).stop();
+  assert.deepEqual(await remote.fetch(), [[1, 6]]);
+
+  remote.isTearing = false;
+  await save(wal, server, 9, 60);
+  await (await startArchiver(t, fixture, server, options)).stop();
+  assert.deepEqual(await remote.fetch(), [[1, 59]]);
+  assert.doesNotMatch(new TextDecoder().decode(remote.files.get("carried.txt")), /^0{16}-.*partial/m);
+  await wal.close();
 });

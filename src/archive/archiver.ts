@@ -14,8 +14,18 @@ import { listSegments, type SegmentName } from "../wal/index.js";
 import { lastEntryBy } from "./arrival-times.js";
 import { Carrier, type RunCommand } from "./carrier.js";
 import { ArchiveError } from "./errors.js";
-import { listSnapshots, LOCK_FILE, SNAPSHOTS_FOLDER, TIMES_FOLDER, timesName, WAL_FOLDER } from "./layout.js";
+import {
+  listSnapshots,
+  LOCK_FILE,
+  PARTIAL_FOLDER,
+  SNAPSHOTS_FOLDER,
+  TIMES_FOLDER,
+  timesName,
+  WAL_FOLDER,
+} from "./layout.js";
 import { LogCopier } from "./log-copier.js";
+import { removePartials } from "./partial-copy.js";
+import { PartialSchedule } from "./partial-schedule.js";
 import { expiredFiles } from "./retention.js";
 import { Retry } from "./retry.js";
 import { saveSnapshot, type SnapshotDependencies } from "./save-snapshot.js";
@@ -44,6 +54,8 @@ export interface ArchiverOptions {
   readonly bytesPerSecondMax: number;
   /** Carries a finished file away. */
   readonly runCommand?: RunCommand | undefined;
+  /** How often the open segment is carried away if it has grown; undefined for never, not even at the stop. */
+  readonly archiveTimeoutMs?: number | undefined;
 }
 
 type Task = "log" | "snapshot" | "command" | "retention";
@@ -85,6 +97,7 @@ export class Archiver {
   readonly #lock: DiskFile;
   readonly #copier: LogCopier;
   readonly #carrier: Carrier | undefined;
+  readonly #partials: PartialSchedule | undefined;
   readonly #retries: Record<Task, Retry> = {
     log: new Retry(),
     snapshot: new Retry(),
@@ -113,6 +126,7 @@ export class Archiver {
     this.#lock = lock;
     this.#state = state;
     this.#carrier = carrier;
+    this.#partials = options.archiveTimeoutMs === undefined ? undefined : new PartialSchedule(options.archiveTimeoutMs);
     this.#copier = new LogCopier({
       disk: d.disk,
       clock: d.clock,
@@ -137,10 +151,11 @@ export class Archiver {
     await makeFolders(d.disk, archive);
     const lock = await lockArchive(d, archive);
     try {
-      for (const folder of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER]) {
+      for (const folder of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER, PARTIAL_FOLDER]) {
         await d.disk.makeFolder(joinPath(archive, folder));
       }
       await d.disk.syncFolder(archive);
+      await removePartials(d.disk, archive);
       const snapshots = await listSnapshots(d.disk, archive);
       const stored = (await readState(d.disk, archive)) ?? NO_STATE;
       // Earlier versions noted the entries before the beginning of the log as a gap.
@@ -168,13 +183,17 @@ export class Archiver {
         await this.#attempt("log", () => this.#copyLog());
         if (this.#fatal !== undefined) throw this.#fatal;
         if (this.figures.copiedAt > 0) this.#begin("snapshot", () => this.#saveSnapshotIfDue());
-        if (this.#carrier !== undefined && this.#hasNewFiles) this.#begin("command", () => this.#carry(this.#carrier!));
+        const isOpenDue = this.#partials?.isDue(this.figures, clock.now()) === true;
+        if (this.#carrier !== undefined && (this.#hasNewFiles || isOpenDue)) {
+          this.#begin("command", () => this.#carry(this.#carrier!, isOpenDue));
+        }
         if (this.#isStopping) break;
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
           clock.after(this.#options.copyIntervalMs, resolve, "process");
         });
       }
+      await this.#carryAtStop();
     } finally {
       await Promise.all(this.#running.values());
       await this.#copier.close();
@@ -183,7 +202,7 @@ export class Archiver {
     }
   }
 
-  /** Ends `run` after the current step. */
+  /** Ends `run` after the current step, and after the open segment was carried away. */
   stop(): void {
     this.#isStopping = true;
     this.#wake();
@@ -268,10 +287,29 @@ export class Archiver {
     }
   }
 
-  async #carry(carrier: Carrier): Promise<void> {
+  /** Copies and carries the last entries. Each is tried once, whatever failed before. */
+  async #carryAtStop(): Promise<void> {
+    const [carrier, partials] = [this.#carrier, this.#partials];
+    if (carrier === undefined || partials === undefined) return;
+    await Promise.all(this.#running.values());
+    if (this.#fatal !== undefined) return;
+    const warn = (task: Task, error: unknown): void =>
+      this.#d.log.warn("archiving failed at the stop, the next start continues", { task, error: describeError(error) });
+    await this.#copyLog().catch((error: unknown) => warn("log", error));
+    await this.#carry(carrier, partials.hasGrown(this.figures)).catch((error: unknown) => warn("command", error));
+  }
+
+  async #carry(carrier: Carrier, includesOpen: boolean): Promise<void> {
+    const { clock } = this.#d;
+    const [progress, began] = [{ ...this.figures }, clock.now()]; // the log grows while the command runs
     this.#hasNewFiles = false;
     try {
-      await carrier.carryAll();
+      if (includesOpen) {
+        await carrier.carryAllAndOpen(new Throttle(clock, this.#options.bytesPerSecondMax));
+        this.#partials?.noteCarried(progress, began);
+      } else {
+        await carrier.carryAll();
+      }
     } catch (error) {
       this.#hasNewFiles = true;
       throw error;

@@ -4,6 +4,8 @@
  * `carried.txt` has the names of the files that were carried. Everything else that is finished is pending, so nothing is forgotten when a command
  * fails or the process is killed; a file can be carried twice. After the other files the list itself is carried, so that a new machine can get
  * everything back.
+ *
+ * The open segment and its times are carried as partial copies (`partial-names.ts`). The list names only the newest copy, until the file is finished.
  */
 import { textFromUtf8, utf8FromText } from "../base/text.js";
 import { joinPath, type Disk } from "../platform/disk.js";
@@ -14,6 +16,7 @@ import {
   listSnapshots,
   listTimes,
   parseSnapshotName,
+  PARTIAL_FOLDER,
   segmentOfTimes,
   SNAPSHOTS_FOLDER,
   TIMES_FOLDER,
@@ -21,6 +24,9 @@ import {
   UNFINISHED,
   WAL_FOLDER,
 } from "./layout.js";
+import { copyOpenSegment, copyOpenTimes, removePartials } from "./partial-copy.js";
+import { nextPartialName, withCarried } from "./partial-names.js";
+import type { Throttle } from "./throttle.js";
 
 /** Runs the command for a file. @param path relative to the archive's folder. Rejects when the command fails */
 export type RunCommand = (path: string, name: string) => Promise<void>;
@@ -52,7 +58,7 @@ export class Carrier {
   readonly #disk: Disk;
   readonly #archive: string;
   readonly #run: RunCommand;
-  readonly #carried: Set<string>;
+  #carried: Set<string>;
   /** Whether the carried copy of the list lacks a name. */
   #isListOld = true;
 
@@ -86,18 +92,42 @@ export class Carrier {
   async carryAll(): Promise<void> {
     for (const name of await this.pending()) {
       await this.#run(pathInArchive(name), name);
-      this.#carried.add(name);
-      await this.#writeList();
-      this.#isListOld = true;
+      await this.#addToList([name]);
     }
+    await this.#carryList();
+  }
+
+  /** Carries all pending files, then the open segment and its times as they are now. @throws the command's error */
+  async carryAllAndOpen(throttle: Throttle): Promise<void> {
+    const [disk, archive] = [this.#disk, this.#archive];
+    const segment = (await listSegments(disk, joinPath(archive, WAL_FOLDER))).at(-1);
+    await this.carryAll(); // all earlier segments, and a list that does not name the copies that are overwritten next
+    if (segment === undefined || this.has(segment.name)) return; // it was finished meanwhile
+    const times = nextPartialName(timesName(segment), this.#carried);
+    const log = nextPartialName(segment.name, this.#carried);
+    try {
+      await copyOpenTimes(disk, archive, segment, times); // first, so that no time leads to an entry that the copy lacks
+      await copyOpenSegment(disk, archive, segment, log, throttle);
+      for (const name of [times, log]) await this.#run(joinPath(PARTIAL_FOLDER, name), name);
+    } finally {
+      await removePartials(disk, archive);
+    }
+    await this.#addToList([times, log]);
+    await this.#carryList();
+  }
+
+  async #carryList(): Promise<void> {
     if (!this.#isListOld || this.#carried.size === 0) return;
     await this.#run(CARRIED_FILE, CARRIED_FILE);
     this.#isListOld = false;
   }
 
-  async #writeList(): Promise<void> {
+  async #addToList(names: readonly string[]): Promise<void> {
+    const carried = names.reduce(withCarried, this.#carried);
     const path = joinPath(this.#archive, CARRIED_FILE);
-    const text = utf8FromText([...this.#carried].map((name) => `${name}\n`).join(""));
+    const text = utf8FromText([...carried].map((name) => `${name}\n`).join(""));
     await publishFile(this.#disk, path + UNFINISHED, path, (file) => file.write([text], 0));
+    this.#carried = carried;
+    this.#isListOld = true;
   }
 }

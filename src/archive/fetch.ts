@@ -1,4 +1,9 @@
-/** Gets back the files that the archive command has carried away: the list first, then what a recovery needs. */
+/**
+ * Gets back the files that the archive command has carried away: the list first, then what a recovery needs.
+ *
+ * A partial copy gets the name of the finished file, so that all tools read it. An empty file of that name in `partial/` marks it, so that the
+ * next fetch replaces it. The mark is durable before the copy appears, and is removed after the finished file has replaced it.
+ */
 import { joinPath, type Disk } from "../platform/disk.js";
 import { makeFolders } from "../platform/make-folders.js";
 import { parseSegmentName } from "../wal/index.js";
@@ -7,13 +12,16 @@ import { bestSnapshot } from "./coverage.js";
 import { ArchiveError } from "./errors.js";
 import {
   CARRIED_FILE,
+  listNames,
   parseSnapshotName,
+  PARTIAL_FOLDER,
   segmentOfTimes,
   SNAPSHOTS_FOLDER,
   TIMES_FOLDER,
   UNFINISHED,
   WAL_FOLDER,
 } from "./layout.js";
+import { finishedName, isPartial } from "./partial-names.js";
 import { expiredFiles } from "./retention.js";
 import { readState, writeState } from "./state.js";
 
@@ -38,18 +46,29 @@ export async function fetchArchive(
   onFile: (done: number, total: number) => void = () => undefined,
 ): Promise<Fetched> {
   await makeFolders(disk, archive);
-  for (const folder of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER]) await disk.makeFolder(joinPath(archive, folder));
+  for (const folder of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER, PARTIAL_FOLDER])
+    await disk.makeFolder(joinPath(archive, folder));
   await fetchFile(disk, archive, run, CARRIED_FILE);
-  const wanted = neededFiles(await readCarried(disk, archive), from);
+  const carried = await readCarried(disk, archive);
+  const marks = joinPath(archive, PARTIAL_FOLDER);
+  const marked = new Set(await listNames(disk, marks));
+  const needed = new Set(neededFiles(carried.map(finishedName), from));
+  const wanted = carried.filter((name) => needed.has(finishedName(name)) || marked.has(finishedName(name)));
   const fetched: string[] = [];
   const present: string[] = [];
   for (const [at, name] of wanted.entries()) {
     onFile(at, wanted.length);
-    if ((await disk.stat(joinPath(archive, pathInArchive(name)))) !== undefined) {
+    const finished = finishedName(name);
+    if (!marked.has(finished) && (await disk.stat(joinPath(archive, pathInArchive(finished)))) !== undefined) {
       present.push(name);
       continue;
     }
+    if (isPartial(name)) {
+      await (await disk.open(joinPath(marks, finished), "replace")).close();
+      await disk.syncFolder(marks);
+    }
     await fetchFile(disk, archive, run, name);
+    if (!isPartial(name) && marked.has(name)) await disk.removeFile(joinPath(marks, name));
     fetched.push(name);
   }
   onFile(wanted.length, wanted.length);
@@ -77,7 +96,7 @@ export function neededFiles(names: readonly string[], from: number | undefined):
 
 /** The file appears complete: the command writes it under a temporary name. */
 async function fetchFile(disk: Disk, archive: string, run: RunCommand, name: string): Promise<void> {
-  const path = pathInArchive(name);
+  const path = pathInArchive(finishedName(name));
   const temporary = joinPath(archive, path + UNFINISHED);
   // What an interrupted command left must not pass for the result of this one.
   if ((await disk.stat(temporary)) !== undefined) await disk.removeFile(temporary);

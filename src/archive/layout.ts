@@ -8,6 +8,7 @@
  * | `snapshots/INDEX-REVISION.db` | the database with all entries up to INDEX, and its SHA-256, as `snapshot save` writes it |
  * | `archive.json`            | the member and its cluster, and the time of the last snapshot                      |
  * | `carried.txt`             | names of the files that the archive command has carried away                       |
+ * | `partial/`                | copies of the open segment while they are carried; marks of those that were fetched |
  * | `lock`                    | locked while an archiver runs                                                      |
  *
  * All numbers in names have 16 hexadecimal digits. Files whose names end with `.tmp` are incomplete.
@@ -20,6 +21,7 @@ import { parseSegmentName, type SegmentName } from "../wal/index.js";
 export const WAL_FOLDER = "wal";
 export const TIMES_FOLDER = "times";
 export const SNAPSHOTS_FOLDER = "snapshots";
+export const PARTIAL_FOLDER = "partial";
 export const STATE_FILE = "archive.json";
 export const CARRIED_FILE = "carried.txt";
 export const LOCK_FILE = "lock";

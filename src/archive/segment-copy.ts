@@ -12,7 +12,7 @@ import { UNFINISHED } from "./layout.js";
 import { SegmentFollower, type Records } from "./segment-follower.js";
 
 /** Follows the last record, so that a reader finds the end of the log and not the end of the file. */
-const END = new Uint8Array(512);
+export const END = new Uint8Array(512);
 
 const COMPARED_BYTES = kibibytes(256);
 

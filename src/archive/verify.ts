@@ -135,7 +135,9 @@ async function recoverNewest(
   { scratch, onProgress }: VerifyOptions,
 ): Promise<Recovered> {
   const newest = parts.at(-1);
-  if (newest === undefined) return readNewest(d, archive, snapshots.at(-1)!, scratch);
+  // A snapshot is carried before the log that leads to it.
+  if (newest === undefined || (snapshots.at(-1)?.index ?? 0) > newest.last)
+    return readNewest(d, archive, snapshots.at(-1)!, scratch);
   // Bases in the newest part, with which all later entries are in the archive.
   const bases: (SnapshotName | undefined)[] = snapshots.filter(({ index }) => index + 1 >= newest.first).slice(-2);
   if (bases.length < 2 && newest.first === 1) bases.unshift(undefined);
@@ -162,7 +164,7 @@ async function recoverNewest(
   return { index: replayed.index, revision: replayed.revision, hash, bases, agree };
 }
 
-/** Without a log, the newest state is that of the newest snapshot. */
+/** Without a log that reaches it, the newest state is that of the newest snapshot. */
 async function readNewest(
   d: VerifyDependencies,
   archive: string,

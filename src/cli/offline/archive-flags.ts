@@ -11,6 +11,7 @@ export interface ArchiveFlags extends Readonly<Record<string, unknown>> {
   readonly keep: string;
   readonly maxReadRate: string;
   readonly archiveCommand?: string;
+  readonly archiveTimeout: string;
   readonly listenMetricsUrl?: string;
   readonly endpoints?: string;
 }

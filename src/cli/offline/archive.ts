@@ -17,6 +17,12 @@ export function registerArchive(program: Command, { exit }: OfflineContext): voi
     .option("--keep <time>", "how far back each moment can be recovered, or forever", checkTime, "7d")
     .option("--max-read-rate <MB/s>", "limit for reading the log, and for snapshots", checkRate, "50")
     .option("--archive-command <command>", "carries each finished file away: %p is its path, %f its name")
+    .option(
+      "--archive-timeout <time>",
+      "time between two runs of the archive command for the open segment; 0 disables them",
+      checkTimeout,
+      "1m",
+    )
     .option("--listen-metrics-url <url>", "serves metrics on this address, such as http://127.0.0.1:9109")
     .action(async (dataDir: string, flags: ArchiveFlags) => {
       const { runArchiver } = await import("./run-archiver.js");
@@ -48,6 +54,10 @@ export function registerArchive(program: Command, { exit }: OfflineContext): voi
 function checkTime(text: string): string {
   if (parseTime(text) === undefined) throw new InvalidArgumentError("It must be a time such as 30s, 1h or 7d.");
   return text;
+}
+
+function checkTimeout(text: string): string {
+  return text === "0" ? text : checkTime(text);
 }
 
 function checkRate(text: string): string {

@@ -14,6 +14,8 @@ import { ShellCommand } from "./shell-command.js";
 
 const ENDPOINT = "127.0.0.1:2379";
 const MEGABYTE = 1e6;
+/** How long the archive command may run after a signal; less than the 30 s after which Kubernetes kills a process. */
+const STOP_MS_MAX = 20_000;
 
 /** Runs until a signal arrives. @throws ArchiveError, InspectError, CommandFailure */
 export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise<void> {
@@ -38,13 +40,14 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
         keepMs: flags.keep === "forever" ? undefined : parseTime(flags.keep),
         bytesPerSecondMax: Number(flags.maxReadRate) * MEGABYTE,
         runCommand: command === undefined ? undefined : (path, name) => command.run(path, name),
+        archiveTimeoutMs: parseTime(flags.archiveTimeout),
       },
     );
     const stop = (signal: NodeJS.Signals): void => {
       log.info("stopping", { signal });
       archiver.stop();
       clients.close();
-      command?.stop();
+      setTimeout(() => command?.stop(), STOP_MS_MAX).unref();
     };
     process.once("SIGTERM", stop).once("SIGINT", stop);
     if (flags.listenMetricsUrl !== undefined) {

@@ -14,6 +14,7 @@ export class ShellCommand {
   readonly #command: string;
   readonly #folder: string;
   #child: ChildProcess | undefined;
+  #isStopped = false;
 
   /** @param folder the archive's folder, in which the command runs */
   constructor(command: string, folder: string) {
@@ -24,6 +25,7 @@ export class ShellCommand {
   /** Runs the command for a file. Rejects with its exit code and the end of its output when it fails. */
   run(path: string, name: string): Promise<void> {
     const command = fillIn(this.#command, path, name);
+    if (this.#isStopped) return Promise.reject(new Error(`\`${command}\`: not run, the time to stop is over`));
     const child = spawn("sh", ["-c", command], { cwd: this.#folder, stdio: ["ignore", "pipe", "pipe"] });
     this.#child = child;
     let output = "";
@@ -41,8 +43,12 @@ export class ShellCommand {
     });
   }
 
-  /** Ends a running command. */
+  /** Ends a running command, and refuses further ones. */
   stop(): void {
+    this.#isStopped = true;
     this.#child?.kill("SIGTERM");
+    // Children of the shell may keep the pipes open.
+    this.#child?.stdout?.destroy();
+    this.#child?.stderr?.destroy();
   }
 }

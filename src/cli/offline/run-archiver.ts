@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import { constants, setPriority } from "node:os";
 import { resolve } from "node:path";
-import { Archiver, metricsPage, type SnapshotSource } from "../../archive/index.js";
+import { ArchiveError, Archiver, metricsPage, type SnapshotSource } from "../../archive/index.js";
 import { hexText } from "../../base/text.js";
 import type { Client } from "../../client/index.js";
 import { findWal } from "../../inspect/index.js";
@@ -94,7 +94,19 @@ class Endpoints implements SnapshotSource {
   }
 }
 
-async function serveMetrics(address: string, page: () => string): Promise<Server> {
+/** Serves the page at `/metrics`. @throws ArchiveError `ARCHIVE_FLAG_UNUSABLE` */
+export async function serveMetrics(address: string, page: () => string): Promise<Server> {
+  try {
+    return await listen(address, page);
+  } catch (error) {
+    throw new ArchiveError(
+      "ARCHIVE_FLAG_UNUSABLE",
+      `cannot serve metrics on ${address} (${(error as Error).message}): give --listen-metrics-url a free address, such as http://127.0.0.1:9109`,
+    );
+  }
+}
+
+async function listen(address: string, page: () => string): Promise<Server> {
   const url = new URL(address);
   const server = createServer((request, response) => {
     const isPage = request.url === "/metrics" && request.method === "GET";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { type ArchiveReport, verifyArchive } from "../../archive/index.js";
+import { ArchiveError, type ArchiveReport, verifyArchive } from "../../archive/index.js";
 import { humanBytes } from "../commands/go-text.js";
 import type { VerifyFlags } from "./archive-flags.js";
 import { offlinePlatform } from "./offline-command.js";
@@ -16,7 +16,7 @@ const EXIT_LOST = 4;
 export async function printVerification(path: string, { scratch, json }: VerifyFlags): Promise<number> {
   const archive = resolve(path);
   const platform = offlinePlatform();
-  const folder = mkdtempSync(join(scratch === undefined ? tmpdir() : resolve(scratch), "walnut-verify-"));
+  const folder = makeScratch(scratch === undefined ? tmpdir() : resolve(scratch));
   try {
     const report = await withBar("Verifying", (show) =>
       verifyArchive({ ...platform, sha256: () => createHash("sha256") }, archive, {
@@ -28,6 +28,17 @@ export async function printVerification(path: string, { scratch, json }: VerifyF
     return report.isComplete ? 0 : EXIT_LOST;
   } finally {
     rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function makeScratch(parent: string): string {
+  try {
+    return mkdtempSync(join(parent, "walnut-verify-"));
+  } catch (error) {
+    throw new ArchiveError(
+      "ARCHIVE_FLAG_UNUSABLE",
+      `cannot create a folder in ${parent} (${(error as NodeJS.ErrnoException).code}): name a writable folder with --scratch`,
+    );
   }
 }
 

@@ -1,13 +1,20 @@
-/** Reads all versions of one key from a `db` that no server is using. Memory use does not grow with the database. */
+/** Reads all versions of one key from a database. Memory use does not grow with the database. */
 import { readUint64BE } from "../base/bytes.js";
 import { CodedError, describeError } from "../base/errors.js";
 import { utf8FromText } from "../base/text.js";
-import { openBolt } from "../bolt/index.js";
+import { openBolt, type ReadTransaction } from "../bolt/index.js";
 import { isTombstoneKey, mainOf, revisionBytes } from "../mvcc/index.js";
 import type { Clock, Disk, Log } from "../platform/index.js";
 import { decodeKeyValue } from "../proto/fast/key-value.js";
 import { StoredPair } from "../proto/fast/stored-pair.js";
 import type { KeyRow } from "./key-effects.js";
+import type { DbSource } from "./log-source.js";
+
+interface DbDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+}
 
 export type DbVersions =
   | {
@@ -28,16 +35,10 @@ const ROWS_MAX = 50_000;
 /** Revisions between two yields to the event loop. */
 const ROWS_PER_TURN = 50_000;
 
-export async function readDbVersions(
-  d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
-  path: string,
-  key: Uint8Array,
-): Promise<DbVersions> {
-  if ((await d.disk.stat(path))?.kind !== "file") return { kind: "unknown", why: `there is no ${path}` };
+export async function readDbVersions(d: DbDependencies, source: DbSource, key: Uint8Array): Promise<DbVersions> {
+  if ((await d.disk.stat(source.db))?.kind !== "file") return { kind: "unknown", why: `there is no ${source.db}` };
   try {
-    const database = await openBolt(d, path, { readOnly: true, loadFreeList: false });
-    const read = database.beginRead();
-    try {
+    return await withRead(d, source, async (read): Promise<DbVersions> => {
       const index = read.bucket(utf8FromText("meta"))?.get(utf8FromText("consistent_index"));
       const rows = new NewestRows();
       const bucket = read.bucket(utf8FromText("key"));
@@ -60,10 +61,7 @@ export async function readDbVersions(
       }
       const consistentIndex = index === undefined ? 0 : readUint64BE(index, 0);
       return { kind: "known", consistentIndex, rows: rows.rows, isCut: rows.isCut };
-    } finally {
-      read.end();
-      await database.close();
-    }
+    });
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     return { kind: "unknown", why: describeError(error) };
@@ -72,28 +70,43 @@ export async function readDbVersions(
 
 /** The first key that was changed at the revision; undefined if the database does not have it, or cannot be read. */
 export async function keyAtRevision(
-  d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
-  path: string,
+  d: DbDependencies,
+  source: DbSource,
   revision: number,
 ): Promise<Uint8Array | undefined> {
-  if ((await d.disk.stat(path))?.kind !== "file") return undefined;
+  if ((await d.disk.stat(source.db))?.kind !== "file") return undefined;
   try {
-    const database = await openBolt(d, path, { readOnly: true, loadFreeList: false });
-    const read = database.beginRead();
-    try {
+    return await withRead(d, source, (read) => {
       let key: Uint8Array | undefined;
       read.bucket(utf8FromText("key"))?.forEach(revisionBytes(revision, 0), undefined, (row, value) => {
         if (mainOf(row) === revision) key = decodeKeyValue(value.slice()).key;
         return false;
       });
       return key;
+    });
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return undefined;
+  }
+}
+
+async function withRead<Value>(
+  d: DbDependencies,
+  { db, viewOf }: DbSource,
+  work: (read: ReadTransaction) => Value | Promise<Value>,
+): Promise<Value> {
+  const view = await viewOf?.(db);
+  try {
+    const database = await openBolt({ ...d, disk: view?.disk ?? d.disk }, db, { readOnly: true, loadFreeList: false });
+    const read = database.beginRead();
+    try {
+      return await work(read);
     } finally {
       read.end();
       await database.close();
     }
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    return undefined;
+  } finally {
+    await view?.close();
   }
 }
 

@@ -1,13 +1,16 @@
 /**
- * Dates the entries of a log while it is read: Walnut's by their request IDs, etcd's by bounds from the IDs, the files and the moment at which a
- * followed entry appeared.
+ * Dates the entries of a log while it is read: Walnut's by their request IDs, etcd's by bounds from the IDs, the files, the times that an archive
+ * has noted, and the moment at which a followed entry appeared.
  */
 import type { Clock, Disk } from "../platform/index.js";
 import { EntryParts } from "../proto/entry-parts.js";
 import { EntryType } from "../proto/raft.js";
+import type { SegmentName } from "../wal/index.js";
 import type { EntryFields } from "../wal/log-rules.js";
+import { Arrivals } from "./arrivals.js";
 import type { FileDates } from "./file-dates.js";
 import { IgnoringReceiver, LogReader } from "./log-reader.js";
+import { sourceOf, type LogSource } from "./log-source.js";
 import { RequestTimes } from "./request-times.js";
 import type { TimeBounds } from "./time-text.js";
 
@@ -27,6 +30,8 @@ export class EntryTimes {
   readonly #clock: Clock;
   readonly #files: FileDates;
   readonly #requests: RequestTimes;
+  readonly #arrivalsOf: LogSource["arrivalsOf"];
+  #arrivals: Arrivals | undefined;
   #segment = 0;
   #index = 0;
   /** Everything from here on was written after this time. */
@@ -36,7 +41,8 @@ export class EntryTimes {
   /** While a log is followed: the times of the last two looks at it. */
   #looks: readonly [number, number] | undefined;
 
-  private constructor(clock: Clock, files: FileDates, sample: RequestTimes) {
+  private constructor(clock: Clock, files: FileDates, sample: RequestTimes, source: LogSource) {
+    this.#arrivalsOf = source.arrivalsOf;
     this.#clock = clock;
     this.#files = files;
     this.#requests = new RequestTimes(clock.wallNow());
@@ -47,13 +53,14 @@ export class EntryTimes {
   /** @param fromIndex the entry from which on the log will be read */
   static async read(
     d: { readonly disk: Disk; readonly clock: Clock },
-    walFolder: string,
+    log: string | LogSource,
     files: FileDates,
     fromIndex: number,
   ): Promise<EntryTimes> {
     const sample = new Sample(d.clock.wallNow());
-    await new LogReader(d, walFolder, sample).read({ fromIndex });
-    return new EntryTimes(d.clock, files, sample.times);
+    const source = sourceOf(log);
+    await new LogReader(d, source.walFolder, sample).read({ fromIndex });
+    return new EntryTimes(d.clock, files, sample.times, source);
   }
 
   /** All later entries were written after this time; 0 if nothing is known. */
@@ -61,8 +68,14 @@ export class EntryTimes {
     return this.#since;
   }
 
+  /** Reads the times that an archive has for a segment. Those of all segments together can be too many for the memory. */
+  async beforeSegment(segment: SegmentName): Promise<void> {
+    if (this.#arrivalsOf !== undefined) this.#arrivals = new Arrivals(await this.#arrivalsOf(segment));
+  }
+
   onSegment(sequence: number): void {
     this.#segment = sequence;
+    if (this.#arrivalsOf !== undefined) return; // an archiver can copy a segment long after the next one was begun
     this.#since = Math.max(this.#since, this.#files.segmentSince(sequence));
   }
 
@@ -97,9 +110,11 @@ export class EntryTimes {
       const now = this.#clock.wallNow();
       return now - this.#looks[0] < EXACT_MS ? { after: now, before: now } : { after: this.#looks[0], before: now };
     }
-    const before = this.#files.until(this.#segment, this.#index);
+    const arrival = this.#arrivals?.of(this.#index);
+    const after = Math.max(this.#since, arrival?.after ?? 0);
+    const before = arrival?.before ?? this.#files.until(this.#segment, this.#index);
     // Clocks differ between members, and the times of files can be anything.
-    return before < this.#since ? { after: before, before: this.#since } : { after: this.#since, before };
+    return before < after ? { after: before, before: after } : { after, before };
   }
 }
 

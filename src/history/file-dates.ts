@@ -7,9 +7,10 @@
  * created, which a server does in advance and a copy does not, or if the file is younger than its own last change, as after a copy that
  * keeps times.
  */
-import { joinPath, parentPath, type Disk } from "../platform/index.js";
+import { joinPath, type Disk } from "../platform/index.js";
 import { parseSnapshotName } from "../snap/index.js";
 import { listSegments, type SegmentName } from "../wal/index.js";
+import { sourceOf, type LogSource } from "./log-source.js";
 
 /** Milliseconds since 1970. */
 export interface FileTimes {
@@ -51,12 +52,12 @@ export class FileDates {
     this.#snapshots = snapshots;
   }
 
-  /** @param walFolder the log's folder; `.snap` files are expected where etcd keeps them, in `../snap` */
-  static async read(disk: Disk, walFolder: string, timesOf: ReadFileTimes): Promise<FileDates> {
+  static async read(disk: Disk, log: string | LogSource, timesOf: ReadFileTimes): Promise<FileDates> {
+    const { walFolder, snapFolder } = sourceOf(log);
     const names = await listSegments(disk, walFolder);
     const times: (FileTimes | undefined)[] = [];
     for (const { name } of names) times.push(await timesOf(joinPath(walFolder, name)));
-    return new FileDates(dateSegments(names, times), await dateSnapshots(disk, walFolder, timesOf, times));
+    return new FileDates(dateSegments(names, times), await dateSnapshots(disk, snapFolder, timesOf, times));
   }
 
   /** The time before which nothing in the segment was written, or 0. */
@@ -119,11 +120,10 @@ function isOwnTime(file: FileTimes, next: FileTimes | undefined): boolean {
 
 async function dateSnapshots(
   disk: Disk,
-  walFolder: string,
+  folder: string,
   timesOf: ReadFileTimes,
   segments: readonly (FileTimes | undefined)[],
 ): Promise<DatedSnapshot[]> {
-  const folder = joinPath(parentPath(walFolder), "snap");
   if ((await disk.stat(folder))?.kind !== "folder") return [];
   const dated: DatedSnapshot[] = [];
   for (const { name } of await disk.list(folder)) {

@@ -4,7 +4,14 @@ export { spanOfKey, spanOfPrefix, type Span } from "./key-span.js";
 export { writeLog, type LogDependencies, type LogOptions, type LogOutput, type LogSummary } from "./log-lines.js";
 export { type TimeBounds, type TimeText } from "./time-text.js";
 export { historyLines, type HistoryLineOptions } from "./history-lines.js";
-export { readKeyHistory, type HistoryOptions, type KeyHistory, type KeyVersion } from "./key-history.js";
+export {
+  readKeyHistory,
+  readStoredHistory,
+  type HistoryOptions,
+  type KeyHistory,
+  type KeyVersion,
+} from "./key-history.js";
+export { type DbSource, type DbView, type LogSource } from "./log-source.js";
 export { isKubernetesObject } from "../inspect/kubernetes-secrets.js";
 export { type ObjectReader, type ReadObject } from "./object-reader.js";
 export { HistoryError, type HistoryErrorCode } from "./errors.js";

@@ -6,9 +6,9 @@
  */
 import { ReplayError, replay } from "../replay/index.js";
 import { decodeKeyValue } from "../proto/fast/key-value.js";
-import { joinPath, parentPath } from "../platform/index.js";
 import { readDbVersions, type DbVersions } from "./db-versions.js";
 import { effectsOn, type KeyRow, type KeyState } from "./key-effects.js";
+import { sourceOf, type DbSource, type LogSource } from "./log-source.js";
 import { matchVersions, type Match } from "./match-versions.js";
 import {
   readTouching,
@@ -49,13 +49,15 @@ export interface HistoryOptions {
 /** @throws WalError `WAL_NOT_FOUND` */
 export async function readKeyHistory(
   d: TouchingDependencies,
-  walFolder: string,
+  from: string | LogSource,
   key: Uint8Array,
   options: HistoryOptions,
 ): Promise<KeyHistory> {
-  const db = await readDbVersions(d, joinPath(parentPath(walFolder), "snap", "db"), key);
+  const source = sourceOf(from);
+  const { walFolder } = source;
+  const db = await readDbVersions(d, source, key);
   const applied = db.kind === "known" ? db.consistentIndex : 0;
-  const log = await readTouching(d, walFolder, key, applied, (done, total) => options.onProgress("log", done, total));
+  const log = await readTouching(d, source, key, applied, (done, total) => options.onProgress("log", done, total));
   const notes = notesOn(log);
   const matched = db.kind === "known" ? combine(key, db, log) : undefined;
   if (matched?.isComplete === true) return { versions: matched.versions, notes };
@@ -74,6 +76,19 @@ export async function readKeyHistory(
     );
   }
   return { versions: matched.versions, notes };
+}
+
+/** The versions in a database without a log, such as a snapshot file; or why it cannot be read. */
+export async function readStoredHistory(
+  d: TouchingDependencies,
+  source: DbSource,
+  key: Uint8Array,
+): Promise<KeyHistory | { readonly why: string }> {
+  const db = await readDbVersions(d, source, key);
+  if (db.kind === "unknown") return db;
+  const notes = ["A database has no requests: give a data directory or an archive to see who made the versions."];
+  if (db.isCut) notes.push("Older versions in db were left out.");
+  return { versions: db.rows.map((row) => versionOf(row, undefined)), notes };
 }
 
 function notesOn(log: TouchingEntries): string[] {

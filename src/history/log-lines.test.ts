@@ -166,6 +166,7 @@ test("a torn end is no damage, a damaged record is", async (t) => {
   const damaged = await readLog(fixture, FOLDER);
   assert.equal(damaged.damaged, true);
   assert.match(damaged.notes.join("\n"), /bytes are damaged, entries are missing here/);
+  assert.deepEqual(damaged.notes.slice(1), ["entries 10 to 10 are missing"], "no snapshot is blamed for the gap");
   assert.deepEqual([damaged.lines.length, damaged.lines.at(-1)?.includes("k20")], [19, true]);
   await file.close();
   fixture.assertClean();

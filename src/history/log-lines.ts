@@ -22,7 +22,9 @@ import { FileDates, type ReadFileTimes } from "./file-dates.js";
 import { isKubernetesObject, isKubernetesSecret, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.js";
 import { LineBuffer } from "./line-buffer.js";
 import { IgnoringReceiver, LogReader, type LogDamage, type ReadPosition } from "./log-reader.js";
+import { sourceOf, type LogSource } from "./log-source.js";
 import { MemberNames } from "./member-names.js";
+import { MemberSearch } from "./member-search.js";
 import type { ObjectReader } from "./object-reader.js";
 import { confChangeText, plainV2Request, requestText } from "./plain-request.js";
 import { describeTime, timeJson, type TimeText } from "./time-text.js";
@@ -70,6 +72,8 @@ export interface LogOutput {
 /** What was found. */
 export interface LogSummary {
   readonly damaged: boolean;
+  /** `member` names no member. A note has said so. */
+  readonly isMemberUnknown: boolean;
 }
 
 /** Requests that change nothing, but are in the log: reads of users and roles, and the remaining times of leases. */
@@ -95,22 +99,24 @@ const NAME_WIDTH = 10;
 /** @throws WalError `WAL_NOT_FOUND` */
 export async function writeLog(
   d: LogDependencies,
-  walFolder: string,
+  log: string | LogSource,
   options: LogOptions,
   output: LogOutput,
 ): Promise<LogSummary> {
-  const files = await FileDates.read(d.disk, walFolder, d.timesOf);
+  const source = sourceOf(log);
+  const files = await FileDates.read(d.disk, source, d.timesOf);
   const fromIndex = Math.max(options.fromIndex ?? 0, files.firstIndexSince(options.fromMs ?? 0));
-  const times = await EntryTimes.read(d, walFolder, files, fromIndex);
-  const lines = new LogLines(d, options, output, times, await MemberNames.read(d, walFolder));
-  if (options.heading === true && options.json !== true) await output.write(utf8FromText(`${lines.heading}\n`));
-  await new LogReader(d, walFolder, lines).read({ fromIndex, follow: options.follow ?? false });
+  const times = await EntryTimes.read(d, source, files, fromIndex);
+  const lines = new LogLines(d, options, output, times, await MemberNames.read(d, source.snapFolder));
+  await lines.writeHeading();
+  await new LogReader(d, source.walFolder, lines).read({ fromIndex, follow: options.follow ?? false });
   await lines.finish();
-  return { damaged: lines.isDamaged };
+  return { damaged: lines.isDamaged, isMemberUnknown: lines.isMemberUnknown };
 }
 
 class LogLines extends IgnoringReceiver {
   isDamaged = false;
+  isMemberUnknown = false;
   readonly #d: LogDependencies;
   readonly #options: LogOptions;
   readonly #output: LogOutput;
@@ -127,6 +133,12 @@ class LogLines extends IgnoringReceiver {
   /** The lines up to this index were written before their entries were known to be committed. */
   #shownTo = 0;
   #isReaderGone = false;
+  #isHeadingDue: boolean;
+  /** Undefined without `member`, and after the note that it is unknown. */
+  #search: MemberSearch | undefined;
+  /** The index of the newest snapshot whose record was read. */
+  #snapshot = 0;
+  #isAfterDamage = false;
 
   constructor(d: LogDependencies, options: LogOptions, output: LogOutput, times: EntryTimes, names: MemberNames) {
     super();
@@ -140,6 +152,15 @@ class LogLines extends IgnoringReceiver {
     this.#toIndex = options.toIndex ?? Infinity;
     this.#timeWidth = times.areExact ? TIME_WIDTH : BOUNDS_WIDTH;
     this.#commit = options.committedTo ?? 0;
+    this.#isHeadingDue = options.heading === true && options.json !== true;
+    this.#search = options.member === undefined ? undefined : new MemberSearch(names, options.member);
+  }
+
+  /** Writes the heading once, when it is certain that there is no error in its place. */
+  async writeHeading(): Promise<void> {
+    if (!this.#isHeadingDue || this.#search?.isFound === false) return;
+    this.#isHeadingDue = false;
+    await this.#output.write(utf8FromText(`${this.heading}\n`));
   }
 
   /** The names of the columns. */
@@ -151,12 +172,17 @@ class LogLines extends IgnoringReceiver {
 
   // ---- the records of the log --------------------------------------------------------------------------------------
 
+  beforeSegment(segment: SegmentName): Promise<void> {
+    return this.#times.beforeSegment(segment);
+  }
+
   override onSegment(segment: SegmentName): void {
     this.#times.onSegment(segment.sequence);
   }
 
   override onSnapshot(index: number): void {
     this.#times.onSnapshot(index);
+    this.#snapshot = Math.max(this.#snapshot, index);
   }
 
   override onCommit(index: number): void {
@@ -165,6 +191,7 @@ class LogLines extends IgnoringReceiver {
 
   override onDamage({ segment, offset, size, why }: LogDamage): void {
     this.isDamaged = true;
+    this.#isAfterDamage = true;
     this.#output.note(`${segment}, byte ${offset}: ${size} bytes are damaged, entries are missing here (${why})`);
   }
 
@@ -179,10 +206,9 @@ class LogLines extends IgnoringReceiver {
       this.#last > 0 &&
       this.#last < this.#toIndex
     ) {
-      this.#output.note(
-        `entries ${this.#last + 1} to ${index - 1} are not in this log: the member got their effects as a snapshot`,
-      );
+      this.#noteGap(this.#last + 1, index - 1);
     }
+    this.#isAfterDamage = false;
     this.#last = index;
     const isNormal = entry.type === EntryType.normal;
     const isRequest = this.#parts.read(bytes, dataStart, dataEnd);
@@ -190,6 +216,7 @@ class LogLines extends IgnoringReceiver {
     this.#times.onEntry(this.#parts, bytes, index);
     if (isNormal) this.#names.onRequest(this.#parts, bytes, dataStart, dataEnd);
     else this.#names.onConfChange(bytes.subarray(dataStart, dataEnd));
+    this.#search?.onEntry(this.#times.member);
     if (index < this.#fromIndex || index > this.#toIndex || (isNormal && dataStart === dataEnd)) return;
     const { member, fromMs, toMs, user, keys, lease } = this.#options;
     if (member !== undefined && !this.#names.isMember(this.#times.member, member)) return;
@@ -204,6 +231,13 @@ class LogLines extends IgnoringReceiver {
       const plain = { type: entry.type, term: entry.term, index, data };
       this.#addLine(index, "", confChangeText(plain), () => entryRequestJson(plain));
     }
+  }
+
+  /** Entries are also missing after damage, and in an archive whose archiver was stopped for too long. */
+  #noteGap(first: number, last: number): void {
+    const isSnapshot = !this.#isAfterDamage && this.#snapshot >= last;
+    const what = isSnapshot ? "are not in this log: the member got their effects as a snapshot" : "are missing";
+    this.#output.note(`entries ${first} to ${last} ${what}`);
   }
 
   /** A new leader has replaced the entries from `index` on, which were never committed. */
@@ -352,11 +386,22 @@ class LogLines extends IgnoringReceiver {
   /** The log of a running member has been read to its end. Its newest entries are shown although they may not be committed yet. */
   override async onWait(): Promise<void> {
     this.#times.onWait();
+    this.#endSearch(); // no error: the member can still join
     this.#shownTo = Math.max(this.#shownTo, this.#last);
     await this.#write(Infinity);
   }
 
+  /** Returns false, after a note, if `member` is unknown. */
+  #endSearch(): boolean {
+    const search = this.#search;
+    this.#search = undefined;
+    if (search === undefined || search.isFound) return true;
+    this.#output.note(search.describeFailure());
+    return false;
+  }
+
   async #write(toIndex: number): Promise<void> {
+    await this.writeHeading();
     if (this.#lines.lineCount === 0) return;
     const lines = this.#lines.take(toIndex);
     if (lines.length > 0 && !(await this.#output.write(lines))) this.#isReaderGone = true;
@@ -364,6 +409,8 @@ class LogLines extends IgnoringReceiver {
 
   /** Writes the lines of the entries that the log does not show to be committed. */
   async finish(): Promise<void> {
+    this.isMemberUnknown = !this.#endSearch();
+    if (this.isMemberUnknown) return;
     await this.#write(this.#names.isSingle ? Infinity : this.#commit);
     const count = this.#lines.lineCount;
     if (count === 0 || this.#isReaderGone) return;

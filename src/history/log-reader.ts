@@ -31,6 +31,8 @@ export interface ReadPosition {
 
 /** Receives the records, in order. */
 export interface LogReceiver {
+  /** Called before `onSegment`, to read other files that belong to the segment. */
+  beforeSegment?(segment: SegmentName): Promise<void>;
   onSegment(segment: SegmentName): void;
   /** The data is `bytes[entry.dataStart, entry.dataEnd)`. Both are valid only during the call. */
   onEntry(entry: EntryFields, bytes: Uint8Array): void;
@@ -142,7 +144,7 @@ export class LogReader {
 
   async #readFromStart(segment: SegmentName, isLast: boolean): Promise<Stop> {
     this.#offset = 0;
-    this.#receiver.onSegment(segment);
+    await this.#begin(segment);
     const stop = await this.#readOn(segment, isLast ? "last" : "complete");
     if (stop !== "invalid" || !isLast) return stop;
     // What looks like damage can be a write in progress. Then the record is complete soon, and a running member's log has no end to be checked.
@@ -153,6 +155,11 @@ export class LogReader {
       if (this.#offset > offset) return "end";
     }
     return "invalid";
+  }
+
+  async #begin(segment: SegmentName): Promise<void> {
+    await this.#receiver.beforeSegment?.(segment);
+    this.#receiver.onSegment(segment);
   }
 
   #pause(ms: number): Promise<void> {
@@ -259,7 +266,7 @@ export class LogReader {
       if (record.segment === damaged.name && record.offset < offset) continue;
       if (record.segment !== segment.name) {
         segment = parseSegmentName(record.segment)!;
-        receiver.onSegment(segment);
+        await this.#begin(segment);
       }
       const isTorn = record.kind === "damage" && record.verdict === "torn";
       this.#offset = isTorn ? record.offset : record.offset + record.size;
@@ -314,7 +321,7 @@ export class LogReader {
       }
       segment = next;
       this.#offset = 0;
-      this.#receiver.onSegment(segment);
+      await this.#begin(segment);
     }
   }
 }

@@ -2,7 +2,7 @@
 import { CodedError } from "../base/errors.js";
 import { publishedAttributes } from "../membership/logged-members.js";
 import { decodeChangeContext, memberIdText } from "../membership/member.js";
-import { joinPath, parentPath, type Disk, type Log } from "../platform/index.js";
+import type { Disk, Log } from "../platform/index.js";
 import type { EntryParts } from "../proto/entry-parts.js";
 import { ConfChangeType, decodeConfChange } from "../proto/raft.js";
 import { decodeV2Store, SnapshotStore } from "../snap/index.js";
@@ -17,10 +17,9 @@ export class MemberNames {
   version = 0;
   readonly #members = new Map<number, Named>();
 
-  /** Reads the newest `.snap` file beside the log, if there is one that can be read. */
-  static async read(d: { readonly disk: Disk; readonly log: Log }, walFolder: string): Promise<MemberNames> {
+  /** Reads the newest `.snap` file in the folder, if there is one that can be read. */
+  static async read(d: { readonly disk: Disk; readonly log: Log }, folder: string): Promise<MemberNames> {
     const names = new MemberNames();
-    const folder = joinPath(parentPath(walFolder), "snap");
     if ((await d.disk.stat(folder))?.kind !== "folder") return names;
     try {
       const snapshot = await new SnapshotStore(d, folder, { readOnly: true }).loadNewestAny();
@@ -35,6 +34,11 @@ export class MemberNames {
   /** Whether there is only one member: what is durable in its log is committed. */
   get isSingle(): boolean {
     return this.#members.size === 1;
+  }
+
+  /** The 16 bits of the members that are known now. */
+  keys(): Iterable<number> {
+    return this.#members.keys();
   }
 
   add(id: bigint, name: string): void {

@@ -1,13 +1,15 @@
 /** Which entry of a log made which revision. */
-import { joinPath, parentPath } from "../platform/index.js";
-import { replay, ReplayError } from "../replay/index.js";
+import { replay, ReplayError, type ReplayOptions } from "../replay/index.js";
 import { keyAtRevision } from "./db-versions.js";
 import { HistoryError } from "./errors.js";
 import { readKeyHistory, type HistoryOptions } from "./key-history.js";
+import { sourceOf, type LogSource } from "./log-source.js";
 import type { TouchingDependencies } from "./touching-entries.js";
 
 /** The revisions that entries made. */
 export class Revisions {
+  /** The first entry that was replayed; 0 if there was none. The revisions of earlier ones are not known. */
+  firstIndex = 0;
   /** Runs of consecutive entries that all changed keys, so that a log of millions of puts needs few elements. */
   readonly #runs: { readonly index: number; readonly revision: number; count: number }[] = [];
 
@@ -33,36 +35,36 @@ export class Revisions {
   }
 }
 
+const WAYS_OUT =
+  "`walnut history DIR KEY` shows the revisions of one key. " +
+  "With --base SNAPSHOT, or in an archive, the revisions after the snapshot are known";
+
 /**
  * Replays the log for the revision of each entry.
  *
- * @throws HistoryError `HISTORY_REVISIONS_UNKNOWN` if the log does not begin at entry 1
+ * @throws HistoryError `HISTORY_REVISIONS_UNKNOWN` if the log neither begins at entry 1 nor continues the base
  */
 export async function readRevisions(
   d: TouchingDependencies,
-  walFolder: string,
+  log: string | LogSource,
   { scratch, onProgress }: Required<HistoryOptions>,
   committedTo: number,
 ): Promise<Revisions> {
   const revisions = new Revisions();
   try {
-    await replay(d, {
-      walFolder,
+    await replaySource(d, sourceOf(log), {
       database: scratch,
       committedTo,
       onProgress: ({ bytesDone, bytesTotal }) => onProgress("replay", bytesDone, bytesTotal),
       onEntry: ({ entry, hasChanges, revision }) => {
+        revisions.firstIndex ||= entry.index;
         if (hasChanges) revisions.add(entry.index, revision);
       },
     });
   } catch (error) {
     if (!(error instanceof ReplayError)) throw error;
-    throw new HistoryError(
-      "HISTORY_REVISIONS_UNKNOWN",
-      `the revisions of all entries follow only from a log that has everything since the first one (${error.message}). ` +
-        "`walnut history DIR KEY` shows those of one key",
-      { cause: error },
-    );
+    const detail = `the log cannot be replayed for its revisions: ${error.detail}. ${WAYS_OUT}`;
+    throw new HistoryError("HISTORY_REVISIONS_UNKNOWN", detail, { cause: error });
   }
   return revisions;
 }
@@ -74,25 +76,47 @@ export async function readRevisions(
  */
 export async function indexOfRevision(
   d: TouchingDependencies,
-  walFolder: string,
+  log: string | LogSource,
   revision: number,
   options: Required<HistoryOptions>,
 ): Promise<number> {
-  const key = await keyAtRevision(d, joinPath(parentPath(walFolder), "snap", "db"), revision);
+  const source = sourceOf(log);
+  const key = await keyAtRevision(d, source, revision);
   if (key !== undefined) {
-    const { versions } = await readKeyHistory(d, walFolder, key, options);
+    const { versions } = await readKeyHistory(d, source, key, options);
     const found = versions.find((version) => version.revision === revision)?.entry;
     if (found !== undefined) return found.index;
   }
   try {
-    const { scratch } = options;
-    const replayed = await replay(d, { walFolder, database: scratch, to: { revision } });
-    if (replayed.reached && replayed.revision === revision) return replayed.index;
+    // A base can have the revision already. Its last entry is then not always the one that made it.
+    let index = revision === 1 ? 0 : undefined; // an empty database has revision 1
+    await replaySource(d, source, {
+      database: options.scratch,
+      to: { revision },
+      onEntry: (applied) => {
+        if (applied.hasChanges && applied.revision === revision) index = applied.entry.index;
+      },
+    });
+    if (index !== undefined) return index;
   } catch (error) {
     if (!(error instanceof ReplayError)) throw error;
   }
   throw new HistoryError(
     "HISTORY_REVISION_NOT_FOUND",
-    `the log has no entry of which it is certain that it made revision ${revision}: give an index or a time`,
+    `the log has no entry of which it is certain that it made revision ${revision}: give an index or a time. ${WAYS_OUT}`,
   );
+}
+
+/** Replays from entry 1, which covers more entries; from the base if the log does not allow that. */
+async function replaySource(
+  d: TouchingDependencies,
+  { walFolder, base }: LogSource,
+  options: Omit<ReplayOptions, "walFolder" | "base">,
+): Promise<void> {
+  try {
+    await replay(d, { ...options, walFolder });
+  } catch (error) {
+    if (base === undefined || !(error instanceof ReplayError) || error.code !== "REPLAY_BASE_MISSING") throw error;
+    await replay(d, { ...options, walFolder, base });
+  }
 }

@@ -13,6 +13,7 @@ import { EntryTimes } from "./entry-times.js";
 import { FileDates, type ReadFileTimes } from "./file-dates.js";
 import { forEachPut, spanOfKey } from "./key-span.js";
 import { IgnoringReceiver, LogReader, type ReadPosition } from "./log-reader.js";
+import type { LogSource } from "./log-source.js";
 import { MemberNames } from "./member-names.js";
 import type { TimeBounds } from "./time-text.js";
 
@@ -54,15 +55,15 @@ export interface TouchingDependencies extends ReplayDependencies {
 /** @param committedTo an index up to which entries are known to be committed */
 export async function readTouching(
   d: TouchingDependencies,
-  walFolder: string,
+  source: LogSource,
   key: Uint8Array,
   committedTo: number,
   onProgress: (bytesRead: number, bytesTotal: number) => void,
 ): Promise<TouchingEntries> {
-  const files = await FileDates.read(d.disk, walFolder, d.timesOf);
-  const times = await EntryTimes.read(d, walFolder, files, 0);
-  const collector = new Collector(key, times, await MemberNames.read(d, walFolder), committedTo, onProgress);
-  await new LogReader(d, walFolder, collector).read();
+  const files = await FileDates.read(d.disk, source, d.timesOf);
+  const times = await EntryTimes.read(d, source, files, 0);
+  const collector = new Collector(key, times, await MemberNames.read(d, source.snapFolder), committedTo, onProgress);
+  await new LogReader(d, source.walFolder, collector).read();
   return collector.result();
 }
 
@@ -105,6 +106,10 @@ class Collector extends IgnoringReceiver {
       isCut: this.#isCut,
       isDamaged: this.#isDamaged,
     };
+  }
+
+  beforeSegment(segment: SegmentName): Promise<void> {
+    return this.#times.beforeSegment(segment);
   }
 
   override onSegment({ sequence }: SegmentName): void {

@@ -17,12 +17,13 @@ export async function readerOfValues(
   return values.some((value) => value !== undefined && isKubernetesObject(value)) ? load(showSecrets) : undefined;
 }
 
-/** For a log. Undefined if it seems to have no such objects. */
+/** For a log. Undefined if it seems to have no such objects, and is not followed: the first one can arrive at any time. */
 export async function readerOfLog(
   disk: Disk,
   walFolder: string,
-  showSecrets: boolean,
+  { follow, showSecrets }: { readonly follow: boolean; readonly showSecrets: boolean },
 ): Promise<ObjectReader | undefined> {
+  if (follow) return load(showSecrets);
   const segments = await listSegments(disk, walFolder);
   for (const segment of new Set([segments.at(-1), segments[0]])) {
     if (segment === undefined) continue;

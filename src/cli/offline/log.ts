@@ -7,19 +7,22 @@ import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
 import { readDatabaseBeside } from "../../server/directory/log-verdict.js";
-import { findWal } from "../../inspect/data-files.js";
+import { joinPath, parentPath } from "../../platform/disk.js";
 import { fileTimes } from "../../platform/node/file-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
 import { readerOfLog } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
+import { findLogSource, WAL_DIR_HELP } from "./log-source.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { parsePoint, POINT_HELP, type Point } from "./point.js";
 import { openBar } from "./progress-bar.js";
 import { withScratch } from "./scratch.js";
 
-const EXIT_DAMAGE = 1;
+const EXIT_FAILED = 1;
 
 interface LogFlags {
+  readonly walDir?: string;
+  readonly base?: string;
   readonly key?: string;
   readonly prefix?: string;
   readonly user?: string;
@@ -36,7 +39,8 @@ interface LogFlags {
 /** Adds `log`. */
 export function registerLog(program: Command, { platform, exit }: OfflineContext): void {
   addCommand(program, "log")
-    .argument("<dir>", "a data directory, or the directory of the log")
+    .argument("<dir>", "a data directory, the directory of the log, or an archive")
+    .option("--wal-dir <dir>", WAL_DIR_HELP)
     .option("--key <key>", "only requests that can change this key")
     .option("--prefix <prefix>", "only requests that can change a key with this prefix")
     .option("--user <name>", "only requests of this user")
@@ -45,6 +49,7 @@ export function registerLog(program: Command, { platform, exit }: OfflineContext
     .option("--from <point>", `where to begin: ${POINT_HELP}`, parsePoint)
     .option("--to <point>", "where to end, likewise", parsePoint)
     .option("--revisions", "print the revision that each request made; replays the log", false)
+    .option("--base <file>", "for revisions: a snapshot from which the log continues, if it does not begin at entry 1")
     .option("--follow", "continue with what a running member appends", false)
     .option("--json", "print a JSON object for each request", false)
     .option(
@@ -64,9 +69,13 @@ function parseLease(text: string): bigint {
 }
 
 async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promise<number> {
-  const folder = await findWal(platform.disk, dir);
+  const { from, to } = flags;
+  if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
+  const found = await findLogSource(platform.disk, dir, flags.walDir);
+  const source = flags.base === undefined ? found : { ...found, base: resolve(flags.base) };
   const { indexOfRevision, readRevisions, spanOfKey, spanOfPrefix, writeLog } = await import("../../history/index.js");
-  const beside = await readDatabaseBeside(platform, folder);
+  // With --wal-dir, db is not beside the log, but beside its usual place.
+  const beside = await readDatabaseBeside(platform, joinPath(parentPath(source.snapFolder), "wal"));
   const keys =
     flags.key !== undefined
       ? spanOfKey(utf8FromText(flags.key))
@@ -76,20 +85,23 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
   const committedTo = "facts" in beside ? beside.facts.consistentIndex : 0;
   const d = { ...platform, timesOf: fileTimes };
   const revisions = flags.revisions
-    ? await withScratch("Replaying", (options) => readRevisions(d, folder, options, committedTo))
+    ? await withScratch("Replaying", (options) => readRevisions(d, source, options, committedTo))
     : undefined;
+  if (revisions !== undefined && revisions.firstIndex !== 1 && source.base !== undefined) {
+    note(`revisions are shown only for the entries after the snapshot ${source.base}`);
+  }
   const indexOf = async (point: Point | undefined): Promise<number | undefined> => {
     if (point?.kind !== "revision") return point?.kind === "index" ? point.index : undefined;
-    return withScratch("Searching", (options) => indexOfRevision(d, folder, point.revision, options));
+    return withScratch("Searching", (options) => indexOfRevision(d, source, point.revision, options));
   };
-  const { from, to } = flags;
   const [fromIndex, toIndex] = [await indexOf(from), await indexOf(to)];
-  const objects = flags.json ? undefined : await readerOfLog(platform.disk, folder, flags.showSecrets);
+  if ((fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
+  const objects = flags.json ? undefined : await readerOfLog(platform.disk, source.walFolder, flags);
   const bar = process.stdout.isTTY ? undefined : openBar("Reading");
   try {
-    const { damaged } = await writeLog(
+    const { damaged, isMemberUnknown } = await writeLog(
       { ...d, timeText: LOCAL_TIME },
-      folder,
+      source,
       {
         ...(keys === undefined ? {} : { keys }),
         ...(flags.user === undefined ? {} : { user: utf8FromText(flags.user) }),
@@ -112,14 +124,30 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
           await writeBytes(lines);
           return !isOutputLost();
         },
-        note: (text) => void process.stderr.write(`walnut: ${text}\n`),
+        note,
         progress: (bytesRead, bytesTotal) => bar?.show(bytesRead, bytesTotal),
       },
     );
-    return damaged ? EXIT_DAMAGE : 0;
+    return damaged || isMemberUnknown ? EXIT_FAILED : 0;
   } finally {
     bar?.close();
   }
+}
+
+/** Whether that is certain without reading the log. */
+function isAfter(from: Point, to: Point): boolean {
+  if (from.kind === "time" && to.kind === "time") return from.first > to.last;
+  if (from.kind === "revision" && to.kind === "revision") return from.revision > to.revision;
+  return from.kind === "index" && to.kind === "index" && from.index > to.index;
+}
+
+function rejectOrder(): number {
+  note("--from is after --to: give the earlier point to --from, and times with their date");
+  return EXIT_FAILED;
+}
+
+function note(text: string): void {
+  process.stderr.write(`walnut: ${text}\n`);
 }
 
 async function writeBytes(bytes: Uint8Array): Promise<void> {

@@ -276,7 +276,7 @@ test("a restore command that fails is reported with the file and the way out", a
   );
 });
 
-test("a folder that is no archive is refused with the command that makes one", async () => {
+test("a folder that is not an archive is refused with the command that makes one", async () => {
   const { disk } = new ArchiveFixture();
   await assert.rejects(verifyArchive({ disk } as unknown as VerifyDependencies, "/data", { scratch: "/data" }), {
     message: /`walnut archive run --to`/,

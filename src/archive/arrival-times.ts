@@ -100,7 +100,7 @@ export async function entryAt(disk: Disk, folder: string, time: number): Promise
     "ARCHIVE_NOT_FOUND",
     isArchive
       ? `${folder} has no entries from before that time: \`walnut archive verify\` shows which moments can be recovered`
-      : `${folder} is no archive: only \`walnut archive\` notes when entries arrive. Give an index or a revision instead of a time`,
+      : `${folder} is not an archive: only \`walnut archive\` notes when entries arrive. Give an index or a revision instead of a time`,
   );
 }
 

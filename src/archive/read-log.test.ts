@@ -4,7 +4,7 @@ import { entries, state } from "../wal/testing/fixture.js";
 import { readArchivedLog } from "./read-log.js";
 import { ARCHIVE, ArchiveFixture } from "./testing/fixture.js";
 
-test("missing segments and damaged bytes are found; a torn end of the newest segment is no damage", async () => {
+test("missing segments and damaged bytes are found; a torn end of the newest segment is not damage", async () => {
   const fixture = new ArchiveFixture();
   const { disk } = fixture;
   await fixture.makeFolders();

@@ -80,7 +80,7 @@ class PartsReader {
       part.last = records.missing.low - 1;
       this.#beginPart(records.missing.high);
     }
-    // A write that was interrupted is no damage at the end of the newest segment: the archiver overwrites it.
+    // A write that was interrupted is not damage at the end of the newest segment: the archiver overwrites it.
     if (isFirst || (!isNewest && (await hasMore(file, follower.offset)))) {
       this.damage.push({ segment: segment.name, offset: follower.offset });
     }

@@ -55,7 +55,7 @@ export function needsSnapshot(state: ArchiveState, newestSnapshotIndex: number |
   return newestSnapshotIndex === undefined || (gap !== undefined && newestSnapshotIndex + 1 < gap.high);
 }
 
-/** Whether entries precede everything in the archive: the log begins after them, and no snapshot needs them. They are no gap. */
+/** Whether entries precede everything in the archive: the log begins after them, and no snapshot needs them. They are not a gap. */
 export function precedesArchive(
   { low, high }: Pick<Gap, "low" | "high">,
   oldestSnapshotIndex: number | undefined,

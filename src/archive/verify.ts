@@ -74,7 +74,7 @@ export async function verifyArchive(
   if (state === undefined && (await listSegments(disk, joinPath(archive, WAL_FOLDER))).length === 0) {
     throw new ArchiveError(
       "ARCHIVE_NOT_FOUND",
-      `${archive} is no archive: name the folder given to \`walnut archive run --to\``,
+      `${archive} is not an archive: name the folder given to \`walnut archive run --to\``,
     );
   }
   const { parts, damage } = await readArchivedLog(disk, archive, (done, total) => onProgress?.("log", done, total));

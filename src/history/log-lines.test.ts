@@ -145,7 +145,7 @@ test("an entry that a new leader replaces did not happen; a followed log says so
   fixture.assertClean();
 });
 
-test("a torn end is no damage, a damaged record is", async (t) => {
+test("a torn end is not damage, a damaged record is", async (t) => {
   const fixture = new WalFixture();
   runClock(t, fixture);
   const wal = await fixture.create({ segmentBytes: 100_000 });

@@ -1,4 +1,4 @@
-/** A log, and the files that tell more about its entries. They are beside it, unless it has a directory of its own or is in an archive. */
+/** A log, and the files with more information about its entries. They are beside it, unless it has a directory of its own or is in an archive. */
 import { joinPath, parentPath, type Disk } from "../platform/index.js";
 import type { SegmentName } from "../wal/index.js";
 import type { Arrival } from "./arrivals.js";

@@ -1,4 +1,4 @@
-/** Tells a member that received no requests from a name that no member has. */
+/** Distinguishes a member that received no requests from a name that no member has. */
 import type { MemberNames } from "./member-names.js";
 
 /** Looks for one member while a log is read. */
@@ -25,7 +25,7 @@ export class MemberSearch {
     for (const key of this.#names.keys()) this.#see(key);
   }
 
-  /** What to tell the user if it was not found. */
+  /** The message for a member that was not found. */
   describeFailure(): string {
     const known = [...this.#seen].map((key) => this.#names.textOf(key).replace("…", ""));
     const wayOut = known.length === 0 ? "leave out --member" : `give one of these to --member: ${known.join(", ")}`;

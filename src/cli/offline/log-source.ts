@@ -31,7 +31,7 @@ async function snapFolderIn(disk: Disk, dir: string): Promise<string | undefined
   return undefined;
 }
 
-/** Nothing for a folder that is no archive. */
+/** Nothing for a folder that is not an archive. */
 async function archiveFiles(disk: Disk, archive: string): Promise<Partial<LogSource>> {
   const hasTimes = (await listTimes(disk, archive)).length > 0;
   const snapshots = await listSnapshots(disk, archive);

@@ -85,7 +85,9 @@ export async function measureSizes(database: SizedDatabase, options: SizesOption
 function partsOf(report: BoltFileReport, live: number, history: number): FileParts {
   const used = report.pages * report.pageSize;
   const free = report.freePages * report.pageSize;
-  const ofKeys = report.buckets.find(({ path }) => path.length === 1 && path[0] === "key")?.usedBytes ?? 0;
+  const bucket = report.buckets.find(({ path }) => path.length === 1 && path[0] === "key");
+  // A small bucket has no pages of its own: its rows are inline, in the page that lists the tables.
+  const ofKeys = bucket?.inline === true ? live + history : (bucket?.usedBytes ?? 0);
   const rest = report.fileBytes - used;
   const checksum = rest === SHA256_BYTES ? rest : 0; // of a saved snapshot
   return {

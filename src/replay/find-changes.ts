@@ -79,7 +79,7 @@ export async function visitChanges(
       },
     });
     if (reached.replayed !== undefined) return;
-    throw notReached("index" in at ? `entry ${at.index}` : `revision ${at.revision}`, reached.failures, databases);
+    throw notReached(at, reached.failures, databases, "then run `walnut undo DIR --revision N`");
   } finally {
     for (const path of [scratch, liveCopyOf(scratch)]) await d.disk.removeFile(path).catch(() => undefined); // they may not exist
   }

@@ -133,16 +133,40 @@ function describeEnd({ index, revision, end }: Replayed): string {
   return `the log ends with ${last}`;
 }
 
-/** The error when neither a replay nor the history of a database reaches a point: what can be reached instead. */
-export function notReached(what: string, failures: readonly string[], { found, unusable }: Databases): ReplayError {
+/**
+ * The error when neither a replay nor the history of a database reaches a point: what can be reached instead.
+ *
+ * @param to undefined for the end of the log
+ * @param byRevision how to do the same with the revision N that an entry made
+ */
+export function notReached(
+  to: ReplayTarget | undefined,
+  failures: readonly string[],
+  { found, unusable }: Databases,
+  byRevision: string,
+): ReplayError {
+  // A database that has applied the entry may have its revision, but does not record which entry made it.
+  const isApplied = to !== undefined && "index" in to && found.some(({ index }) => index >= to.index);
+  const advice = isApplied
+    ? [
+        "use a revision instead: `walnut history DIR KEY` shows the revision N of each entry that changed the key",
+        byRevision,
+      ]
+    : [];
   const histories = found.map(({ name, revision, compactRevision }) => {
     return `${name} has the history of revisions ${Math.max(1, compactRevision)} to ${revision}`;
   });
   const detail = [
-    `${what} cannot be reached`,
+    `${describeTarget(to)} cannot be reached`,
     ...new Set([...failures, ...unusable]),
     ...histories,
+    ...advice,
     "with --base, a replay starts from an older snapshot whose next entries are in this log",
   ];
   return new ReplayError("REPLAY_NOT_REACHED", detail.join("\n  "));
+}
+
+function describeTarget(to: ReplayTarget | undefined): string {
+  if (to === undefined) return "the end of the log";
+  return "index" in to ? `entry ${to.index}` : `revision ${to.revision}`;
 }

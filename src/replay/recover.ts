@@ -78,12 +78,9 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     );
     if (history !== undefined) return cutOut(d, history, to.revision, database, options.onProgress);
   }
-  throw notReached(describeTarget(to), reached.failures, databases);
-}
-
-function describeTarget(to: ReplayTarget | undefined): string {
-  if (to === undefined) return "the end of the log";
-  return "index" in to ? `entry ${to.index}` : `revision ${to.revision}`;
+  const byRevision =
+    "then `walnut recover DIR --to rev:N -o FILE` has the keys after that entry; subtract 1 from N for those before it";
+  throw notReached(to, reached.failures, databases, byRevision);
 }
 
 async function cutOut(

@@ -113,3 +113,23 @@ test("undo finds the old values in the history of db", async () => {
   assert.equal(found.length, 11);
   assert.equal(found[0], "key/1=value 1");
 });
+
+test("for an entry that only db has applied, the error shows the way by its revision", async () => {
+  const machine = await memberWithoutOldLog();
+  const undo = (index: number): Promise<void> => {
+    const options = { ...SOURCES, at: { index }, scratch: "/data/scratch" };
+    return timePassesUntil(
+      machine,
+      visitChanges(machine.platform, options, () => Promise.resolve()),
+    );
+  };
+  await assert.rejects(undo(PUTS), /walnut history DIR KEY.*\n.*walnut undo DIR --revision N/);
+  await assert.rejects(
+    recoverTo(machine, { to: { index: PUTS }, output: "/data/new.db" }),
+    /walnut history DIR KEY.*\n.*walnut recover DIR --to rev:N/,
+  );
+  await assert.rejects(
+    undo(1_000),
+    ({ message }: Error) => /cannot be reached/.test(message) && !message.includes("walnut history"),
+  );
+});

@@ -12,6 +12,7 @@ import { Backend } from "../mvcc/index.js";
 import { parentPath, silentLog, type DiskFile, type Log } from "../platform/index.js";
 import { copyBase } from "./base.js";
 import type { DatabaseFacts } from "./database-facts.js";
+import { maybeTermOf } from "./entry-term.js";
 import { ReplayError } from "./errors.js";
 import { cutHistory } from "./history-cut.js";
 import { findDatabases, liveCopyOf, notReached, replayTo, type Sources } from "./reach.js";
@@ -36,6 +37,7 @@ export interface Recovered {
   readonly compactRevision: number;
   /** The last entry that it contains; undefined if the keys are from the history of a database. */
   readonly index: number | undefined;
+  /** The term of that entry; also undefined if neither the database nor the log has it. */
   readonly term: number | undefined;
   /** Path of the database that it was made from; undefined if the log was enough. */
   readonly base: string | undefined;
@@ -69,7 +71,9 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
   const databases = await findDatabases(d, options, liveCopyOf(database));
   const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
   if (reached.replayed !== undefined) {
-    const { index, term, revision, compactRevision } = reached.replayed;
+    const { index, term: recorded, revision, compactRevision } = reached.replayed;
+    // Without an entry to apply, the term is that of the base, which may not have one.
+    const term = recorded === 0 && index > 0 ? await maybeTermOf(d, options.walFolder!, index) : recorded;
     return { index, term, revision, compactRevision, base: reached.base, keysWithoutLease: 0 };
   }
   if (to !== undefined && "revision" in to) {

@@ -6,6 +6,9 @@ import { join } from "node:path";
 import test, { type TestContext } from "node:test";
 import { utf8FromText } from "../../src/base/text.js";
 import { Walnut } from "../../src/embed/index.js";
+import { Backend, BUCKETS } from "../../src/mvcc/index.js";
+import { nodePlatform } from "../../src/platform/node/index.js";
+import { SCRATCH_ENGINE } from "../../src/replay/state-machine.js";
 import { walnut } from "../support/binaries.js";
 import { run, type Output } from "../support/tools.js";
 
@@ -35,4 +38,19 @@ test("sizes counts keys that have no page of their own only once", async (t) => 
   >;
   assert.equal(overhead, 0);
   assert.equal(live! + history! + other! + free! + reserved!, bytes);
+});
+
+test("recover takes the term from the log where db has none, as in etcd 3.4", async (t) => {
+  const dir = await smallDirectory(t);
+  const recoverTo = async (point: string, name: string): Promise<string | undefined> => {
+    const { stdout } = await command("recover", dir, "--to", point, "-o", join(dir, "..", name));
+    return /index \d+ \(term \d+\)/.exec(stdout)?.[0];
+  };
+  const expected = await recoverTo("end", "with-term.db");
+  assert.match(expected ?? "", /term [1-9]/);
+  const backend = await Backend.open(nodePlatform(), join(dir, "member", "snap", "db"), { engine: SCRATCH_ENGINE });
+  backend.delete(BUCKETS.meta, utf8FromText("term"));
+  await backend.close();
+  assert.equal(await recoverTo("end", "end.db"), expected);
+  assert.equal(await recoverTo(expected!.split(" ")[1]!, "index.db"), expected);
 });

@@ -79,7 +79,7 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
   const source =
     index === undefined
       ? [`The keys are from the history in ${base}. Users, roles, alarms and leases are the newest ones in that file.`]
-      : [`Includes all log entries up to index ${index} (term ${term}).`];
+      : [`Includes all log entries up to index ${index}${term === undefined ? "" : ` (term ${term})`}.`];
   const leases =
     keysWithoutLease === 0
       ? []

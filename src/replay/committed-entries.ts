@@ -187,3 +187,8 @@ class ChunkedBytes {
     return copied;
   }
 }
+
+/** A gap as a clause: `entry 7 is missing`, `entries 7 to 9 are missing`. */
+export function describeGap({ low, high }: Extract<LogEnd, { kind: "gap" }>): string {
+  return low === high ? `entry ${low} is missing` : `entries ${low} to ${high} are missing`;
+}

@@ -3,6 +3,7 @@ import { describeError } from "../base/errors.js";
 import { BoltError } from "../bolt/index.js";
 import { joinPath, type Disk } from "../platform/index.js";
 import { copyBase } from "./base.js";
+import { describeGap } from "./committed-entries.js";
 import { readDatabaseFacts, type DatabaseFacts } from "./database-facts.js";
 import { ReplayError } from "./errors.js";
 import {
@@ -129,7 +130,7 @@ function describeEnd({ index, revision, end }: Replayed): string {
   if (end?.kind === "damaged") {
     return `the log is damaged after ${last}: ${end.segment}, byte ${end.offset}: ${end.why}`;
   }
-  if (end?.kind === "gap") return `entries ${end.low} to ${end.high} are missing in the log, after ${last}`;
+  if (end?.kind === "gap") return `${describeGap(end)} in the log, after ${last}`;
   return `the log ends with ${last}`;
 }
 

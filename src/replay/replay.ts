@@ -9,7 +9,7 @@ import type { Store } from "../mvcc/index.js";
 import type { Entry } from "../proto/raft.js";
 import { decodeWalMetadata } from "../proto/wal.js";
 import { copyBase } from "./base.js";
-import { readCommitted, type LogEnd, type LogRest } from "./committed-entries.js";
+import { describeGap, readCommitted, type LogEnd, type LogRest } from "./committed-entries.js";
 import { ReplayError } from "./errors.js";
 import { changesAt, type KeyChange } from "./key-change.js";
 import { StateMachine, type StateMachineDependencies } from "./state-machine.js";
@@ -206,6 +206,6 @@ function checkBeginning(baseIndex: number, end: LogEnd): void {
     "REPLAY_BASE_MISSING",
     baseIndex === 0
       ? `${need}: a database with at least the entries up to ${end.high} is needed to start from`
-      : `${need}, and the base ends at entry ${baseIndex}: entries ${end.low} to ${end.high} are missing`,
+      : `${need}, and the base ends at entry ${baseIndex}: ${describeGap(end)}`,
   );
 }

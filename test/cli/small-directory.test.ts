@@ -1,6 +1,6 @@
 /** What `sizes`, `diff`, `export`, `undo` and `recover` print for a directory with a single key, and for wrong arguments. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
@@ -20,12 +20,12 @@ function temporaryFolder(t: TestContext): string {
   return folder;
 }
 
-/** A stopped member that put `color` at revision 2, and then each of `values`. */
-async function smallDirectory(t: TestContext, ...values: string[]): Promise<string> {
+/** A stopped member that put `color` at revision 2. */
+async function smallDirectory(t: TestContext): Promise<string> {
   const dataDir = join(temporaryFolder(t), "data");
   const server = await Walnut.start({ dataDir });
   const plain = { key: utf8FromText("color"), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-  for (const value of ["green", ...values]) await server.member.put({ ...plain, value: utf8FromText(value) });
+  await server.member.put({ ...plain, value: utf8FromText("green") });
   await server.stop();
   return dataDir;
 }
@@ -53,4 +53,22 @@ test("recover takes the term from the log where db has none, as in etcd 3.4", as
   await backend.close();
   assert.equal(await recoverTo("end", "end.db"), expected);
   assert.equal(await recoverTo(expected!.split(" ")[1]!, "index.db"), expected);
+});
+
+test("one key and one revision are in the singular", async (t) => {
+  const dir = await smallDirectory(t);
+  const older = join(dir, "..", "older");
+  cpSync(dir, older, { recursive: true });
+  const server = await Walnut.start({ dataDir: dir });
+  try {
+    await server.member.deleteRange({ key: utf8FromText("color"), rangeEnd: new Uint8Array(0), prevKv: false });
+    const url = server.clientUrls[0]!;
+    assert.match((await command("diff", older, url)).stdout, /history of a, with revision 3\./);
+    const { stdout } = await command("undo", dir, "--revision=3", "--endpoints", url);
+    assert.match(stdout, /: 1 key deleted, .*\n1 key restored, /);
+    const again = await command("undo", dir, "--revision=3", "--endpoints", url);
+    assert.match(again.stdout, /0 keys restored, 1 skipped because it was changed later/);
+  } finally {
+    await server.stop();
+  }
 });

@@ -11,7 +11,7 @@ import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { print, writeSlowly } from "./print.js";
+import { counted, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
 import { base64, shownKey } from "./shown-key.js";
 
@@ -112,10 +112,12 @@ async function compare(a: DatabaseFile, b: DatabaseFile, { prefix, json }: DiffF
 function summaryLines(a: DatabaseFile, b: DatabaseFile, { kind, revision, changes }: HistoryRelation): string[] {
   const describe = ({ name, revision: last, compactRevision }: DatabaseFile): string =>
     `${name}: revision ${last}, ${compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`}`;
+  const revisionsUpTo = (last: number): string =>
+    last === revision + 1 ? `revision ${last}` : `revisions ${revision + 1} to ${last}`;
   const verdicts: Readonly<Record<HistoryRelation["kind"], string>> = {
     same: `Both are at revision ${revision}.`,
-    "a-ahead": `a continues the history of b, with revisions ${revision + 1} to ${a.revision}.`,
-    "b-ahead": `b continues the history of a, with revisions ${revision + 1} to ${b.revision}.`,
+    "a-ahead": `a continues the history of b, with ${revisionsUpTo(a.revision)}.`,
+    "b-ahead": `b continues the history of a, with ${revisionsUpTo(b.revision)}.`,
     parted: `The histories part at revision ${revision}:`,
     unknown: `Whether one continues the other is unknown: revisions after ${revision} were compacted.`,
   };
@@ -174,7 +176,11 @@ function totalLines(
 ): string[] {
   if (total === 0) return ["No key differs."];
   const parts = Object.entries(counts).filter(([, count]) => count > 0);
-  const list = parts.map(([kind, count]) => `${count} ${KINDS[kind as KeyDifference["kind"]]}`).join(", ");
+  const list = parts
+    .map(([kind, count]) =>
+      kind === "value" ? counted(count, "value") : `${count} ${KINDS[kind as KeyDifference["kind"]]}`,
+    )
+    .join(", ");
   const lines = ["", `${total} ${total === 1 ? "key differs" : "keys differ"}: ${list}`];
   if (isEarlier)
     lines.push("The histories have parted before a compaction, which has removed the revision at which they did.");

@@ -83,7 +83,9 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
   const leases =
     keysWithoutLease === 0
       ? []
-      : [`${keysWithoutLease} keys belong to leases that do not exist any more: they stay until they are deleted.`];
+      : keysWithoutLease === 1
+        ? ["1 key belongs to a lease that does not exist any more: it stays until it is deleted."]
+        : [`${keysWithoutLease} keys belong to leases that do not exist any more: they stay until they are deleted.`];
   return [
     `${output}: the database at revision ${revision}`,
     ...source,

@@ -152,7 +152,7 @@ class Report {
     } catch (error) {
       await this.#flush();
       process.stderr.write(
-        `walnut: ${this.#outcomes.restored} keys were restored before the error; the same command continues with the others\n`,
+        `walnut: ${counted(this.#outcomes.restored, "key")} restored before the error; the same command continues with the others\n`,
       );
       throw error;
     }
@@ -175,11 +175,12 @@ class Report {
       return;
     }
     const made = entry === undefined ? name : `${name} (revision ${revision})`;
-    const counts = `${made}: ${deleted} keys deleted, ${overwritten} overwritten, ${created} created`;
+    const counts = `${made}: ${counted(deleted, "key")} deleted, ${overwritten} overwritten, ${created} created`;
     const later = newer === 0 ? "" : `, ${newer} of them changed again later`;
     if (this.#isWritten) {
-      const kept = created === 0 ? "" : `; ${created} that it created stay`;
-      print(counts, `${restored} keys restored, ${newer} skipped because they were changed later${kept}`);
+      const kept = created === 0 ? "" : `; ${created} that it created ${created === 1 ? "stays" : "stay"}`;
+      const skipped = `${newer} skipped because ${newer === 1 ? "it was" : "they were"} changed later`;
+      print(counts, `${counted(restored, "key")} restored, ${skipped}${kept}`);
       return;
     }
     print("", `${counts}${later}`);

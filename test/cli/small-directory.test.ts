@@ -72,3 +72,11 @@ test("one key and one revision are in the singular", async (t) => {
     await server.stop();
   }
 });
+
+test("export accepts --json, but not together with YAML", async (t) => {
+  const dir = await smallDirectory(t);
+  assert.match((await command("export", dir, "--json")).stdout, /^\{"key":"color",.*\}\n$/);
+  const both = await command("export", dir, "--json", "--format=yaml");
+  assert.deepEqual([both.code, both.stdout], [1, ""]);
+  assert.match(both.stderr, /either --json or --format=yaml/);
+});

@@ -18,6 +18,7 @@ interface ExportFlags {
   readonly prefix?: string;
   readonly revision?: number;
   readonly format: "jsonl" | "yaml";
+  readonly json: boolean;
   readonly showSecrets: boolean;
 }
 
@@ -29,8 +30,10 @@ export function registerExport(program: Command, { platform, exit }: OfflineCont
     .option("--prefix <prefix>", "export only keys that begin with it")
     .option("--revision <number>", "export the keys as they were at this revision", parseRevision)
     .addOption(new Option("--format <format>", "JSON lines or YAML").choices(["jsonl", "yaml"]).default("jsonl"))
+    .option("--json", "the same as --format=jsonl", false)
     .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
   addClientFlags(command).action(async (path: string | undefined, flags: ExportFlags) => {
+    if (flags.json && flags.format === "yaml") command.error("error: give either --json or --format=yaml, not both");
     exit(await withClientErrors(EXIT_FAILED, () => exportKeys(platform, path, flags)));
   });
 }

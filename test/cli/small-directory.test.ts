@@ -1,6 +1,6 @@
 /** What `sizes`, `diff`, `export`, `undo` and `recover` print for a directory with a single key, and for wrong arguments. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
@@ -79,4 +79,25 @@ test("export accepts --json, but not together with YAML", async (t) => {
   const both = await command("export", dir, "--json", "--format=yaml");
   assert.deepEqual([both.code, both.stdout], [1, ""]);
   assert.match(both.stderr, /either --json or --format=yaml/);
+});
+
+test("an archive or an address in place of a database is answered with what to write", async (t) => {
+  const archive = temporaryFolder(t);
+  writeFileSync(join(archive, "archive.json"), "{}");
+  const address = "127.0.0.1:31399";
+  for (const [name, code, others, flag] of [
+    ["diff", 2, [archive], ""],
+    ["sizes", 1, [], "--endpoints="],
+    ["export", 1, [], "--endpoints="],
+  ] as const) {
+    const ofArchive = await command(name, archive, ...others);
+    assert.match(ofArchive.stderr, /is an archive: .*`walnut recover .* --to end -o FILE`/);
+    const ofAddress = await command(name, address, ...others);
+    assert.ok(ofAddress.stderr.includes(`write ${flag}http://${address}`), ofAddress.stderr);
+    assert.deepEqual([ofArchive.code, ofAddress.code], [code, code]);
+  }
+});
+
+test("the help of diff states its exit codes", async () => {
+  assert.match((await command("diff", "--help")).stdout, /Exit codes.*\n +0 .*\n +1 .*differ\n +2 .*failed/);
 });

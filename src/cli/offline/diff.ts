@@ -3,13 +3,13 @@
  *
  * Exit codes, as those of `diff`: 0 no difference, 1 differences, 2 the command failed.
  */
-import { resolve } from "node:path";
 import { type Command, CommanderError } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
 import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../database-view/index.js";
 import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
+import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { counted, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
@@ -17,6 +17,11 @@ import { base64, shownKey } from "./shown-key.js";
 
 const EXIT_DIFFERENT = 1;
 const EXIT_FAILED = 2;
+const EXIT_CODES_HELP = `
+Exit codes, as for diff(1):
+  0  no difference
+  ${EXIT_DIFFERENT}  the keys or the histories differ
+  ${EXIT_FAILED}  the command failed`;
 /** Changes to show of the revision at which two databases have parted. */
 const CHANGES_SHOWN = 3;
 /** Half the usual memory for each side. */
@@ -35,6 +40,7 @@ export function registerDiff(program: Command, { platform, exit }: OfflineContex
     .argument("<b>", side)
     .option("--prefix <prefix>", "compare only keys that begin with it")
     .option("--json", "print a JSON object for each line, with keys in base64", false)
+    .addHelpText("after", EXIT_CODES_HELP)
     .exitOverride(({ exitCode, code, message }) => {
       throw new CommanderError(exitCode === 0 ? 0 : EXIT_FAILED, code, message);
     });
@@ -63,7 +69,9 @@ async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFla
 
 async function open(platform: NodePlatform, place: string, clients: Clients | undefined): Promise<DatabaseFile> {
   const { openDatabase } = await import("../../database-view/index.js");
-  const where = isUrl(place) ? { client: clients!.open(place), endpoint: place } : { path: resolve(place) };
+  const where = isUrl(place)
+    ? { client: clients!.open(place), endpoint: place }
+    : { path: await findDatabase(platform.disk, place, "") };
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
 }
 

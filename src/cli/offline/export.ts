@@ -1,9 +1,9 @@
 /** `walnut export`: keys and values of a database, as JSON lines or YAML. Exit codes: 0; 1 when the command failed. */
-import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { PairSource } from "../../database-view/index.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
+import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
@@ -54,7 +54,9 @@ async function exportKeys(platform: NodePlatform, path: string | undefined, flag
   const { openPairs } = await import("../../database-view/index.js");
   const clients = path === undefined ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place =
-    path === undefined ? { client: clients!.open(endpoint!), endpoint: endpoint! } : { path: resolve(path) };
+    path === undefined
+      ? { client: clients!.open(endpoint!), endpoint: endpoint! }
+      : { path: await findDatabase(platform.disk, path, "--endpoints=") };
   const options = {
     ...(flags.prefix === undefined ? {} : { prefix: Buffer.from(flags.prefix) }),
     ...(flags.revision === undefined ? {} : { revision: flags.revision }),

@@ -1,11 +1,11 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
-import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { FILE_PARTS } from "../../database-view/file-parts.js";
 import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../database-view/index.js";
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../commands/go-text.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
+import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { print } from "./print.js";
 import { withBar } from "./progress-bar.js";
@@ -52,7 +52,9 @@ async function sizes(platform: NodePlatform, path: string | undefined, flags: Si
   const { adviseOnSizes, measureSizes, openDatabase } = await import("../../database-view/index.js");
   const clients = path === undefined ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place =
-    path === undefined ? { client: clients!.open(endpoint!), endpoint: endpoint! } : { path: resolve(path) };
+    path === undefined
+      ? { client: clients!.open(endpoint!), endpoint: endpoint! }
+      : { path: await findDatabase(platform.disk, path, "--endpoints=") };
   try {
     const database = await withBar("Copying", (show) => openDatabase(platform, place, show));
     try {

@@ -1,7 +1,8 @@
 /**
  * The ways out of a verdict, with commands for a shell. Pure.
  *
- * The commands work exactly as printed: names, URLs and IDs come from the directory, and paths are quoted.
+ * The commands work exactly as printed: names, URLs and IDs come from the directory, and paths are quoted. What needs values from the user is a
+ * `template`.
  */
 import { shellWord } from "../../base/shell-word.js";
 import { memberIdText, type Member } from "../../membership/member.js";
@@ -16,10 +17,16 @@ export interface WayOut {
   /** What is lost on this way; null for nothing. */
   readonly loses: string | null;
   readonly commands: readonly string[];
+  /** Instead of `commands`, where the directory does not have all values: lines for a shell with placeholders in capitals. */
+  readonly template?: readonly string[];
 }
 
-/** The best way first. Empty when a start succeeds and needs no help. */
-export function waysOut(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
+/**
+ * The best way first. Empty when a start succeeds and needs no help.
+ *
+ * @param inferred the member of a directory that does not name it, from `inferOwner`
+ */
+export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Member): WayOut[] {
   const { refusal, recovery, memberCount } = verdict;
   if (refusal === undefined && verdict.kind !== "lossy") {
     const isBehind = verdict.plan?.end === "fetch" || verdict.plan?.end === "torn";
@@ -32,7 +39,7 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   }
   const ways: WayOut[] = [];
   if (recovery !== undefined) ways.push(...repairWays(facts, verdict));
-  if (memberCount > 1) ways.push(replaceWay(facts));
+  if (memberCount > 1) ways.push(replaceWay(facts, inferred));
   else if (!isDatabaseForeign(facts, refusal)) ways.push(...restoreWays(facts));
   if (recovery === undefined && memberCount <= 1) {
     ways.push({ title: "Restore the newest backup", loses: "all writes since that backup", commands: [] });
@@ -126,13 +133,16 @@ function moveLogAside({ walDir, hasLogFolder }: DirectoryFacts): string[] {
 }
 
 /** This member, the others, and a flag with the URLs of the others; empty if they are not known. */
-function clusterOf(facts: DirectoryFacts): {
+function clusterOf(
+  facts: DirectoryFacts,
+  inferred?: Member,
+): {
   readonly id: string | null;
   readonly self: Member | undefined;
   readonly others: readonly Member[];
   readonly endpoints: string;
 } {
-  const { member: id } = identityOf(facts);
+  const id = inferred === undefined ? identityOf(facts).member : memberIdText(inferred.id);
   const members = membersOf(facts);
   const self = members.find((each) => memberIdText(each.id) === id);
   const others = members.filter((each) => each !== self);
@@ -141,21 +151,28 @@ function clusterOf(facts: DirectoryFacts): {
 }
 
 /** For a larger cluster: the other members have everything. */
-function replaceWay(facts: DirectoryFacts): WayOut {
-  const { id, self, endpoints } = clusterOf(facts);
-  const title =
-    "If a majority of the other members is healthy, replace this one, and start it with --initial-cluster-state=existing";
-  if (id === null || self === undefined || endpoints === "") return { title, loses: null, commands: [] };
+function replaceWay(facts: DirectoryFacts, inferred: Member | undefined): WayOut {
+  const { id, self, endpoints } = clusterOf(facts, inferred);
   const { directory } = facts;
-  const name = self.name === "" ? "default" : self.name;
-  return {
-    title,
-    loses: null,
-    commands: [
-      `walnut member remove ${id} ${endpoints}`,
-      `mv ${shellWord(directory)} ${shellWord(`${directory}.broken`)}`,
-      ...moveLogAside(facts),
-      `walnut member add ${shellWord(name)} ${shellWord(`--peer-urls=${self.peerUrls.join(",")}`)} ${endpoints}`,
-    ],
-  };
+  const name = self === undefined ? "NAME" : self.name === "" ? "default" : self.name;
+  const reason =
+    inferred === undefined
+      ? ""
+      : `The other directories belong to the other members, so this one belongs to ${name} (${id}), unless it is a copy. `;
+  const title = `${reason}If a majority of the other members is healthy, replace this one, and start it with --initial-cluster-state=existing`;
+  const target = endpoints === "" ? "--endpoints=CLIENT_URLS" : endpoints;
+  const commands = [
+    `walnut member remove ${id ?? "ID"} ${target}`,
+    `mv ${shellWord(directory)} ${shellWord(`${directory}.broken`)}`,
+    ...moveLogAside(facts),
+    `walnut member add ${shellWord(name)} ${shellWord(`--peer-urls=${self?.peerUrls.join(",") ?? "PEER_URLS"}`)} ${target}`,
+  ];
+  if (self !== undefined && endpoints !== "") return { title, loses: null, commands };
+  const template = [
+    ...(endpoints === "" ? ["# Replace CLIENT_URLS with the client URLs of the other members."] : []),
+    `walnut member list ${target}`,
+    ...(self === undefined ? ["# Replace the words in capitals with the values of this member in that list."] : []),
+    ...commands,
+  ];
+  return { title, loses: null, commands: [], template };
 }

@@ -1,23 +1,28 @@
 /** Compares the directories of several members of a cluster: which one is the newest, and what to do with the others. Pure. */
 import { shellWord } from "../../base/shell-word.js";
 import { memberIdText } from "../../membership/member.js";
-import { contentOf, historyOf, identityOf, ownerOf, type Verdict } from "../../server/directory/judge.js";
-import type { DirectoryFacts } from "../../server/directory/read-directory.js";
+import { groupByCluster, inferOwner, type ClusterDirectories, type Examined } from "../../server/directory/clusters.js";
+import { contentOf, historyOf, identityOf, membersOf, ownerOf } from "../../server/directory/judge.js";
 
-interface Examined {
-  readonly facts: DirectoryFacts;
-  readonly verdict: Verdict;
+/**
+ * Lines about each cluster of which there are several members.
+ *
+ * @param unreadable the directories for which there is no verdict
+ */
+export function compareMembers(examined: readonly Examined[], unreadable: readonly string[] = []): string[] {
+  const clusters = groupByCluster(examined);
+  const unplaced = clusters
+    .filter(({ id, directories }) => id === null && directories.length === 1)
+    .map(({ directories }) => directories[0]!.facts)
+    .filter((facts) => membersOf(facts).length !== 1); // a cluster of its own
+  // Each of these may be a member of any of the clusters.
+  const unknown = [...unplaced.map(({ directory }) => directory), ...unreadable];
+  return clusters.flatMap((cluster) => (cluster.directories.length < 2 ? [] : describeCluster(cluster, unknown)));
 }
 
-/** Lines about each cluster of which there are several members. */
-export function compareMembers(examined: readonly Examined[]): string[] {
-  const clusters = new Map<string, Examined[]>();
-  for (const each of examined) {
-    const { cluster } = identityOf(each.facts);
-    if (cluster !== null) clusters.set(cluster, [...(clusters.get(cluster) ?? []), each]);
-  }
-  return [...clusters].flatMap(([cluster, members]) => (members.length < 2 ? [] : describeCluster(cluster, members)));
-}
+const isRunning = ({ verdict }: Examined): boolean => verdict.refusal?.code === "DATA_DIR_LOCKED";
+
+const namesOf = (members: readonly Examined[]): string => members.map(({ facts }) => facts.directory).join(", ");
 
 /** Last term and last index that a member has: raft's order of how up to date a log is. */
 function progressOf({ facts, verdict }: Examined): { readonly term: number; readonly index: number } {
@@ -27,7 +32,7 @@ function progressOf({ facts, verdict }: Examined): { readonly term: number; read
   return { term: Math.max(history?.termAt(index) ?? 0, content?.consistentIndex === index ? content.term : 0), index };
 }
 
-function describeCluster(cluster: string, members: readonly Examined[]): string[] {
+function describeCluster({ id, directories: members }: ClusterDirectories, unknown: readonly string[]): string[] {
   const ranked = [...members].sort((a, b) => {
     const [x, y] = [progressOf(a), progressOf(b)];
     return y.term - x.term || y.index - x.index;
@@ -36,30 +41,45 @@ function describeCluster(cluster: string, members: readonly Examined[]): string[
   const { index, term } = progressOf(newest);
   const count = Math.max(...members.map(({ verdict }) => verdict.memberCount));
   const majority = Math.floor(count / 2) + 1;
-  const healthy = members.filter(({ verdict }) => verdict.starts && verdict.kind !== "lossy");
+  const healthy = members.filter((each) => isRunning(each) || (each.verdict.starts && each.verdict.kind !== "lossy"));
+  const running = healthy.filter(isRunning);
+  const starting = healthy.filter((each) => !isRunning(each));
+  const others = members.filter((each) => !healthy.includes(each));
   const lines = [
     "",
-    `Cluster ${cluster}: ${members.length} of ${count} members`,
+    `Cluster ${id ?? "with an unknown ID"}: ${members.length} of ${count} members`,
     `  newest     ${newest.facts.directory}, up to entry ${index} of term ${term}`,
-    `  start      ${healthy.length === 0 ? "none" : healthy.map(({ facts }) => facts.directory).join(", ")}`,
+    ...(running.length === 0 ? [] : [`  running    ${namesOf(running)} (db not checked)`]),
+    ...(running.length > 0 && starting.length === 0 ? [] : [`  start      ${namesOf(starting) || "none"}`]),
+    ...(others.length === 0 ? [] : [`  damaged    ${namesOf(others)}`]),
+    ...(unknown.length === 0 ? [] : [`  unknown    ${unknown.join(", ")} (may belong to this cluster)`]),
     "",
   ];
   const copies = copiedMember(members);
   if (copies.length > 0) return [...lines, ...copies];
-  const others = members.filter((each) => !healthy.includes(each));
   if (healthy.length >= majority) {
-    if (others.length === 0) return [...lines, "All of these members start. Keep them all."];
-    return [
-      ...lines,
-      "A majority starts. Keep these members and start them first; then repair or replace the others as above.",
-    ];
+    const isAll = others.length === 0 && unknown.length === 0;
+    if (isAll && running.length === 0) return [...lines, "All of these members start. Keep them all."];
+    if (isAll) return [...lines, "Each of these members is running or starts. Keep them all."];
+    const first = running.length === 0 ? "A majority starts" : "A majority is running or starts";
+    return [...lines, `${first}. Keep these members and start them first; then repair or replace the others as above.`];
   }
-  const repaired = members.filter(({ verdict }) => verdict.starts || verdict.recovery !== undefined);
+  const repaired = members.filter(
+    (each) => isRunning(each) || each.verdict.starts || each.verdict.recovery !== undefined,
+  );
   if (repaired.length >= majority) {
     return [
       ...lines,
       "No majority starts. Repair these members as above before you start the cluster, the newest one first.",
     ];
+  }
+  // A new cluster is the last resort: the members that were not examined may complete a majority.
+  if (repaired.length + count - members.length >= majority) {
+    lines.push(
+      `Check the other members first: if ${majority} of all ${count} start, keep them, and repair or replace the rest as above.`,
+      "The following applies only if they do not.",
+      "",
+    );
   }
   return [...lines, ...restoreAll(newest, members)];
 }
@@ -88,13 +108,15 @@ function restoreAll(newest: Examined, members: readonly Examined[]): string[] {
   const db = shellWord(source.facts.layout.dbPath);
   const moves: string[] = [];
   for (const { facts } of members) {
-    const self = known.find(({ id }) => memberIdText(id) === identityOf(facts).member);
-    if (self === undefined) continue;
+    const owner = identityOf(facts).member;
+    const self = known.find(({ id }) => memberIdText(id) === owner) ?? inferOwner(facts, members);
     const { directory } = facts;
+    if (self === undefined && owner !== null) continue; // no longer a member
+    if (self === undefined) lines.push(`  # Replace NAME and PEER_URLS with those of the member of ${directory}.`);
     const flags = [
-      `--name=${self.name}`,
+      `--name=${self?.name ?? "NAME"}`,
       `--initial-cluster=${cluster}`,
-      `--initial-advertise-peer-urls=${self.peerUrls.join(",")}`,
+      `--initial-advertise-peer-urls=${self?.peerUrls.join(",") ?? "PEER_URLS"}`,
       `--data-dir=${directory}.restored`,
     ];
     lines.push(`  walnut snapshot restore ${db} --skip-hash-check ${flags.map(shellWord).join(" ")}`);

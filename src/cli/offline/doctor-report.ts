@@ -64,7 +64,8 @@ export function verdictText(facts: DirectoryFacts, verdict: Verdict, ways: reado
   const parts = verdictParts(facts, verdict);
   const known = parts.facts.map(({ name, text }) => `  ${name.padEnd(11)}${text}`);
   const lines = [`${facts.directory}  ${parts.owner}`, "", ...known, "", ...parts.summary];
-  for (const { title, loses, commands } of ways) {
+  for (const { title, loses, commands: exact, template } of ways) {
+    const commands = template ?? exact;
     lines.push("", `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`);
     lines.push(...commands.map((command) => `  ${command}`));
   }
@@ -108,7 +109,7 @@ function describeRanges(ranges: readonly IndexRange[]): string {
 
 function describeDatabase(facts: DirectoryFacts): string {
   const { db } = facts;
-  if (db.state === "locked") return "in use by a server";
+  if (db.state === "locked") return "not checked: in use by a server";
   if (db.state !== "ok") return db.state;
   const { revision, facts: stored } = db.content;
   return `consistent index ${stored.consistentIndex}, revision ${revision}, ${humanBytes(db.bytes)}`;
@@ -116,7 +117,12 @@ function describeDatabase(facts: DirectoryFacts): string {
 
 function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
   const { refusal, plan, lost, kind, memberCount } = verdict;
-  if (refusal?.code === "DATA_DIR_LOCKED") return ["A server uses this directory. Stop it to have db checked, too."];
+  if (refusal?.code === "DATA_DIR_LOCKED") {
+    return [
+      "A server uses this directory. db was not checked, because the server has locked it and keeps changing it.",
+      "There is no verdict on the next start. Stop the server and run this command again to get one.",
+    ];
+  }
   const lines: string[] = [];
   if (refusal !== undefined) lines.push(`Does not start: ${refusal.code}: ${withoutAdvice(refusal.detail)}.`);
   else if (kind === "healthy") lines.push("Healthy: no repair is needed.");
@@ -132,15 +138,31 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
     const isCertain = lost.entries !== null;
     lines.push(isCertain ? `Lost: ${describeLoss(lost.entries)}: ${lost.reason}.` : `Possibly lost: ${lost.reason}.`);
   }
-  if (plan !== undefined && isEtcdStuck(facts)) {
-    lines.push(
+  return plan === undefined ? lines : [...lines, ...etcdAdvice(facts, plan, kind)];
+}
+
+/** The verdict applies to Walnut. This tells a user of etcd what to do with a directory on which Walnut starts. */
+function etcdAdvice(facts: DirectoryFacts, plan: NonNullable<Verdict["plan"]>, kind: Verdict["kind"]): string[] {
+  const command = `  walnut --data-dir ${shellWord(facts.directory)} …`;
+  if (isEtcdStuck(facts)) {
+    return [
       "",
       "etcd does not start, because db is missing or older than the newest snapshot. Start the member once with Walnut",
       "and the same flags, and stop it when it serves clients: then etcd starts, too.",
-      `  walnut --data-dir ${shellWord(facts.directory)} …`,
-    );
+      command,
+    ];
   }
-  return lines;
+  if (kind !== "repairable") return [];
+  if (plan.end === "whole" && plan.database !== "received") {
+    return ["", "etcd starts, too, and does the same. Start the member as before."];
+  }
+  // etcd recognizes a torn write only by a sector of zeros, so no promise is made for it.
+  return [
+    "",
+    "etcd usually starts, too. If it does not, start the member once with Walnut and the same flags, and stop it when",
+    "it serves clients.",
+    command,
+  ];
 }
 
 /** Whether etcd would need a database that the leader sent: unlike Walnut, it does not go back to an older snapshot. */

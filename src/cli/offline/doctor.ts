@@ -7,8 +7,8 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { Verdict, VerdictKind } from "../../server/directory/judge.js";
-import type { DirectoryFacts } from "../../server/directory/read-directory.js";
+import type { Examined } from "../../server/directory/clusters.js";
+import type { VerdictKind } from "../../server/directory/judge.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { print } from "./print.js";
 import { openBar } from "./progress-bar.js";
@@ -34,9 +34,10 @@ export function registerDoctor(program: Command, { platform, exit }: OfflineCont
     .action(async (dirs: string[], options: DoctorOptions) => exit(await doctor(platform, dirs, options)));
 }
 
-interface Examined {
-  readonly facts: DirectoryFacts;
-  readonly verdict: Verdict;
+/** A directory after `--fix`, if that was given. */
+interface Treated extends Examined {
+  /** What `--fix` has done. */
+  readonly done: readonly string[];
 }
 
 async function doctor(platform: NodePlatform, dirs: readonly string[], options: DoctorOptions): Promise<number> {
@@ -45,37 +46,49 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
     return EXIT_FAILED;
   }
   const { compareMembers } = await import("./doctor-cluster.js");
-  const examined: Examined[] = [];
-  let exitCode = 0;
-  let hasFailed = false;
-  for (const [position, dir] of dirs.entries()) {
-    if (position > 0 && !options.json) print("");
-    try {
-      const result = await examine(platform, resolve(dir), options);
-      examined.push(result);
-      exitCode = Math.max(exitCode, EXIT_CODES[result.verdict.kind]);
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      process.stderr.write(`walnut: ${describeError(error)}\n`);
-      hasFailed = true;
+  const examined: Treated[] = [];
+  const unreadable: string[] = [];
+  try {
+    for (const dir of dirs.map((each) => resolve(each))) {
+      try {
+        examined.push(await examine(platform, dir, options));
+      } catch (error) {
+        if (!(error instanceof CodedError)) throw error;
+        process.stderr.write(`walnut: ${describeError(error)}\n`);
+        unreadable.push(dir);
+      }
     }
+  } finally {
+    // Last, because the commands for one directory depend on the others. Also after a bug, because `--fix` may have moved files.
+    await report(examined, options);
   }
-  if (!options.json && dirs.length > 1) print(...compareMembers(examined));
-  return hasFailed ? EXIT_FAILED : exitCode;
+  if (!options.json && dirs.length > 1) print(...compareMembers(examined, unreadable));
+  return unreadable.length > 0 ? EXIT_FAILED : Math.max(...examined.map(({ verdict }) => EXIT_CODES[verdict.kind]));
 }
 
-async function examine(platform: NodePlatform, dir: string, options: DoctorOptions): Promise<Examined> {
+async function examine(platform: NodePlatform, dir: string, options: DoctorOptions): Promise<Treated> {
   const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
+  const before = await read(platform, dir, walDir);
+  const done = options.fix ? await fix(platform, before, options.acceptLoss) : [];
+  return { ...(done.length > 0 ? await read(platform, dir, walDir) : before), done };
+}
+
+async function report(examined: readonly Treated[], options: DoctorOptions): Promise<void> {
+  const { inferOwner } = await import("../../server/directory/clusters.js");
   const { waysOut } = await import("../../server/directory/ways-out.js");
+  const { whyNotFixed } = await import("./doctor-fix.js");
   const { verdictJson, verdictText } = await import("./doctor-report.js");
-  let result = await read(platform, dir, walDir);
-  const done = options.fix ? await fix(platform, result, options.acceptLoss) : [];
-  if (done.length > 0) result = await read(platform, dir, walDir);
-  const { facts, verdict } = result;
-  const ways = waysOut(facts, verdict);
-  if (options.json) print(JSON.stringify({ ...verdictJson(facts, verdict, ways), ...(options.fix ? { done } : {}) }));
-  else print(...done, ...(done.length > 0 ? [""] : []), ...verdictText(facts, verdict, ways));
-  return result;
+  for (const [position, { facts, verdict, done }] of examined.entries()) {
+    const ways = waysOut(facts, verdict, inferOwner(facts, examined));
+    const notFixed = options.fix && done.length === 0 ? whyNotFixed({ facts, verdict }) : null;
+    if (options.json) {
+      print(JSON.stringify({ ...verdictJson(facts, verdict, ways), ...(options.fix ? { done, notFixed } : {}) }));
+      continue;
+    }
+    if (position > 0) print("");
+    const outcome = notFixed === null ? done : [notFixed];
+    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...verdictText(facts, verdict, ways));
+  }
 }
 
 async function read(platform: NodePlatform, dir: string, walDir: string | undefined): Promise<Examined> {

@@ -112,11 +112,12 @@ function restoreAll(newest: Examined, members: readonly Examined[]): string[] {
     const self = known.find(({ id }) => memberIdText(id) === owner) ?? inferOwner(facts, members);
     const { directory } = facts;
     if (self === undefined && owner !== null) continue; // no longer a member
-    if (self === undefined) lines.push(`  # Replace NAME and PEER_URLS with those of the member of ${directory}.`);
+    if (self === undefined)
+      lines.push(`  # Replace NAME and URLS with the name and the peer URLs of the member of ${directory}.`);
     const flags = [
       `--name=${self?.name ?? "NAME"}`,
       `--initial-cluster=${cluster}`,
-      `--initial-advertise-peer-urls=${self?.peerUrls.join(",") ?? "PEER_URLS"}`,
+      `--initial-advertise-peer-urls=${self?.peerUrls.join(",") ?? "URLS"}`,
       `--data-dir=${directory}.restored`,
     ];
     lines.push(`  walnut snapshot restore ${db} --skip-hash-check ${flags.map(shellWord).join(" ")}`);

@@ -165,7 +165,7 @@ function replaceWay(facts: DirectoryFacts, inferred: Member | undefined): WayOut
     `walnut member remove ${id ?? "ID"} ${target}`,
     `mv ${shellWord(directory)} ${shellWord(`${directory}.broken`)}`,
     ...moveLogAside(facts),
-    `walnut member add ${shellWord(name)} ${shellWord(`--peer-urls=${self?.peerUrls.join(",") ?? "PEER_URLS"}`)} ${target}`,
+    `walnut member add ${shellWord(name)} ${shellWord(`--peer-urls=${self?.peerUrls.join(",") ?? "URLS"}`)} ${target}`,
   ];
   if (self !== undefined && endpoints !== "") return { title, loses: null, commands };
   const template = [

@@ -30,7 +30,7 @@ export function verdictView({ wording }: ExplorerDependencies, { facts, verdict 
     kind: verdict.kind,
     title: titleOf(verdict),
     ...wording.verdict(facts, verdict),
-    waysOut: waysOut(facts, verdict),
+    waysOut: waysOut(facts, verdict).map(({ template, ...way }) => ({ ...way, commands: template ?? way.commands })),
   };
 }
 

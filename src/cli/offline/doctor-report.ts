@@ -141,7 +141,7 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
   return plan === undefined ? lines : [...lines, ...etcdAdvice(facts, plan, kind)];
 }
 
-/** The verdict applies to Walnut. This tells a user of etcd what to do with a directory on which Walnut starts. */
+/** The verdict applies to Walnut. This is the advice for a user of etcd, for a directory on which Walnut starts. */
 function etcdAdvice(facts: DirectoryFacts, plan: NonNullable<Verdict["plan"]>, kind: Verdict["kind"]): string[] {
   const command = `  walnut --data-dir ${shellWord(facts.directory)} …`;
   if (isEtcdStuck(facts)) {

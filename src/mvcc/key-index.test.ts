@@ -49,6 +49,7 @@ type Step =
 interface Scenario {
   readonly keys: readonly string[];
   readonly steps: readonly Step[];
+  readonly unsortedKeysMax: number;
 }
 
 const character = fc.constantFrom("a", "b", "/", "\0", "\x7f", "\x80", "\xff");
@@ -64,7 +65,11 @@ const step = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("delete" as const), key, joins: fc.boolean() }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact" as const), back: fc.nat(6) }) },
 );
-const scenarios: fc.Arbitrary<Scenario> = fc.record({ keys, steps: fc.array(step, { maxLength: 80 }) });
+const scenarios: fc.Arbitrary<Scenario> = fc.record({
+  keys,
+  steps: fc.array(step, { maxLength: 80 }),
+  unsortedKeysMax: fc.constantFrom(0, 0, 3, 100),
+});
 
 function spansOf(keys: readonly string[]): KeySpan[] {
   const [a, b, c] = [...keys].sort().filter((_, i) => i % 3 === 0) as [string, string, string | undefined];
@@ -80,8 +85,8 @@ function spansOf(keys: readonly string[]): KeySpan[] {
 }
 
 /** A key changes only once in a transaction, as etcd's API ensures. */
-function run({ keys, steps }: Scenario): { index: KeyIndex; model: Model; current: number } {
-  const index = new KeyIndex();
+function run({ keys, steps, unsortedKeysMax }: Scenario): { index: KeyIndex; model: Model; current: number } {
+  const index = new KeyIndex(undefined, unsortedKeysMax);
   const model = new Model();
   let main = 1;
   let sub = 0;
@@ -172,6 +177,23 @@ test("the index gives the same results as a list of all changes, at every revisi
   );
 });
 
+test("thousands of keys that are sorted together, some deleted meanwhile, are read in order", () => {
+  const index = new KeyIndex(undefined, 3_000);
+  const keys = Array.from({ length: 8_000 }, (_, i) => `/registry/pods/${(i * 7_919) % 8_000}`);
+  const live = new Set(keys);
+  let main = 1;
+  for (const [i, key] of keys.entries()) {
+    put(index, key, ++main, 0);
+    const older = keys[i >> 1]!;
+    if (i % 5 === 0 && live.delete(older)) index.tombstone(index.findText(older), ++main, 0);
+  }
+  const found: string[] = [];
+  index.visitAt({ key: "", end: "" }, main, (row) => found.push(textOf(index, row)) > 0);
+  assert.deepEqual(found, [...live].sort());
+  assert.equal(index.liveCount, live.size);
+  index.check();
+});
+
 test("a scan in slices sees the state at its revision, although keys are added, removed and compacted between the slices", () => {
   fc.assert(
     fc.property(
@@ -225,7 +247,11 @@ test("the revisions kept for a hash are those that a read at its revision sees",
 test("an index restored from the revisions in db equals the original one", () => {
   fc.assert(
     fc.property(scenarios, ({ keys, steps }) => {
-      const { index, model, current } = run({ keys, steps: steps.filter(({ kind }) => kind !== "compact") });
+      const { index, model, current } = run({
+        keys,
+        unsortedKeysMax: 0,
+        steps: steps.filter(({ kind }) => kind !== "compact"),
+      });
       const restored = new KeyIndex();
       const versions = new Map<string, { created: number; version: number }>();
       const all = [...model.histories].flatMap(([key, history]) => history.map((happened) => ({ key, ...happened })));

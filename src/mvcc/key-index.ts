@@ -33,6 +33,7 @@ import { hashOf, NO_ROW, RowTable } from "../base/row-table.js";
 import { sortRows } from "../base/sort-rows.js";
 import type { Steps } from "../base/steps.js";
 import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
+import { UnsortedRows } from "../base/unsorted-rows.js";
 import { KeyRows } from "./key-rows.js";
 import { NO_LIST, RevisionLists } from "./revision-lists.js";
 import { describeRevision, type RevisionSet } from "./revision.js";
@@ -59,21 +60,27 @@ export class KeyIndex {
   readonly #rows: KeyRows;
   readonly #lists: RevisionLists;
   readonly #table: RowTable;
+  /** Lacks the rows of `#unsorted`: read it through `#sorted`. */
   readonly #order: RowOrder;
+  readonly #unsorted: UnsortedRows | undefined;
   /** Buffer for a key that is looked up as text. */
   #text = new Uint8Array(256);
 
-  /** @param allocate where the four structures get their memory from */
-  constructor(allocate = allocateInMemory) {
+  /**
+   * @param allocate where the four structures get their memory from
+   * @param unsortedKeysMax how many new keys may wait until their order is needed. Sorting them blocks the event loop, so a server leaves this 0
+   */
+  constructor(allocate = allocateInMemory, unsortedKeysMax = 0) {
     this.#rows = new KeyRows(allocate);
     this.#lists = new RevisionLists(allocate);
     this.#table = new RowTable((row, bytes, start, end) => this.#rows.hasKey(row, bytes, start, end), allocate);
     this.#order = new RowOrder(this.#rows, allocate);
+    this.#unsorted = unsortedKeysMax === 0 ? undefined : new UnsortedRows(unsortedKeysMax);
   }
 
   /** Keys that exist at the newest revision. */
   get liveCount(): number {
-    return this.#order.marked;
+    return this.#sorted().marked;
   }
 
   /** All keys in the index, deleted ones that are not compacted included. */
@@ -149,7 +156,7 @@ export class KeyIndex {
       this.#rows.setGeneration(row, this.createdOf(row), this.versionOf(row) + 1);
     } else {
       this.#rows.setGeneration(row, main, 1);
-      this.#order.markChanged(bytes, start, end, true);
+      if (this.#unsorted?.has(row) !== true) this.#order.markChanged(bytes, start, end, true);
     }
     return row;
   }
@@ -158,7 +165,7 @@ export class KeyIndex {
   tombstone(row: number, main: number, sub: number, key = this.keyOf(row)): void {
     invariant(this.isLive(row), "a key that is deleted exists");
     this.#append(row, main, -1 - sub);
-    this.#order.markChanged(key, 0, key.length, false);
+    if (this.#unsorted?.has(row) !== true) this.#order.markChanged(key, 0, key.length, false);
   }
 
   /**
@@ -210,7 +217,7 @@ export class KeyIndex {
       if (row !== NO_ROW) this.#visitRow(row, at, callback);
       return;
     }
-    this.#order.visit(bytesFromLatin1(span.key), highOf(span), (row) => this.#visitRow(row, at, callback));
+    this.#sorted().visit(bytesFromLatin1(span.key), highOf(span), (row) => this.#visitRow(row, at, callback));
   }
 
   /**
@@ -232,7 +239,7 @@ export class KeyIndex {
       callback(row, main, sub);
       return true;
     };
-    this.#order.visit(bytesFromLatin1(low), highOf(span), (row) => {
+    this.#sorted().visit(bytesFromLatin1(low), highOf(span), (row) => {
       if (visited++ < keysMax) return this.#visitRow(row, at, visit);
       next = latin1FromBytes(this.keyOf(row));
       return false;
@@ -242,7 +249,7 @@ export class KeyIndex {
 
   /** How many keys of the span exist at `at`. Costs only a search in two chunks when `newest` says that `at` is the newest revision. */
   countAt(span: KeySpan, at: number, newest: boolean): number {
-    if (newest && span.end !== undefined) return this.#order.countMarked(bytesFromLatin1(span.key), highOf(span));
+    if (newest && span.end !== undefined) return this.#sorted().countMarked(bytesFromLatin1(span.key), highOf(span));
     let count = 0;
     this.visitAt(span, at, () => ++count > 0);
     return count;
@@ -251,7 +258,7 @@ export class KeyIndex {
   /** An estimate that is never too low: the keys of the span in the index, deleted ones that are not compacted included. */
   estimateCount(span: KeySpan): number {
     if (span.end === undefined) return 1;
-    return this.#order.estimateCount(bytesFromLatin1(span.key), highOf(span));
+    return this.#sorted().estimateCount(bytesFromLatin1(span.key), highOf(span));
   }
 
   /**
@@ -261,7 +268,7 @@ export class KeyIndex {
    * @returns the first key of the next slice; undefined after the last one
    */
   compactSlice(low: string, at: number, keep: RevisionSet): string | undefined {
-    const slice = this.#order.chunkFrom(bytesFromLatin1(low));
+    const slice = this.#sorted().chunkFrom(bytesFromLatin1(low));
     const next = this.#nextLow(slice);
     for (const row of slice) if (!this.#compact(row, at, keep)) this.#remove(row);
     return next;
@@ -269,7 +276,7 @@ export class KeyIndex {
 
   /** Adds to `keep` the revisions that reads at `at` see, for a slice of the keys; returns the first key of the next slice. */
   keepSlice(low: string, at: number, keep: RevisionSet): string | undefined {
-    const slice = this.#order.chunkFrom(bytesFromLatin1(low));
+    const slice = this.#sorted().chunkFrom(bytesFromLatin1(low));
     const visit: KeyVisitor<boolean> = (_, main, sub) => {
       keep.add(main, sub);
       return true;
@@ -283,7 +290,7 @@ export class KeyIndex {
     const keyOf = (row: number): Uint8Array => this.keyOf(row);
     this.#rows.check();
     this.#table.check(keyOf);
-    this.#order.check(keyOf);
+    this.#sorted().check(keyOf);
     invariant(this.#table.size === this.#rows.size, "the table holds all rows");
     invariant(this.#order.size === this.#rows.size, "the order holds all rows");
     const rows = [...this.#rows.all()];
@@ -307,8 +314,26 @@ export class KeyIndex {
   ): number {
     const row = this.#rows.add(bytes, start, end, main, sub, created, version);
     this.#table.add(hash, row);
-    this.#order.add(row, bytes, start, end);
+    if (this.#unsorted === undefined) {
+      this.#order.add(row, bytes, start, end);
+    } else {
+      this.#unsorted.add(row);
+      if (this.#unsorted.isFull) this.#sorted();
+    }
     return row;
+  }
+
+  /** The order, with all rows. */
+  #sorted(): RowOrder {
+    if (this.#unsorted !== undefined && !this.#unsorted.isEmpty) this.#addToOrder(this.#unsorted);
+    return this.#order;
+  }
+
+  #addToOrder(unsorted: UnsortedRows): void {
+    for (const row of unsorted.take((each, at) => this.#rows.wordOf(each, at))) {
+      const key = this.keyOf(row);
+      this.#order.add(row, key, 0, key.length);
+    }
   }
 
   #remove(row: number): void {

@@ -58,6 +58,8 @@ export interface StoreOptions extends CompactionOptions {
   readonly counts?: OperationCounts;
   /** Where the index of the keys gets its memory from. */
   readonly allocate?: Allocate;
+  /** New keys that are sorted into the index together, which is faster but blocks the event loop; by default none. */
+  readonly unsortedKeysMax?: number;
 }
 
 export interface RestoreProgress {
@@ -187,7 +189,7 @@ export class Store implements ReadView {
     this.#leases = options.leases ?? noLeases;
     this.#observer = options.observer;
     this.counts = options.counts ?? new OperationCounts();
-    this.#index = new KeyIndex(options.allocate);
+    this.#index = new KeyIndex(options.allocate, options.unsortedKeysMax);
     this.#compactor = new Compactor({ clock: d.clock, log: d.log, backend, index: this.#index }, options);
   }
 

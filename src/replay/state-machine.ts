@@ -32,6 +32,8 @@ const BATCH_INTERVAL_MS = 5_000;
 /** Several batches wait in memory while one is written. */
 const BATCH_BYTES_MAX = mebibytes(2);
 const KEYS_PER_TURN_MAX = 10_000;
+/** Few entries need the order of the keys, and no client waits while new ones are sorted. This takes 6 MB. */
+const UNSORTED_KEYS_MAX = 500_000;
 
 /** A storage engine for files that are synced only when they are closed. */
 export const SCRATCH_ENGINE = makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES });
@@ -133,6 +135,7 @@ export class StateMachine {
         ...defaultOptions(path),
         compactionBatchMax: COMPACTION_BATCH,
         compactionPauseMs: 0,
+        unsortedKeysMax: UNSORTED_KEYS_MAX,
         ...(memory === undefined ? {} : { allocate: memory.allocate }),
       };
       const counts = new OperationCounts();

@@ -43,7 +43,7 @@ export type TableOptions = Pick<
   MemberOptions,
   "electionMs" | "leaseCheckpointPersist" | "compactionBatchMax" | "compactionPauseMs"
 > &
-  Pick<StoreOptions, "allocate">;
+  Pick<StoreOptions, "allocate" | "unsortedKeysMax">;
 
 /** @throws MvccError and other errors for a damaged `db`; the backend stays open then */
 export async function openTables(
@@ -67,10 +67,10 @@ export async function openTables(
   await visitInSlices(platform.clock, backend.reader(LEASE_BUCKET), undefined, undefined, (_, stored) =>
     leases.restore(stored),
   );
-  const { compactionBatchMax, compactionPauseMs, allocate } = options;
+  const { compactionBatchMax, compactionPauseMs, allocate, unsortedKeysMax = 0 } = options;
   const compaction = { compactionBatchMax, compactionPauseMs, onCompacted };
-  const memory = allocate === undefined ? {} : { allocate };
-  const store = await Store.open(platform, backend, { leases, onProgress, counts, ...compaction, ...memory });
+  const index = { unsortedKeysMax, ...(allocate === undefined ? {} : { allocate }) };
+  const store = await Store.open(platform, backend, { leases, onProgress, counts, ...compaction, ...index });
   const auth = new AuthTables(backend, tokens, platform.log);
   return { backend, store, leases, alarms: new Alarms(backend), auth };
 }

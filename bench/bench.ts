@@ -35,7 +35,7 @@ import { LOAD_SCENARIOS } from "./scenarios.js";
 
 const PAGE = join(PROJECT, "docs", "performance.md");
 const PICTURE = "bench.svg";
-/** The page has this table for the oldest and the newest version of Node. */
+/** Figures of different versions of Node are not comparable, so each version needs its own markers in the page. */
 const EVERYDAY = `everyday on Node ${Number.parseInt(process.versions.node, 10)}`;
 const EVERYDAY_MARKS = {
   begin: `<!-- ${EVERYDAY}: what follows is written by \`npm run bench -- --against etcd --write\` -->`,

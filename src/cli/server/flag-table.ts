@@ -123,7 +123,7 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "4294967295",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. 0 and 4294967295 (etcd's default) are treated as 1000.",
+    help: "Maximum number of concurrent calls on a connection. The default, which means no limit in etcd, selects 1000; so does 0.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {
@@ -144,7 +144,7 @@ const MEMBER = {
   "socket-reuse-address": {
     kind: "boolean",
     default: "false",
-    help: "Allow listening on an address in state TIME_WAIT. Node always allows it.",
+    help: "No effect: Walnut can always listen on an address in state TIME_WAIT.",
   },
   "raft-read-timeout": {
     kind: "duration",

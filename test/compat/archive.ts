@@ -13,13 +13,14 @@ import { nodePlatform } from "../../src/platform/node/index.js";
 import { replay } from "../../src/replay/index.js";
 import { ArchiverProcess } from "../support/archiver-process.js";
 import { serverNamed, type ServerBinary } from "../support/binaries.js";
+import { fastPutter } from "../support/fast-puts.js";
 import { PutLedger, valueOf } from "../support/ledger.js";
 import { PutLoad } from "../support/load.js";
 import { type MemberConfig, type Server, TestServers } from "../support/servers.js";
 
 const CLIENTS = 4;
 const SHARE_MIN = 0.95;
-const FLAGS = ["--copy-interval", "200ms", "--snapshot-interval", "20s", "--keep", "forever"];
+const FLAGS = ["--copy-interval", "200ms", "--snapshot-interval", "1m", "--keep", "forever"];
 
 export interface ArchiveRunOptions {
   readonly binary: ServerBinary;
@@ -33,6 +34,8 @@ export interface ArchiveRunOptions {
 
 export interface ArchiveRunReport {
   readonly acknowledged: number;
+  /** Duration of the load, with the restarts. */
+  readonly seconds: number;
   /** Entries that were replayed from the archive. */
   readonly entries: number;
   readonly revision: number;
@@ -82,10 +85,14 @@ export async function archiveUnderLoad(
   const start = async (): Promise<ArchiverProcess> => startArchiver(memberConfig, archive, options.flags);
   let archiver = await start();
   const ledger = new RevisionLedger("archive/");
+  const begin = performance.now();
+  let seconds: number;
   const load = new PutLoad(ledger, {
     addresses: () => [server.address],
     clients: CLIENTS,
     inFlight: 25,
+    putter: fastPutter,
+    catchUpMs: 60_000,
     ...(options.perSecond === undefined ? {} : { perSecond: options.perSecond }),
   });
   try {
@@ -103,6 +110,7 @@ export async function archiveUnderLoad(
     }
     await load.reach(options.puts);
     await load.stop();
+    seconds = (performance.now() - begin) / 1000;
     const { index } = await server.client.status();
     await archiver.reach("last_index", index);
     await archiver.stop();
@@ -110,7 +118,7 @@ export async function archiveUnderLoad(
     await load.stop();
     await archiver.kill();
   }
-  return checkArchive(testServers, archive, ledger);
+  return { ...(await checkArchive(testServers, archive, ledger)), seconds };
 }
 
 function startArchiver(
@@ -126,7 +134,7 @@ async function checkArchive(
   testServers: TestServers,
   archive: string,
   ledger: RevisionLedger,
-): Promise<ArchiveRunReport> {
+): Promise<Omit<ArchiveRunReport, "seconds">> {
   const platform = nodePlatform({ log: { level: "warn" } });
   let found = 0;
   let entries = 0;
@@ -189,6 +197,7 @@ async function measure(server: Server, archive: string | undefined): Promise<num
     addresses: () => [server.address],
     clients: CLIENTS,
     inFlight: 25,
+    putter: fastPutter,
   });
   await load.reach(500);
   const before = load.acknowledged;
@@ -214,14 +223,13 @@ async function main(): Promise<void> {
   const seconds = Number(values.minutes) * 60;
   const print = (text: string): void => console.log(text);
   if (!values["without-comparison"]) {
-    const share = await compareThroughput(binary, Math.max(2, Math.round(seconds / 100)), print);
+    const share = await compareThroughput(binary, Math.max(2, Math.round(seconds / 40)), print);
     if (share < SHARE_MIN) process.exitCode = 1;
   }
   await TestServers.with(async (testServers) => {
-    const begin = performance.now();
     const options = { binary, puts: perSecond * seconds, perSecond, kills: Number(values.kills) };
-    const { acknowledged, entries, revision } = await archiveUnderLoad(testServers, options, print);
-    const rate = Math.round(acknowledged / ((performance.now() - begin) / 1000));
+    const { acknowledged, entries, revision, seconds: taken } = await archiveUnderLoad(testServers, options, print);
+    const rate = Math.round(acknowledged / taken);
     print(
       `all ${acknowledged} acknowledged puts are in the archive; ${entries} entries, revision ${revision}, ${rate} puts per second`,
     );

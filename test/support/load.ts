@@ -165,6 +165,27 @@ async function unary(stream: ClientHttp2Stream, message: Uint8Array, timeoutMs: 
   });
 }
 
+export type PutOutcome =
+  { readonly kind: "acknowledged"; readonly revision: number } | Exclude<Outcome, { kind: "answered" }>;
+
+/** Sends puts to one member. */
+export interface Putter {
+  /** Never rejects. */
+  put(key: Uint8Array, value: Uint8Array): Promise<PutOutcome>;
+  close(): void;
+}
+
+function http2Putter(address: string, timeoutMs: number | undefined): Putter {
+  const connection = new Connection(address);
+  return {
+    put: async (key, value) => {
+      const outcome = await connection.call("Put", { key, value }, timeoutMs);
+      return outcome.kind === "answered" ? { kind: "acknowledged", revision: revisionOf(outcome.response) } : outcome;
+    },
+    close: () => connection.close(),
+  };
+}
+
 export interface LoadOptions {
   /** Returns the current client addresses of the members, host and port. Called before every put. */
   readonly addresses: () => readonly string[];
@@ -174,7 +195,11 @@ export interface LoadOptions {
   readonly inFlight: number;
   /** Maximum number of puts per second, over all clients. */
   readonly perSecond?: number;
+  /** With `perSecond`: puts that were due up to this long ago are still sent, so that a pause of the server does not lower the average. 0 by default. */
+  readonly catchUpMs?: number;
   readonly callTimeoutMs?: number;
+  /** Replaces the connections of `node:http2`. */
+  readonly putter?: (address: string) => Putter;
 }
 
 /** Waits for an acknowledgement that fulfils a condition: on the number of puts, or on the time when the put was sent. */
@@ -195,7 +220,7 @@ export class PutLoad {
   #unknown = 0;
   #stopped = false;
   /** Earliest time of the next put, if the rate is limited. */
-  #nextAt = 0;
+  #nextAt = performance.now();
 
   /** Starts immediately. */
   constructor(ledger: PutLedger, options: LoadOptions) {
@@ -235,7 +260,7 @@ export class PutLoad {
       () => true,
       () => true,
     );
-    const connections = new Map<string, Connection>();
+    const connections = new Map<string, Putter>();
     const puts: Promise<unknown>[] = [];
     let turn = 0;
     do {
@@ -258,7 +283,7 @@ export class PutLoad {
 
   /** Runs one client. Its connections are shared by its lanes. */
   async #client(client: number): Promise<void> {
-    const connections = new Map<string, Connection>();
+    const connections = new Map<string, Putter>();
     const avoidUntil = new Map<string, number>();
     const lane = async (lane: number): Promise<void> => {
       for (let turn = lane; !this.#stopped; turn++) {
@@ -273,16 +298,18 @@ export class PutLoad {
   }
 
   /** Sends one put. Returns false when it was not acknowledged. */
-  async #putAt(address: string, client: string, connections: Map<string, Connection>): Promise<boolean> {
+  async #putAt(address: string, client: string, connections: Map<string, Putter>): Promise<boolean> {
     let connection = connections.get(address);
-    if (connection === undefined) connections.set(address, (connection = new Connection(address)));
+    if (connection === undefined) {
+      connection = this.#options.putter?.(address) ?? http2Putter(address, this.#options.callTimeoutMs);
+      connections.set(address, connection);
+    }
     const key = `${this.#ledger.prefix}${client}/${this.#number++}`;
     this.#ledger.attempt(key);
     const begunAt = performance.now();
-    const request = { key: asBytes(key), value: asBytes(valueOf(key)) };
-    const outcome = await connection.call("Put", request, this.#options.callTimeoutMs);
-    if (outcome.kind === "answered") {
-      this.#ledger.acknowledge(key, revisionOf(outcome.response));
+    const outcome = await connection.put(asBytes(key), asBytes(valueOf(key)));
+    if (outcome.kind === "acknowledged") {
+      this.#ledger.acknowledge(key, outcome.revision);
       this.#acknowledged++;
       this.#wake(begunAt);
       return true;
@@ -294,10 +321,10 @@ export class PutLoad {
   }
 
   async #pace(): Promise<void> {
-    const { perSecond } = this.#options;
+    const { perSecond, catchUpMs = 0 } = this.#options;
     if (perSecond === undefined) return;
     const now = performance.now();
-    this.#nextAt = Math.max(this.#nextAt, now) + 1000 / perSecond;
+    this.#nextAt = Math.max(this.#nextAt, now - catchUpMs) + 1000 / perSecond;
     if (this.#nextAt - now > 1) await pause(this.#nextAt - now);
   }
 

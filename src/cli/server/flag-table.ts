@@ -123,7 +123,7 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "4294967295",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. The default, which means no limit in etcd, selects 1000; so does 0.",
+    help: "Maximum number of concurrent calls on a connection. Walnut treats 0 and 4294967295 (etcd's default, unlimited there) as 1000.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {
@@ -347,7 +347,7 @@ const LOGGING = {
   "log-outputs": {
     kind: "list",
     default: "default",
-    help: "Where the log is written: default or stderr, stdout, systemd/journal, or paths of files.",
+    help: "Where the log is written: stderr, stdout, systemd/journal, or paths of files; default means stderr.",
   },
   "log-format": {
     kind: "text",

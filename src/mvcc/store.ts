@@ -534,9 +534,15 @@ export class Store implements ReadView {
     let revisions = 0;
     while (from !== undefined) {
       const began = this.#d.clock.now();
+      const first = revisions;
       let stoppedAt: Uint8Array | undefined;
       this.#backend.forEachLent(BUCKETS.key, from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
-        if (revisions % REVISIONS_PER_CLOCK_CHECK === 0 && this.#d.clock.now() - began >= SLICE_MS_MAX / 2) {
+        // Every slice must make progress: reading its first page alone may take longer than a slice.
+        if (
+          revisions > first &&
+          revisions % REVISIONS_PER_CLOCK_CHECK === 0 &&
+          this.#d.clock.now() - began >= SLICE_MS_MAX / 2
+        ) {
           stoppedAt = key.slice(keyStart, keyEnd);
           return false;
         }

@@ -130,9 +130,11 @@ async function checkTables(
   let from = rows === undefined ? undefined : revisionBytes(1, 0);
   while (from !== undefined) {
     const began = clock.now();
+    const first = count;
     let stoppedAt: Uint8Array | undefined;
     rows!.forEachInPlace(from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
-      if (count % ROWS_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX) {
+      // Every slice must make progress: reading its first page alone may take longer than a slice.
+      if (count > first && count % ROWS_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX) {
         stoppedAt = key.slice(keyStart, keyEnd);
         return false;
       }

@@ -86,7 +86,8 @@ export class Operator {
     if (this.#cluster.machines.some(({ damaged }) => damaged !== undefined)) return; // the new voter would be another missing one
     // As in etcd, a new member is rejected while the cluster has no version; and the members that must determine it may need its vote.
     const { network } = this.#environment;
-    if (!this.#cluster.serving.some(({ name }) => network.receiverOn(name)?.clusterVersion() !== undefined)) return;
+    if (!this.#cluster.serving.some(({ name }) => /^\d/.test(network.receiverOn(name)?.versions().cluster ?? "")))
+      return;
     const members = await this.#ask((member) =>
       member.memberAdd({ peerUrls: [peerUrlOf(name)], isLearner }).then((answer) => answer.members),
     );

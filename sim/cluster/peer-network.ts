@@ -129,7 +129,7 @@ export class SimPeerNetwork {
   }
 
   /** The member list and cluster version reported by the member on this machine, possibly outdated; undefined while it is not listening. */
-  receiverOn(machine: string): Pick<PeerReceiver, "members" | "clusterVersion"> | undefined {
+  receiverOn(machine: string): Pick<PeerReceiver, "members" | "versions"> | undefined {
     return this.#processes.get(machine)?.receiver;
   }
 

@@ -11,7 +11,6 @@ import type {
   PeerVersions,
   RemoteCluster,
 } from "../../src/membership/peer-transport.js";
-import { SERVED_VERSION } from "../../src/server/contract.js";
 import type { NetworkMachine, PeerProcess, SimPeerNetwork } from "./peer-network.js";
 import type { Owner } from "./scheduler.js";
 
@@ -88,9 +87,7 @@ export class SimPeerTransport implements PeerTransport {
   }
 
   fetchVersions(urls: readonly string[]): Promise<PeerVersions | undefined> {
-    return this.#ask(urls, ({ receiver }) =>
-      Promise.resolve({ server: SERVED_VERSION, cluster: receiver.clusterVersion() ?? "not_decided" }),
-    );
+    return this.#ask(urls, ({ receiver }) => Promise.resolve(receiver.versions()));
   }
 
   fetchHashKv(urls: readonly string[], revision: number): Promise<HashKVResponse | undefined> {

@@ -4,7 +4,7 @@ import { gzip } from "node:zlib";
 import type { HttpAnswer, HttpHandler, HttpRequest } from "../grpc/index.js";
 import { plainAnswer } from "../grpc/index.js";
 import { AlarmType, alarmTypeToJSON } from "../proto/generated/etcdserverpb/maintenance.js";
-import { type MemberService, SERVED_VERSION } from "../server/contract.js";
+import type { MemberService } from "../server/contract.js";
 import type { Metrics } from "../server/metrics.js";
 import { toClientError } from "./errors.js";
 
@@ -55,7 +55,8 @@ function onlyGet(handler: HttpHandler): HttpHandler {
 }
 
 function version(member: MemberService): HttpAnswer {
-  const body = JSON.stringify({ etcdserver: SERVED_VERSION, etcdcluster: member.clusterVersion() ?? "not_decided" });
+  const { server, cluster, storage } = member.versions();
+  const body = JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage });
   return { status: 200, headers: { "content-type": "application/json" }, body };
 }
 

@@ -90,9 +90,6 @@ export const CATCH_UP_DELAY_MS_MAX = 10_000;
 /** Total pauses in the verification of a received database and in its installation: together well below those 30 s. */
 export const SNAPSHOT_PAUSES_MS_MAX = 4_000;
 
-/** Entries between two snapshots: etcd 3.5's `--snapshot-count`. */
-export const SNAPSHOT_ENTRIES = 100_000;
-
 /** etcd's default `--quota-backend-bytes`, and the maximum that etcd recommends. */
 export const QUOTA_BYTES_DEFAULT = gibibytes(2);
 export const QUOTA_BYTES_SUGGESTED_MAX = gibibytes(8);
@@ -248,10 +245,6 @@ export const REQUEST_SLICE_MS = 1;
 
 invariant(SEGMENT_BYTES % SECTOR_BYTES === 0, "a segment ends on a sector boundary");
 invariant(REQUEST_BYTES_MAX < SEGMENT_BYTES, "a request fits into a segment");
-invariant(
-  CATCH_UP_ENTRIES < SNAPSHOT_ENTRIES,
-  "fewer entries are kept for slow followers than there are between snapshots",
-);
 invariant(CATCH_UP_THROTTLED_BYTES_MIN > MESSAGE_ENTRY_BYTES_MAX, "a single message is not delayed");
 invariant(PEER_MESSAGE_BYTES_MAX < PEER_REQUESTS_BYTES_MAX, "one message fits into the memory for all requests");
 invariant(STREAM_WRITE_BYTES < STREAM_BYTES_MAX, "a part of a stream is smaller than its queue");

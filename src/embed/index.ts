@@ -5,4 +5,5 @@ export type { ClientTls, PeerTls, PortTlsOptions } from "./tls.js";
 export type { WalnutOptions } from "./options.js";
 export { Walnut } from "./walnut.js";
 export { MemberError, RequestError, SERVED_VERSION, type MemberOptions, type MemberService } from "../server/index.js";
+export type { EtcdVersion } from "../versions/index.js";
 export { VERSION } from "./version.js";

@@ -1,6 +1,6 @@
 /**
- * A downgrade of the cluster, as in etcd 3.5: the version with which the members are about to be started, set through the log by the
- * Maintenance service and stored in `db`. Its only effect in 3.5 is that members of that version may join, and those of 3.5 may not.
+ * A downgrade of the cluster: the version with which the members are about to be started, set through the log by the Maintenance service and
+ * stored in `db`. While it lasts, the cluster version does not rise above it.
  *
  *     bucket cluster, key downgrade    {"target-version":"3.4.0","enabled":true}
  */

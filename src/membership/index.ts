@@ -3,4 +3,3 @@ export * from "./conf-state-json.js";
 export * from "./member.js";
 export * from "./membership.js";
 export * from "./storage-version.js";
-export * from "./version.js";

@@ -23,7 +23,7 @@ import {
   type MemberAttributes,
 } from "./member.js";
 import { alignStorageVersion, readClusterVersion } from "./storage-version.js";
-import { minorVersion } from "./version.js";
+import { clusterBehaviour, minorVersion } from "../versions/index.js";
 
 /** Maximum number of learners in a cluster (etcd's limit). */
 export const LEARNERS_MAX = 1;
@@ -57,12 +57,14 @@ export class Membership {
   readonly clusterId: bigint;
   readonly localId: bigint;
   readonly #log: Log;
+  readonly #learnersMax: number;
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
   #clusterVersion: string | undefined;
   #downgrade: Downgrade = NO_DOWNGRADE;
 
-  constructor(ids: { readonly clusterId: bigint; readonly localId: bigint }, log: Log) {
+  constructor(ids: { readonly clusterId: bigint; readonly localId: bigint }, log: Log, learnersMax = LEARNERS_MAX) {
+    this.#learnersMax = learnersMax;
     this.clusterId = ids.clusterId;
     this.localId = ids.localId;
     this.#log = log.with({
@@ -159,10 +161,10 @@ export class Membership {
   #validateLearners(candidate: Member): MembershipError | undefined {
     if (!candidate.isLearner) return undefined;
     const learners = [...this.#members.values()].filter((member) => member.isLearner).length;
-    if (learners < LEARNERS_MAX) return undefined;
+    if (learners < this.#learnersMax) return undefined;
     return new MembershipError(
       "MEMBER_TOO_MANY_LEARNERS",
-      `the cluster has ${learners} learners, the maximum is ${LEARNERS_MAX}`,
+      `the cluster has ${learners} learners, the maximum is ${this.#learnersMax} (--max-learners)`,
     );
   }
 
@@ -187,10 +189,10 @@ export class Membership {
       case ConfChangeType.updateNode: {
         const update = decodeMember(change.context);
         invariant(update.id === change.nodeId, () => `a change of member ${change.nodeId} has member ${update.id}`);
-        // An update does not say whether the member is a learner, and etcd then assumes that it is not: its member list shows a learner as a
-        // voter after a change of its URLs, while raft does not. Walnut must keep the same list, because changes are checked against it.
-        const { peerUrls, isLearner } = update;
-        const member = { ...this.#mustMember(update.id), peerUrls, isLearner };
+        // All members must keep the same list, even a wrong one, because changes are checked against it.
+        const before = this.#mustMember(update.id);
+        const { isLearner } = clusterBehaviour(this.#clusterVersion).updateKeepsLearner ? before : update;
+        const member = { ...before, peerUrls: update.peerUrls, isLearner };
         this.#save(member, table);
         this.#log.info("updated member", this.#peerFields("updated-remote-peer", member));
         return;

@@ -25,6 +25,8 @@ export interface RemoteCluster {
 export interface PeerVersions {
   readonly server: string;
   readonly cluster: string;
+  /** The format of `db`, or `unknown`; since 3.6. */
+  readonly storage?: string;
 }
 
 /** A database that is sent. */
@@ -92,7 +94,7 @@ export interface PeerReceiver {
   /** Called when another member reports that this member was removed. */
   onRemoved(): void;
   members(): readonly Member[];
-  clusterVersion(): string | undefined;
+  versions(): PeerVersions;
   hashKv(revision: number): Promise<HashKVResponse>;
   /** Whether a downgrade is in progress, confirmed by a majority. */
   isDowngrading(): Promise<boolean>;

@@ -9,12 +9,11 @@
 import type { BucketTable } from "../base/bucket-table.js";
 import { latin1FromBytes, utf8FromText } from "../base/text.js";
 import { CLUSTER_BUCKET } from "./buckets.js";
-import { isOlderVersion } from "./version.js";
+import { clusterBehaviour, isOlderVersion } from "../versions/index.js";
 
 const META_BUCKET = "meta";
 const STORAGE_VERSION_KEY = utf8FromText("storageVersion");
-/** The first version that writes the key, and the version before it. */
-const SINCE = "3.6.0";
+/** The version of a `db` without the key. */
 const BEFORE = "3.5.0";
 
 const CLUSTER_VERSION_KEY = utf8FromText("clusterVersion");
@@ -28,7 +27,9 @@ export function readStorageVersion(table: Pick<BucketTable, "get">): string | un
 
 /** The version that `db` has, or is assumed to have without the key, in a cluster of this version. */
 export function storageVersionIn(clusterVersion: string | undefined): string {
-  return clusterVersion === undefined || isOlderVersion(clusterVersion, SINCE) ? BEFORE : clusterVersion;
+  return clusterVersion !== undefined && clusterBehaviour(clusterVersion).storesStorageVersion
+    ? clusterVersion
+    : BEFORE;
 }
 
 /** The cluster version stored in `db`. */
@@ -53,7 +54,7 @@ export function convertToVersion35(table: Pick<BucketTable, "get" | "put" | "del
 /** Sets or deletes the storage version as a member of a cluster of this version does. */
 export function alignStorageVersion(table: Pick<BucketTable, "get" | "put" | "delete">, clusterVersion: string): void {
   const stored = readStorageVersion(table);
-  if (isOlderVersion(clusterVersion, SINCE)) {
+  if (!clusterBehaviour(clusterVersion).storesStorageVersion) {
     if (stored !== undefined) table.delete(META_BUCKET, STORAGE_VERSION_KEY);
   } else if (stored !== clusterVersion) {
     table.put(META_BUCKET, STORAGE_VERSION_KEY, utf8FromText(clusterVersion));

@@ -38,7 +38,6 @@ import type {
   RemoteCluster,
 } from "../membership/peer-transport.js";
 import { Dialer } from "./dialer.js";
-import type { OwnVersions } from "./headers.js";
 import { noPeerMetrics, type PeerMetrics } from "./metrics.js";
 import { Prober } from "./prober.js";
 import { PeerPort } from "./peer-port.js";
@@ -61,8 +60,6 @@ export interface HttpPeersOptions {
   readonly advertiseUrls?: readonly string[];
   /** Without `client`, the certificates of other members are verified with the system's authorities. */
   readonly tls?: { readonly server?: ServerTls; readonly client?: ClientTls };
-  /** Default: `3.5.30` and `3.0.0`. */
-  readonly versions?: OwnVersions;
   readonly timeouts?: Partial<PeerTimeouts>;
   /** Largest accepted raft message; must be larger than the largest request. */
   readonly messageBytesMax?: number;
@@ -76,7 +73,8 @@ export interface HttpPeersDependencies {
   readonly metrics?: PeerMetrics;
 }
 
-const DEFAULT_VERSIONS: OwnVersions = { server: "3.5.30", minCluster: "3.0.0" };
+/** The oldest version of another member that is accepted (etcd's value). */
+const MIN_CLUSTER_VERSION = "3.0.0";
 
 /**
  * etcd's timeouts: 1 s and an election timeout (1 s) for dialing; 5 s and two election timeouts for requests that
@@ -95,7 +93,7 @@ export class HttpPeers implements PeerTransport {
   readonly #port: PeerPort;
   readonly #dialer: Dialer;
   readonly #client: PeerClient;
-  readonly #context: Omit<TransportContext, "local" | "receiver" | "notify">;
+  readonly #context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify">;
   #transport: ConnectedPeers | undefined;
 
   private constructor(port: PeerPort, options: HttpPeersOptions, dependencies: HttpPeersDependencies) {
@@ -112,7 +110,6 @@ export class HttpPeers implements PeerTransport {
     });
     this.#client = new PeerClient({ dialer: this.#dialer, clock, log, timeouts });
     this.#context = {
-      versions: options.versions ?? DEFAULT_VERSIONS,
       advertiseUrls: options.advertiseUrls ?? port.urls,
       timeouts,
       messageBytesMax: options.messageBytesMax ?? PEER_MESSAGE_BYTES_MAX,
@@ -302,7 +299,7 @@ class ConnectedPeers implements Peers {
   #stopped: Promise<void> | undefined;
 
   constructor(
-    context: Omit<TransportContext, "local" | "receiver" | "notify">,
+    context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify">,
     client: PeerClient,
     local: LocalIdentity,
     receiver: PeerReceiver,
@@ -314,6 +311,12 @@ class ConnectedPeers implements Peers {
       ...context,
       log: context.log.with({ "local-member-id": memberIdText(local.memberId) }),
       local,
+      versions: {
+        get server(): string {
+          return receiver.versions().server;
+        },
+        minCluster: MIN_CLUSTER_VERSION,
+      },
       receiver,
       notify: {
         unreachable: (id) => this.#reportUnreachable(id),

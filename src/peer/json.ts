@@ -22,8 +22,8 @@ export function decodeMembers(text: string): Member[] {
   }
 }
 
-export function encodeVersions({ server, cluster }: PeerVersions): string {
-  return JSON.stringify({ etcdserver: server, etcdcluster: cluster });
+export function encodeVersions({ server, cluster, storage }: PeerVersions): string {
+  return JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage });
 }
 
 /** @throws PeerError PEER_MALFORMED */

@@ -334,8 +334,7 @@ export class Routes {
 
   #version(request: HttpRequest, headers: AnswerHeaders): HttpAnswer {
     allowMethod(request, headers, "GET");
-    const cluster = this.#context.receiver.clusterVersion() ?? "not_decided";
-    return json(encodeVersions({ server: this.#context.versions.server, cluster }));
+    return json(encodeVersions(this.#context.receiver.versions()));
   }
 
   async #promote(request: HttpRequest, headers: AnswerHeaders): Promise<HttpAnswer> {

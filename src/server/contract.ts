@@ -76,17 +76,14 @@ import type { EncodedPairs, StoredPairs } from "../mvcc/index.js";
 import type { GetRequest, SimpleRangeRequest } from "../proto/fast/get.js";
 import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
 import type { Member } from "../membership/member.js";
-import type { DatabaseStream } from "../membership/peer-transport.js";
+import type { DatabaseStream, PeerVersions } from "../membership/peer-transport.js";
+import { SERVERS, type EtcdVersion } from "../versions/index.js";
 import type { WatchStream, WatchStreamOptions, WatchStreamReceiver } from "./watches/watch-contract.js";
 
 export type { DatabaseStream } from "../membership/peer-transport.js";
 
-/** The etcd version whose behaviour Walnut implements. */
-export const SERVED_VERSION = "3.5.30";
-/** The cluster version that a new cluster starts with. */
-export const CLUSTER_VERSION = "3.5.0";
-/** The newest supported cluster version: its log and `db` contain nothing that a member of version 3.5 would lose. */
-export const NEWEST_CLUSTER_VERSION = "3.7.0";
+/** The release of etcd that a member reports while it acts as 3.5. `MemberService.versions` has the current one. */
+export const SERVED_VERSION = SERVERS["3.5"].release;
 
 /** Who makes a call, and until when the result is needed. */
 export interface CallContext {
@@ -225,6 +222,10 @@ export interface MemberService {
   header(): ResponseHeader;
   /** For example `3.5.0`; undefined until the cluster has decided. */
   clusterVersion(): string | undefined;
+  /** The version of etcd that this member acts as. Without the option `emulate` it changes with the cluster version. */
+  serverVersion(): EtcdVersion;
+  /** The versions of this member, its cluster and its `db`, as `/version` reports them. */
+  versions(): PeerVersions;
   /** The leader's ID as far as this member knows; 0n when there is none. */
   leader(): bigint;
   isLearner(): boolean;

@@ -52,7 +52,6 @@ import type { LoggedAuthCalls } from "./access/auth-calls.js";
 import { AutoCompactor } from "./keys/auto-compaction.js";
 import { boot, type BootHooks, type Booted, type BootProgress } from "./start/boot.js";
 import {
-  SERVED_VERSION,
   type CallContext,
   type DatabaseStream,
   type LeaseList,
@@ -67,7 +66,8 @@ import { FormerNames } from "./former-names.js";
 import { noMetrics, type Metrics } from "./metrics.js";
 import type { MemberOptions } from "./options.js";
 import { connectParts, type MemberParts } from "./parts.js";
-import type { PeerTransport } from "../membership/peer-transport.js";
+import type { PeerTransport, PeerVersions } from "../membership/peer-transport.js";
+import type { EtcdVersion } from "../versions/index.js";
 import { type MemberState, stateMetrics } from "./maintenance/state-metrics.js";
 import { defragmentAtBoot } from "./start/defragment-at-boot.js";
 import { adviseDoctor } from "./start/refusal.js";
@@ -219,13 +219,12 @@ export class Member extends FormerNames implements MemberService {
     const { clock, log } = platform;
     log.info("starting etcd server", {
       "local-member-id": memberIdText(this.memberId),
-      "local-server-version": SERVED_VERSION,
+      "local-server-version": this.versions().server,
       "cluster-id": memberIdText(this.clusterId),
       "cluster-version": membership.clusterVersion ?? "to_be_decided",
     });
     membership.alignStorage(current.tables.backend);
     metrics.set("etcd_server_id", 1, { server_id: memberIdText(this.memberId) });
-    metrics.set("etcd_server_version", 1, { server_version: SERVED_VERSION });
     metrics.set("etcd_server_quota_backend_bytes", current.quotaBytes ?? 0);
     metrics.beforeScrape(stateMetrics(metrics, () => this.#stateNow()));
     if (options.initialCorruptCheck) await corruption.checkAtStart();
@@ -466,6 +465,14 @@ export class Member extends FormerNames implements MemberService {
     return this.#parts.requests.header();
   }
 
+  serverVersion(): EtcdVersion {
+    return this.#parts.own.version;
+  }
+
+  versions(): PeerVersions {
+    return this.#parts.own.report();
+  }
+
   clusterVersion(): string | undefined {
     return this.#context.booted.membership.clusterVersion;
   }
@@ -512,6 +519,7 @@ export class Member extends FormerNames implements MemberService {
       isLearner: this.isLearner(),
       walBytes: this.#context.booted.wal.writtenBytes,
       clusterVersion: this.clusterVersion(),
+      serverVersion: this.versions().server,
     };
   }
 

@@ -1,5 +1,5 @@
 /**
- * The options of a member. Names and defaults are those of etcd 3.5's flags. Every option is checked here, before anything on disk is
+ * The options of a member. Names and defaults are those of etcd's flags. Every option is checked here, before anything on disk is
  * touched.
  */
 import {
@@ -16,13 +16,14 @@ import {
   SEGMENT_BYTES,
   SEGMENTS_KEPT,
   SLOW_APPLY_MS,
-  SNAPSHOT_ENTRIES,
   SNAPSHOTS_KEPT,
   TXN_OPERATIONS_MAX,
   WATCH_DELIVERIES_PER_TURN_MAX,
   WATCH_PROGRESS_MS,
   WATCH_SCAN_ROWS_MAX,
 } from "../base/limits.js";
+import { LEARNERS_MAX } from "../membership/membership.js";
+import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../versions/index.js";
 import type { AutoCompaction } from "./keys/auto-compaction.js";
 import { MemberError } from "./errors.js";
 import { haveSameUrls, type Resolved } from "./cluster/peer-addresses.js";
@@ -31,6 +32,8 @@ import { haveSameUrls, type Resolved } from "./cluster/peer-addresses.js";
 export interface MemberOptions {
   /** The member's name, as in `initialCluster`. */
   readonly name: string;
+  /** The version of etcd to act as; undefined for that of the cluster, which is 3.6 for a new one. */
+  readonly emulate: EtcdVersion | undefined;
   /** Path of the data directory. */
   readonly dataDir: string;
   /** Path of the log's folder; undefined for the default inside the data directory. */
@@ -53,8 +56,8 @@ export interface MemberOptions {
   readonly electionMs: number;
   /** Run a pre-vote before an election (etcd's default). */
   readonly preVote: boolean;
-  /** Applied entries between two snapshots (`--snapshot-count`). */
-  readonly snapshotCount: number;
+  /** Applied entries between two snapshots (`--snapshot-count`); undefined selects 100,000 as etcd 3.5, and 10,000 as a later version. */
+  readonly snapshotCount: number | undefined;
   /** Entries before a snapshot that are kept in memory for slow followers. */
   readonly catchUpEntries: number;
   /** Number of files to keep when old ones are purged; 0 keeps all. */
@@ -84,6 +87,8 @@ export interface MemberOptions {
   readonly clientCertAuth: boolean;
   /** Reject membership changes that would leave too few started or connected members (etcd's default). */
   readonly strictReconfigCheck: boolean;
+  /** Maximum number of learners in the cluster. All members must have the same value. */
+  readonly learnersMax: number;
   /** Skip ticks at startup, so that the first election starts sooner (etcd's default). */
   readonly initialElectionTickAdvance: boolean;
   /** Compare the keys with those of the other members before serving. */
@@ -129,6 +134,7 @@ export interface MemberOptions {
 export function defaultOptions(dataDir: string): MemberOptions {
   return {
     name: "default",
+    emulate: undefined,
     dataDir,
     walDir: undefined,
     initialAdvertisePeerUrls: ["http://localhost:2380"],
@@ -140,7 +146,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     heartbeatMs: 100,
     electionMs: 1000,
     preVote: true,
-    snapshotCount: SNAPSHOT_ENTRIES,
+    snapshotCount: undefined,
     catchUpEntries: CATCH_UP_ENTRIES,
     snapshotsKept: SNAPSHOTS_KEPT,
     segmentsKept: SEGMENTS_KEPT,
@@ -157,6 +163,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     compactionPauseMs: COMPACTION_PAUSE_MS,
     clientCertAuth: false,
     strictReconfigCheck: true,
+    learnersMax: LEARNERS_MAX,
     initialElectionTickAdvance: true,
     initialCorruptCheck: false,
     corruptCheckMs: 0,
@@ -193,6 +200,9 @@ export function checkOptions(options: MemberOptions): void {
     throw new MemberError("OPTIONS_INVALID", detail);
   };
   if (options.name === "") refuse("--name is empty: give the member a name");
+  const emulate: string | undefined = options.emulate;
+  if (emulate !== undefined && !isEtcdVersion(emulate))
+    refuse(`--emulate=${emulate}: it must be one of ${ETCD_VERSIONS.join(", ")}`);
   if (!options.dataDir.startsWith("/")) refuse(`--data-dir "${options.dataDir}" is not an absolute path`);
   if (options.leaseCheckpointPersist && !options.leaseCheckpoint) {
     refuse(

@@ -9,7 +9,7 @@ import { bytesFromLatin1 } from "../base/text.js";
 import type { Platform } from "../platform/index.js";
 import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
 import { ConfChangeType, type ConfChange } from "../proto/raft.js";
-import { isOlderVersion } from "../membership/version.js";
+import { clusterBehaviour, isOlderVersion } from "../versions/index.js";
 import { NONE } from "../raft/index.js";
 import { Access } from "./access/access.js";
 import { rootCaller } from "./tables/auth-applier.js";
@@ -20,6 +20,8 @@ import type { BootHooks, Booted } from "./start/boot.js";
 import { checkClusterVersion, checkDowngrade } from "./start/supported-versions.js";
 import { ClusterRequests } from "./cluster/cluster-requests.js";
 import { ClusterVersionMonitor } from "./cluster/cluster-version.js";
+import { OwnVersion } from "./cluster/own-version.js";
+import { readClusterVersion } from "../membership/storage-version.js";
 import { CorruptionCheck } from "./maintenance/corruption-check.js";
 import { CurrentTables } from "./tables/current-tables.js";
 import { Abstention } from "./start/damaged-end.js";
@@ -73,6 +75,7 @@ export interface PartsDependencies {
 
 export interface MemberParts {
   readonly lifecycle: Lifecycle;
+  readonly own: OwnVersion;
   readonly current: CurrentTables;
   readonly leadership: Leadership;
   readonly abstention: Abstention;
@@ -110,6 +113,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
   const schedule = (): void => loop.schedule();
 
   const lifecycle = new Lifecycle();
+  const own = new OwnVersion(options.emulate, membership, readClusterVersion(booted.backend));
   const ids = new RequestIds(
     local.memberId,
     () => clock.wallNow(),
@@ -140,9 +144,10 @@ export function connectParts(d: PartsDependencies): MemberParts {
     onMembershipChanged: (change) => links.onMembershipChanged(change),
     onClusterVersion: (version) => {
       checkClusterVersion(options.dataDir, version);
-      // An older etcd stops when it replays an entry with a newer cluster version. A snapshot lets it start after that entry.
-      const before = membership.clusterVersion;
-      if (before !== undefined && isOlderVersion(version, before)) snapshotter.requestSnapshot();
+      // etcd stops when it replays certain entries of another version. A snapshot lets it start after them.
+      const before = membership.clusterVersion ?? version;
+      const isUpgrade = isOlderVersion(before, version) && clusterBehaviour(version).snapshotsAtUpgrade;
+      if (isUpgrade || isOlderVersion(version, before)) snapshotter.requestSnapshot();
       checkDowngrade(options.dataDir, membership.downgrade);
     },
     onTermBegun: () => {
@@ -238,6 +243,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     metrics,
     options,
     membership,
+    own,
     lifecycle,
     leadership,
     current,
@@ -271,6 +277,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     options,
     node,
     membership,
+    own,
     lifecycle,
     leadership,
     links,
@@ -320,6 +327,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       log,
       isLeader: () => leadership.isLeader,
       members: () => membership.members(),
+      serverVersion: () => own.behaviour.release,
       clusterVersion: () => membership.clusterVersion,
       downgrade: () => membership.downgrade,
       propose: (version) => requests.proposeMembershipUpdate({ kind: "version", version }),
@@ -395,6 +403,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       storage,
       data: snapshotData,
       log,
+      snapshotCount: () => options.snapshotCount ?? own.behaviour.snapshotCount,
       mayCompact: () => !exchange.isSending,
       onRequestedAgain: () => maybeSnapshot(),
     },
@@ -480,6 +489,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     node,
     log,
     membership,
+    own,
     lifecycle,
     leadership,
     abstention,
@@ -495,6 +505,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
 
   return {
     lifecycle,
+    own,
     current,
     leadership,
     abstention,

@@ -11,6 +11,9 @@ import { basename, join, resolve } from "node:path";
 /** The project's folder. Compiled tests are in `dist/test/support` below it. */
 export const PROJECT = join(import.meta.dirname, "..", "..", "..");
 
+// Tests compare with etcd 3.5, unless they name another version. All processes of Walnut inherit the variable.
+process.env["WALNUT_EMULATE"] ??= "3.5";
+
 /** A server that can be started. */
 export interface ServerBinary {
   /** Name in reports: `walnut`, `etcd-3.5.16`. */

@@ -2,6 +2,7 @@
  * A member without consensus and disk, for tests of the API: a sorted list of keys with one revision for each write.
  * It keeps no history.
  */
+import { SERVERS, type EtcdVersion } from "../../versions/index.js";
 import { compareBytes } from "../../base/bytes.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { Member } from "../../membership/member.js";
@@ -89,6 +90,7 @@ export class FakeMember implements MemberService {
   leaderId = this.memberId;
   learner = false;
   version: string | undefined = "3.5.0";
+  emulated: EtcdVersion = "3.5";
   /** The other members. */
   others: Member[] = [];
   raised: AlarmMember[] = [];
@@ -343,6 +345,14 @@ export class FakeMember implements MemberService {
 
   header(): ResponseHeader {
     return { clusterId: this.clusterId, memberId: this.memberId, revision: this.#revision, raftTerm: 2 };
+  }
+
+  serverVersion(): EtcdVersion {
+    return this.emulated;
+  }
+
+  versions(): ReturnType<MemberService["versions"]> {
+    return { server: SERVERS[this.emulated].release, cluster: this.version ?? "not_decided" };
   }
 
   clusterVersion(): string | undefined {

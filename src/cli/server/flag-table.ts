@@ -28,6 +28,11 @@ type Flags = Readonly<Record<string, FlagDescription>>;
 const MEMBER = {
   name: { kind: "text", default: "default", help: "Name of this member." },
   "data-dir": { kind: "text", default: "${name}.etcd", help: "Path of the data directory." },
+  emulate: {
+    kind: "text",
+    default: "",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. If empty, that of the cluster; a new cluster starts as 3.6.",
+  },
   "wal-dir": {
     kind: "text",
     default: "",
@@ -55,9 +60,9 @@ const MEMBER = {
   },
   "snapshot-count": {
     kind: "number",
-    default: "100000",
+    default: "0",
     unit: "entries",
-    help: "Number of applied log entries after which a snapshot is written.",
+    help: "Number of applied log entries after which a snapshot is written. 0 selects 10000, or 100000 as etcd 3.5.",
   },
   "experimental-snapshot-catchup-entries": {
     kind: "number",
@@ -199,6 +204,12 @@ const CLUSTERING = {
     kind: "boolean",
     default: "true",
     help: "Reject membership changes that would cause a loss of quorum.",
+  },
+  "max-learners": {
+    kind: "number",
+    default: "1",
+    unit: "learners",
+    help: "Maximum number of learners in the cluster. Use the same value on all members.",
   },
   "pre-vote": { kind: "boolean", default: "true", help: "Run a pre-vote before an election." },
   "auto-compaction-mode": {

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describeError } from "../../base/errors.js";
 import type { Walnut } from "../../embed/index.js";
-import { SERVED_VERSION } from "../../server/contract.js";
+import { NEW_CLUSTER_VERSION, SERVERS } from "../../versions/index.js";
 import type { Log } from "../../platform/log.js";
 import { nodeLog } from "../../platform/node/log.js";
 import { lowerRuntimeThreads } from "../../platform/node/runtime-threads.js";
@@ -68,7 +68,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   logWarningsOfNode(log);
   for (const { message, fields } of warnings) log.warn(message, fields);
   log.info("starting an etcd server", {
-    "etcd-version": SERVED_VERSION,
+    "etcd-version": SERVERS[settings.member.emulate ?? NEW_CLUSTER_VERSION].release,
     "node-version": process.version,
     name: settings.member.name,
     "data-dir": settings.member.dataDir,

@@ -9,6 +9,7 @@ import type { ClientTls, PeerTls, PortTlsOptions } from "../../embed/tls.js";
 import type { LogRotation } from "../../platform/node/index.js";
 import { defaultOptions, type MemberOptions } from "../../server/options.js";
 import { type TlsVersion, versionsProblem } from "../../tls/index.js";
+import { emulatedVersion } from "../emulated-version.js";
 import { ArgumentError, type GivenFlags } from "./arguments.js";
 import { autoCompactionOf } from "./compaction-settings.js";
 import { flagDescription, type FlagName } from "./flags.js";
@@ -80,6 +81,8 @@ export function settingsOf(given: GivenFlags): ServerSettings {
     member: {
       ...defaults,
       name,
+      emulate: emulatedVersion(text("emulate")),
+      learnersMax: number("max-learners"),
       walDir: text("wal-dir") === "" ? undefined : resolve(text("wal-dir")),
       initialAdvertisePeerUrls: peerUrls,
       advertiseClientUrls: urls("advertise-client-urls", "advertise"),

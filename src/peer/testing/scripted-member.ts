@@ -152,8 +152,8 @@ export class ScriptedMember implements PeerReceiver {
     return this.memberList;
   }
 
-  clusterVersion(): string | undefined {
-    return "3.5.0";
+  versions(): ReturnType<PeerReceiver["versions"]> {
+    return { server: "3.5.30", cluster: "3.5.0" };
   }
 
   isDowngrading(): Promise<boolean> {

@@ -11,7 +11,7 @@ import {
   type Member as ClusterMember,
 } from "../../membership/member.js";
 import { MembershipError, type Membership } from "../../membership/membership.js";
-import { previousVersion } from "../../membership/version.js";
+import { minorVersion, previousVersion } from "../../versions/index.js";
 import type { Clock, Log } from "../../platform/index.js";
 import {
   DowngradeRequest_DowngradeAction as DowngradeAction,
@@ -25,6 +25,7 @@ import type { CallContext, MembersResponse } from "../contract.js";
 import { RequestError } from "../errors.js";
 import type { KeyReads } from "../keys/key-reads.js";
 import type { Leadership } from "./leadership.js";
+import type { OwnVersion } from "./own-version.js";
 import type { Lifecycle } from "../lifecycle.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
 import type { Metrics } from "../metrics.js";
@@ -52,6 +53,7 @@ export interface ClusterRequestsDependencies {
   readonly options: MemberOptions;
   readonly node: RawNode;
   readonly membership: Membership;
+  readonly own: OwnVersion;
   readonly lifecycle: Lifecycle;
   readonly leadership: Leadership;
   readonly links: PeerLinks;
@@ -253,16 +255,19 @@ export class ClusterRequests {
   // ---- downgrades -----------------------------------------------------------------------------------------------------
 
   async downgrade(request: DowngradeRequest): Promise<DowngradeResponse> {
-    const { requests, membership } = this.#d;
+    const { requests, membership, own } = this.#d;
+    // Without --emulate, a downgrade changes both before the answer is sent.
+    const { rejectsNeedlessCancel, shortensDowngradeVersion } = own.behaviour;
+    const version = membership.clusterVersion ?? "";
     if (request.action === DowngradeAction.CANCEL) {
-      await this.cancelDowngrade();
+      if (rejectsNeedlessCancel || (await this.isDowngrading())) await this.cancelDowngrade();
     } else {
       const targetVersion = await this.#downgradeTarget(request.version);
       if (request.action === DowngradeAction.ENABLE) {
         await requests.request({ downgradeInfoSet: { enabled: true, ver: targetVersion } });
       }
     }
-    return { header: requests.header(), version: membership.clusterVersion ?? "" };
+    return { header: requests.header(), version: shortensDowngradeVersion ? minorVersion(version) : version };
   }
 
   /** Whether a downgrade is in progress, confirmed by a majority. */

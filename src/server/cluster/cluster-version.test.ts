@@ -15,24 +15,36 @@ test("the cluster version is the lowest minor version, and undecided while a mem
 const NONE: Downgrade = { enabled: false, targetVersion: "" };
 
 test("the cluster version starts with the lowest possible one, and rises to the lowest version of the members", () => {
-  assert.equal(nextClusterVersion(undefined, "3.5.0", NONE), "3.5.0");
-  assert.equal(nextClusterVersion(undefined, undefined, NONE), "3.0.0");
-  assert.equal(nextClusterVersion("3.0.0", "3.5.0", NONE), "3.5.0");
-  assert.equal(nextClusterVersion("3.5.0", "3.5.0", NONE), undefined);
-  assert.equal(nextClusterVersion("3.5.0", undefined, NONE), undefined);
+  assert.equal(nextClusterVersion(undefined, "3.5.0", NONE, "3.5.30"), "3.5.0");
+  assert.equal(nextClusterVersion(undefined, undefined, NONE, "3.5.30"), "3.0.0");
+  assert.equal(nextClusterVersion("3.0.0", "3.5.0", NONE, "3.5.30"), "3.5.0");
+  assert.equal(nextClusterVersion("3.5.0", "3.5.0", NONE, "3.5.30"), undefined);
+  assert.equal(nextClusterVersion("3.5.0", undefined, NONE, "3.5.30"), undefined);
 });
 
 test("the version of a newer cluster falls by one minor version at a time, down to this server's version", () => {
-  assert.equal(nextClusterVersion("3.7.0", "3.5.0", NONE), "3.6.0");
-  assert.equal(nextClusterVersion("3.6.0", "3.5.0", NONE), "3.5.0");
-  assert.equal(nextClusterVersion("3.5.0", "3.4.0", NONE), undefined);
-  assert.equal(nextClusterVersion("3.7.0", undefined, NONE), undefined);
+  assert.equal(nextClusterVersion("3.7.0", "3.5.0", NONE, "3.5.30"), "3.6.0");
+  assert.equal(nextClusterVersion("3.6.0", "3.5.0", NONE, "3.5.30"), "3.5.0");
+  assert.equal(nextClusterVersion("3.5.0", "3.4.0", NONE, "3.5.30"), undefined);
+  assert.equal(nextClusterVersion("3.7.0", undefined, NONE, "3.5.30"), undefined);
 });
 
 test("the version does not rise above the target of a downgrade", () => {
   const downgrade = { enabled: true, targetVersion: "3.5.0" };
-  assert.equal(nextClusterVersion("3.5.0", "3.6.0", downgrade), undefined);
-  assert.equal(nextClusterVersion("3.0.0", "3.5.0", downgrade), "3.5.0");
+  assert.equal(nextClusterVersion("3.5.0", "3.6.0", downgrade, "3.5.30"), undefined);
+  assert.equal(nextClusterVersion("3.0.0", "3.5.0", downgrade, "3.5.30"), "3.5.0");
+});
+
+test("an older member does not lower the version, because it may only be catching up", () => {
+  assert.equal(nextClusterVersion("3.7.0", "3.6.0", NONE, "3.7.1"), undefined);
+});
+
+test("a downgrade lowers the version of a 3.6 or 3.7 cluster once all members answer, but not that of a 3.5 cluster", () => {
+  const to = (targetVersion: string): Downgrade => ({ enabled: true, targetVersion });
+  assert.equal(nextClusterVersion("3.7.0", "3.7.0", to("3.6.0"), "3.7.1"), "3.6.0");
+  assert.equal(nextClusterVersion("3.6.0", "3.6.0", to("3.5.0"), "3.6.14"), "3.5.0");
+  assert.equal(nextClusterVersion("3.6.0", undefined, to("3.5.0"), "3.6.14"), undefined);
+  assert.equal(nextClusterVersion("3.5.0", "3.5.0", to("3.4.0"), "3.5.30"), undefined);
 });
 
 test("a downgrade is complete when the cluster has the target version and no member is newer", () => {

@@ -2,9 +2,9 @@
  * The cluster version is the lowest minor version of all members. The leader asks all members for their versions and proposes the result; if a member
  * does not answer, the cluster version stays unchanged.
  *
- * The version rises at once, and falls by one minor version at a time, as etcd's members expect, down to the version of this server. It falls after
- * Walnut has taken over the data directory of a newer etcd. Afterwards etcd 3.5 can start on the directory, too, and 3.6 and 3.7 raise the version
- * again.
+ * The version rises at once, and falls by one minor version at a time, as etcd's members expect. It falls in a downgrade, and when the leader was
+ * started with `--emulate` on the data directory of a newer version. An older version of another member is no reason: without `--emulate`, a member
+ * reports one while it catches up.
  *
  * A downgrade (`etcdctl downgrade enable`) is complete when no member is newer than its target. The leader then cancels it, so that the version may
  * rise again.
@@ -12,15 +12,18 @@
 import { describeError } from "../../base/errors.js";
 import type { Downgrade } from "../../membership/downgrade.js";
 import type { Member } from "../../membership/member.js";
-import { isOlderVersion, minorVersion, previousVersion } from "../../membership/version.js";
+import {
+  clusterBehaviour,
+  isOlderVersion,
+  minorVersion,
+  previousVersion,
+  UNDECIDED_CLUSTER_VERSION,
+} from "../../versions/index.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
-import { CLUSTER_VERSION, SERVED_VERSION } from "../contract.js";
 import type { LocalIdentity, PeerTransport } from "../../membership/peer-transport.js";
 
 /** Interval between checks of the members' versions (etcd's value). */
 const CHECK_INTERVAL_MS = 5_000;
-/** The initial cluster version if not all members report theirs (etcd's value). */
-const VERSION_MIN = "3.0.0";
 
 export interface ClusterVersionDependencies {
   readonly local: LocalIdentity;
@@ -29,6 +32,8 @@ export interface ClusterVersionDependencies {
   readonly log: Log;
   readonly isLeader: () => boolean;
   readonly members: () => readonly Member[];
+  /** This member's version, such as `3.5.30`. */
+  readonly serverVersion: () => string;
   readonly clusterVersion: () => string | undefined;
   readonly downgrade: () => Downgrade;
   /** Proposes a version such as `3.5.0`; resolves when it is applied. */
@@ -74,10 +79,12 @@ export class ClusterVersionMonitor {
   }
 
   async #check(): Promise<void> {
-    const decided = decideClusterVersion(await this.#memberVersions());
-    while (this.#isLeader()) {
+    for (;;) {
+      // Asked again after each change, because members without --emulate follow the cluster version.
+      const decided = decideClusterVersion(await this.#memberVersions());
+      if (!this.#isLeader()) return;
       const current = this.#d.clusterVersion();
-      const next = nextClusterVersion(current, decided, this.#d.downgrade());
+      const next = nextClusterVersion(current, decided, this.#d.downgrade(), this.#d.serverVersion());
       if (next === undefined) return;
       this.#d.log.info(
         current === undefined
@@ -107,10 +114,10 @@ export class ClusterVersionMonitor {
   }
 
   #memberVersions(): Promise<(string | undefined)[]> {
-    const { transport, local, members } = this.#d;
+    const { transport, local, members, serverVersion } = this.#d;
     return Promise.all(
       members().map(async ({ id, peerUrls }) => {
-        if (id === local.memberId) return SERVED_VERSION;
+        if (id === local.memberId) return serverVersion();
         return (await transport?.fetchVersions(peerUrls, local).catch(() => undefined))?.server;
       }),
     );
@@ -129,20 +136,26 @@ export function decideClusterVersion(versions: readonly (string | undefined)[]):
   return lowest === undefined ? undefined : `${minorVersion(lowest)}.0`;
 }
 
-/** The next cluster version to propose; undefined if it stays unchanged. */
+/**
+ * The next cluster version to propose; undefined if it stays unchanged.
+ *
+ * @param decided the lowest of the members' versions
+ * @param own the leader's version
+ */
 export function nextClusterVersion(
   current: string | undefined,
   decided: string | undefined,
   downgrade: Downgrade,
+  own: string,
 ): string | undefined {
-  if (current === undefined) return decided ?? VERSION_MIN;
+  if (current === undefined) return decided ?? UNDECIDED_CLUSTER_VERSION;
   if (decided === undefined) return undefined;
-  if (isOlderVersion(current, decided)) {
-    const isTarget = downgrade.enabled && current === downgrade.targetVersion;
-    return isTarget ? undefined : decided;
-  }
-  const isNewer = isOlderVersion(decided, current) && isOlderVersion(CLUSTER_VERSION, current);
-  return isNewer ? previousVersion(current) : undefined;
+  const previous = previousVersion(current);
+  if (isOlderVersion(own, current)) return previous;
+  if (downgrade.enabled && current === downgrade.targetVersion) return undefined;
+  if (downgrade.enabled && previous === downgrade.targetVersion && clusterBehaviour(current).fallsAtDowngrade)
+    return previous;
+  return isOlderVersion(current, decided) ? decided : undefined;
 }
 
 /** Whether the cluster and all members have reached the target version of the downgrade. */

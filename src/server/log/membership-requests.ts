@@ -7,16 +7,13 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import { attributesJson, memberIdText, type MemberAttributes } from "../../membership/member.js";
-import { isOlderVersion } from "../../membership/version.js";
+import { clusterBehaviour } from "../../versions/index.js";
 import { InternalRaftRequest } from "../../proto/generated/etcdserverpb/raft_internal.js";
 import { encodeV2Request, makeV2Request } from "../../proto/v2-request.js";
 
 export type MembershipUpdate =
   | { readonly kind: "attributes"; readonly memberId: bigint; readonly attributes: MemberAttributes }
   | { readonly kind: "version"; readonly version: string };
-
-/** The first version that supports the newer encoding. */
-const SINCE = "3.5.0";
 
 const NO_REQUEST = InternalRaftRequest.decode(EMPTY_BYTES);
 
@@ -31,11 +28,10 @@ export function encodeMembershipUpdate(
   update: MembershipUpdate,
   clusterVersion: string | undefined,
 ): Uint8Array {
-  const mayHaveOlder = clusterVersion === undefined || isOlderVersion(clusterVersion, SINCE);
   const request: InternalRaftRequest = {
     ...NO_REQUEST,
     header: { ID: id, username: "", authRevision: 0 },
-    v2: mayHaveOlder ? v2FormOf(id, update) : EMPTY_BYTES,
+    v2: clusterBehaviour(clusterVersion).writesV2Requests ? v2FormOf(id, update) : EMPTY_BYTES,
     ...(update.kind === "version"
       ? { clusterVersionSet: { ver: update.version } }
       : {

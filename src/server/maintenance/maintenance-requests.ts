@@ -15,7 +15,8 @@ import {
   type HashResponse,
   type StatusResponse,
 } from "../../proto/generated/etcdserverpb/maintenance.js";
-import { SERVED_VERSION, type DatabaseStream } from "../contract.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { DatabaseStream } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import { RequestError } from "../errors.js";
 import type { Leadership } from "../cluster/leadership.js";
@@ -33,6 +34,7 @@ export interface MaintenanceRequestsDependencies {
   readonly metrics: Metrics;
   readonly options: Pick<MemberOptions, "quotaBytes">;
   readonly membership: Membership;
+  readonly own: OwnVersion;
   readonly lifecycle: Lifecycle;
   readonly leadership: Leadership;
   readonly current: CurrentTables;
@@ -87,7 +89,7 @@ export class MaintenanceRequests {
     if (!leadership.hasLeader) errors.unshift("etcdserver: no leader");
     return {
       header: requests.header(),
-      version: SERVED_VERSION,
+      version: this.#d.own.behaviour.release,
       dbSize: backend.sizeBytes,
       leader: leadership.leader,
       raftIndex: current.commitIndex,

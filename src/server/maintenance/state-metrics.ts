@@ -1,5 +1,5 @@
 /** Metrics that are read from the member's state at each scrape, so that they cost nothing per request. */
-import { minorVersion } from "../../membership/version.js";
+import { minorVersion } from "../../versions/index.js";
 import type { Metrics } from "../metrics.js";
 import type { Tables } from "../tables/tables.js";
 import type { WatchStreams } from "../watches/watch-streams.js";
@@ -13,11 +13,13 @@ export interface MemberState {
   readonly isLearner: boolean;
   readonly walBytes: number;
   readonly clusterVersion: string | undefined;
+  readonly serverVersion: string;
 }
 
-/** @returns a function that updates the metrics; when the cluster version changes, the old version's series is set to 0 */
+/** @returns a function that updates the metrics; when a version changes, the old version's series is set to 0 */
 export function stateMetrics(metrics: Metrics, stateNow: () => MemberState): () => void {
   let shown: string | undefined;
+  let shownServer: string | undefined;
   return () => {
     const state = stateNow();
     showState(metrics, state);
@@ -27,6 +29,9 @@ export function stateMetrics(metrics: Metrics, stateNow: () => MemberState): () 
     }
     if (version !== undefined) metrics.set("etcd_cluster_version", 1, { cluster_version: version });
     shown = version;
+    if (shownServer !== undefined) metrics.set("etcd_server_version", 0, { server_version: shownServer });
+    shownServer = state.serverVersion;
+    metrics.set("etcd_server_version", 1, { server_version: shownServer });
   };
 }
 

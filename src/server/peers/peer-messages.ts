@@ -14,7 +14,8 @@ import type { LeaseRequests } from "../leases/lease-requests.js";
 import type { Lifecycle } from "../lifecycle.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 import type { PeerLinks } from "./peer-links.js";
-import type { PeerReceiver } from "../../membership/peer-transport.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { PeerReceiver, PeerVersions } from "../../membership/peer-transport.js";
 import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
 
 export interface PeerMessagesDependencies {
@@ -22,6 +23,7 @@ export interface PeerMessagesDependencies {
   readonly node: RawNode;
   readonly log: Log;
   readonly membership: Membership;
+  readonly own: OwnVersion;
   readonly lifecycle: Lifecycle;
   readonly leadership: Leadership;
   readonly abstention: Abstention;
@@ -95,8 +97,8 @@ export class PeerMessages implements PeerReceiver {
     return this.#d.membership.members();
   }
 
-  clusterVersion(): string | undefined {
-    return this.#d.membership.clusterVersion;
+  versions(): PeerVersions {
+    return this.#d.own.report();
   }
 
   hashKv(revision: number): ReturnType<PeerReceiver["hashKv"]> {

@@ -23,6 +23,8 @@ export interface SnapshotterDependencies {
   readonly storage: MemoryStorage;
   readonly data: SnapshotData;
   readonly log: Log;
+  /** Applied entries between two snapshots. */
+  readonly snapshotCount: () => number;
   /**
    * Whether entries before a snapshot may be dropped from memory. False while a snapshot is being sent, because its receiver needs the entries after
    * it.
@@ -63,13 +65,14 @@ export class Snapshotter {
 
   /** Starts a snapshot if enough entries were applied since the last one. A failure stops the member. */
   maybeSnapshot(applied: AppliedState, onFailure: (error: unknown) => void): void {
-    const isDue = applied.index - this.#index > this.#options.snapshotCount;
+    const snapshotCount = this.#dependencies.snapshotCount();
+    const isDue = applied.index - this.#index > snapshotCount;
     if (this.#running !== undefined || !(isDue || this.#isRequested)) return;
     this.#isRequested = false;
     this.#dependencies.log.info("triggering snapshot", {
       "local-member-applied-index": applied.index,
       "local-member-snapshot-index": this.#index,
-      "local-member-snapshot-count": this.#options.snapshotCount,
+      "local-member-snapshot-count": snapshotCount,
     });
     this.#index = applied.index;
     this.#running = this.#snapshot(applied)

@@ -186,7 +186,7 @@ async function startMember(
     wal,
     snapshots,
     backend,
-    membership: new Membership({ clusterId, localId: memberId }, log),
+    membership: new Membership({ clusterId, localId: memberId }, log, options.learnersMax),
     snapshotData: new SnapshotData(undefined),
     progress,
     snapshot: undefined,
@@ -310,7 +310,7 @@ async function restartMember(
   opened.push(wal);
   await snapshots.clean(); // removes partial files left by a crash
   const { nodeId, clusterId } = decodeWalMetadata(contents.metadata);
-  const membership = new Membership({ clusterId, localId: nodeId }, log);
+  const membership = new Membership({ clusterId, localId: nodeId }, log, options.learnersMax);
   const snapshotData = new SnapshotData(snapshot?.data);
   if (snapshot !== undefined) membership.recover(snapshotData.state());
   membership.recoverDowngrade(backend);

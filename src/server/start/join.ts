@@ -6,8 +6,7 @@
  * acknowledged, and could vote twice.
  */
 import { memberIdText, type Member } from "../../membership/member.js";
-import { isOlderVersion } from "../../membership/version.js";
-import { CLUSTER_VERSION } from "../contract.js";
+import { isOlderVersion, NEWEST_VERSION, type EtcdVersion } from "../../versions/index.js";
 import { MemberError } from "../errors.js";
 import type { MemberOptions } from "../options.js";
 import { type AddressOf, asWritten, haveSameUrls, type Resolved } from "../cluster/peer-addresses.js";
@@ -67,7 +66,7 @@ export async function findCluster(
     );
   }
   const joined = await chooseByAddress(options, remotes, resolve);
-  await checkVersions(transport, joined.members, joined.memberId);
+  await checkVersions(transport, joined.members, joined.memberId, options.emulate ?? NEWEST_VERSION);
   return joined;
 }
 
@@ -166,18 +165,23 @@ export function matchMembers(
   return own ?? refuse(`none of them has the peer URLs of "${options.name}"`);
 }
 
-async function checkVersions(transport: PeerTransport, members: readonly Member[], ownId: bigint): Promise<void> {
+async function checkVersions(
+  transport: PeerTransport,
+  members: readonly Member[],
+  ownId: bigint,
+  newest: EtcdVersion,
+): Promise<void> {
   let answers = 0;
   for (const { id, peerUrls } of members) {
     if (id === ownId) continue;
     const cluster = (await transport.fetchVersions(peerUrls))?.cluster;
     if (cluster === undefined || !/^\d+\.\d+/.test(cluster)) continue;
     answers++;
-    if (!isOlderVersion(cluster, VERSION_MIN) && !isOlderVersion(CLUSTER_VERSION, cluster)) continue;
+    if (!isOlderVersion(cluster, VERSION_MIN) && !isOlderVersion(newest, cluster)) continue;
     throw new MemberError(
       "CLUSTER_MISMATCH",
       `incompatible with current running cluster: member ${memberIdText(id)} reports version ${cluster}, and this server ` +
-        `supports ${VERSION_MIN} to ${CLUSTER_VERSION}; start a server of that version`,
+        `supports ${VERSION_MIN} to ${newest}; start a server of that version (--emulate)`,
     );
   }
   if (answers > 0) return;

@@ -36,6 +36,7 @@ export function machineOf(disk: SimDisk, seed = 1): Machine {
 /** Small segments and frequent snapshots, so that few writes reach their limits. */
 export const tinyOptions: MemberOptions = {
   ...defaultOptions(DATA_DIR),
+  emulate: "3.5",
   segmentBytes: 4096,
   snapshotCount: 20,
   catchUpEntries: 5,

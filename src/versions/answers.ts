@@ -1,0 +1,2 @@
+/** What the server version changes in the answers to clients. */
+export {};

@@ -1,0 +1,42 @@
+/** What the cluster version decides: all members must do the same here, whichever version they are. */
+import { isOlderVersion } from "./compare.js";
+
+export interface ClusterBehaviour {
+  /** Whether entries about members also have the form of a v2 request, the only one that 3.4 reads. */
+  readonly writesV2Requests: boolean;
+  /** Whether `db` has the key `storageVersion`. */
+  readonly storesStorageVersion: boolean;
+  /** Whether a snapshot is taken when the cluster reaches this version. 3.7 ends when it replays a v2 request, which 3.5 writes at each start. */
+  readonly snapshotsAtUpgrade: boolean;
+  /** Whether `downgrade enable` lowers the cluster version at once. Otherwise the first member of the older version does. */
+  readonly fallsAtDowngrade: boolean;
+  /** Whether a learner is still listed as one after a change of its URLs. In 3.5 it is listed as a voter, although it has no vote. */
+  readonly updateKeepsLearner: boolean;
+}
+
+const V3_5: ClusterBehaviour = {
+  writesV2Requests: false,
+  storesStorageVersion: false,
+  snapshotsAtUpgrade: false,
+  fallsAtDowngrade: false,
+  updateKeepsLearner: false,
+};
+
+const V3_4: ClusterBehaviour = { ...V3_5, writesV2Requests: true };
+
+const V3_6: ClusterBehaviour = {
+  ...V3_5,
+  storesStorageVersion: true,
+  snapshotsAtUpgrade: true,
+  fallsAtDowngrade: true,
+  updateKeepsLearner: true,
+};
+
+const V3_7: ClusterBehaviour = { ...V3_6 };
+
+/** @param clusterVersion as `3.5.0`; undefined until the cluster has decided, when members of any version are possible */
+export function clusterBehaviour(clusterVersion: string | undefined): ClusterBehaviour {
+  if (clusterVersion === undefined || isOlderVersion(clusterVersion, "3.5")) return V3_4;
+  if (isOlderVersion(clusterVersion, "3.6")) return V3_5;
+  return isOlderVersion(clusterVersion, "3.7") ? V3_6 : V3_7;
+}

@@ -1,0 +1,2 @@
+/** What `etcdctl` and `etcdutl` of each version print differently. */
+export {};

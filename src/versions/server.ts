@@ -1,0 +1,63 @@
+/** The version that a member acts as, and the defaults that follow from it. */
+import { isOlderVersion } from "./compare.js";
+
+/** The versions of etcd that Walnut can act as, the oldest first. */
+export const ETCD_VERSIONS = ["3.5", "3.6", "3.7"] as const;
+/** A version of etcd that Walnut can act as. */
+export type EtcdVersion = (typeof ETCD_VERSIONS)[number];
+
+export const OLDEST_VERSION: EtcdVersion = "3.5";
+export const NEWEST_VERSION: EtcdVersion = "3.7";
+export const NEW_CLUSTER_VERSION: EtcdVersion = "3.6";
+/** The cluster version while some member has never reported its version (etcd's value). */
+export const UNDECIDED_CLUSTER_VERSION = "3.0.0";
+
+export interface ServerBehaviour {
+  /** The release of etcd that is reported, and that the tests compare with. */
+  readonly release: string;
+  /** Default of `--snapshot-count`. */
+  readonly snapshotCount: number;
+  /** Whether `/version` has the field `storage`. */
+  readonly reportsStorageVersion: boolean;
+  /** Whether the answer to Downgrade has the cluster version as `3.6`, not as `3.6.0`. */
+  readonly shortensDowngradeVersion: boolean;
+  /** Whether it is an error to cancel a downgrade while none is in progress. */
+  readonly rejectsNeedlessCancel: boolean;
+}
+
+const V3_5: ServerBehaviour = {
+  release: "3.5.30",
+  snapshotCount: 100_000,
+  reportsStorageVersion: false,
+  shortensDowngradeVersion: false,
+  rejectsNeedlessCancel: true,
+};
+
+const V3_6: ServerBehaviour = {
+  release: "3.6.14",
+  snapshotCount: 10_000,
+  reportsStorageVersion: true,
+  shortensDowngradeVersion: true,
+  rejectsNeedlessCancel: false,
+};
+
+const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1" };
+
+export const SERVERS: Readonly<Record<EtcdVersion, ServerBehaviour>> = { "3.5": V3_5, "3.6": V3_6, "3.7": V3_7 };
+
+export function isEtcdVersion(text: string): text is EtcdVersion {
+  return (ETCD_VERSIONS as readonly string[]).includes(text);
+}
+
+/**
+ * The version that a member acts as. Without a setting it is that of the cluster: a newer one would upgrade the cluster, and the etcd that wrote the
+ * directory could no longer start on it.
+ *
+ * @param setting `--emulate`
+ * @param clusterVersion as `3.5.0`; undefined in a new cluster
+ */
+export function serverVersionOf(setting: EtcdVersion | undefined, clusterVersion: string | undefined): EtcdVersion {
+  if (setting !== undefined) return setting;
+  if (clusterVersion === undefined || clusterVersion === UNDECIDED_CLUSTER_VERSION) return NEW_CLUSTER_VERSION;
+  return ETCD_VERSIONS.findLast((version) => !isOlderVersion(clusterVersion, version)) ?? OLDEST_VERSION;
+}

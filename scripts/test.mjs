@@ -67,6 +67,8 @@ const files = readdirSync(root, { recursive: true })
   .filter((name) => name.endsWith(".test.js"))
   .filter((name) => filters.length === 0 || filters.some((filter) => name.includes(filter)))
   .filter((name) => !values.without.some((part) => name.includes(part)))
+  // They need programs that only `npm run test:peers` is given.
+  .filter((name) => process.env.WALNUT_PEERS_DIR !== undefined || !name.startsWith("test/peers/"))
   .sort((a, b) => rank(a) - rank(b) || (a < b ? -1 : 1))
   .map((name) => join(root, name));
 if (files.length === 0) {

@@ -6,6 +6,7 @@ import test from "node:test";
 import { ArgumentError, parseArguments } from "../../src/cli/server/arguments.js";
 import { flagDescription, isFlagName } from "../../src/cli/server/flags.js";
 import { settingsOf } from "../../src/cli/server/settings.js";
+import { SERVERS } from "../../src/versions/index.js";
 import { etcd, skipReason, walnut, type ServerBinary } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
 import { runToEnd, TestServers } from "../support/servers.js";
@@ -309,7 +310,8 @@ test("every flag in etcd's help has the same default", { skip: skipReason() }, a
   const different = new Set(["max-concurrent-streams", "initial-cluster", "experimental-downgrade-check-time"]);
   for (const [name, usual] of shown) {
     assert.ok(isFlagName(name), name);
-    if (usual !== "" && !different.has(name)) assert.equal(flagDescription(name).default, usual, name);
+    const ours = name === "snapshot-count" ? String(SERVERS["3.5"].snapshotCount) : flagDescription(name).default;
+    if (usual !== "" && !different.has(name)) assert.equal(ours, usual, name);
   }
 });
 

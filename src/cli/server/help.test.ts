@@ -29,7 +29,7 @@ test("the help lists every flag that has an effect with its default and unit, an
     assert.equal(entry !== undefined, text !== undefined, name);
     if (entry !== undefined && usual !== "") {
       const shown = unit === undefined ? usual : `${usual} ${unit}`;
-      assert.ok(entry.endsWith(`[${shown === "1 years" ? "1 year" : shown}]`), entry);
+      assert.ok(entry.endsWith(`[${shown.replace(/^(1 \w+)s$/, "$1")}]`), entry);
     }
     assert.ok(help.includes(`--${name}`), name);
   }

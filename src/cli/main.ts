@@ -53,7 +53,7 @@ async function main(args: readonly string[]): Promise<void> {
     const commandLine = parseArguments(args);
     if (commandLine.asked === "help") return printHelp();
     if (commandLine.asked === "version") {
-      writeOutput(serverVersions());
+      writeOutput(serverVersions(commandLine.given.get("emulate")));
       return;
     }
     const { runServer } = await import("./server/run.js");

@@ -16,6 +16,9 @@ data-dir: default.etcd
 # Path of a separate directory for the write-ahead log, for example on a faster disk.
 # wal-dir: /var/lib/etcd-wal
 
+# Version of etcd to act as: "3.5", "3.6" or "3.7", with the quotes. By default that of the cluster.
+# emulate: "3.6"
+
 # ---- Addresses ----
 
 # URLs to listen on for clients and for other members, separated by commas. Use an address of this machine to be reachable from others.
@@ -43,6 +46,9 @@ initial-cluster-token: etcd-cluster
 # Domain whose SRV records name the members, instead of initial-cluster.
 # discovery-srv: example.com
 
+# Discovery service at which the members register, instead of initial-cluster.
+# discovery-config: { token: my-cluster, client: { endpoints: ["http://10.0.0.9:2379"] } }
+
 # Reject changes of members that would lose the quorum.
 strict-reconfig-check: true
 
@@ -55,8 +61,8 @@ quota-backend-bytes: 0
 auto-compaction-mode: periodic
 auto-compaction-retention: "0"
 
-# Number of log entries between two snapshots. They are kept in memory.
-snapshot-count: 100000
+# Number of log entries between two snapshots. They are kept in memory. 0 is 10000, or 100000 as etcd 3.5.
+snapshot-count: 0
 
 # Number of snapshot files and log segments to keep. 0 keeps all.
 max-snapshots: 5
@@ -136,4 +142,12 @@ log-outputs: [default]
 metrics: basic
 
 # Requests that take longer are logged as slow: 100 ms.
-experimental-warning-apply-duration: 100000000
+warning-apply-duration: 100000000
+
+# Calls that take longer are logged with their method and client: 300 ms.
+warning-unary-request-duration: 300000000
+
+# ---- Features ----
+
+# Optional features, as NAME=true,NAME=false.
+# feature-gates: InitialCorruptCheck=true,CompactHashCheck=true

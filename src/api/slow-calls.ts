@@ -17,16 +17,19 @@ export class SlowCalls implements CallObserver {
   readonly #next: CallObserver;
   readonly #clock: Pick<Clock, "now" | "wallNow">;
   readonly #log: Log;
+  readonly #slowMs: number;
   readonly #sampler = new LineSampler();
 
   /** @param next notified of every call */
   constructor(
     next: CallObserver,
     { clock, log }: { readonly clock: Pick<Clock, "now" | "wallNow">; readonly log: Log },
+    slowMs = SLOW_CALL_MS,
   ) {
     this.#next = next;
     this.#clock = clock;
     this.#log = log;
+    this.#slowMs = slowMs;
   }
 
   serves(handlers: HandlerTable): void {
@@ -43,7 +46,7 @@ export class SlowCalls implements CallObserver {
 
   ended(path: string, kind: HandlerKind, status: number, tookMs: number, peer: string): void {
     this.#next.ended(path, kind, status, tookMs, peer);
-    if (tookMs > SLOW_CALL_MS && kind === "unary") this.#logSlowCall(path, tookMs, peer);
+    if (tookMs > this.#slowMs && kind === "unary") this.#logSlowCall(path, tookMs, peer);
   }
 
   #logSlowCall(path: string, tookMs: number, peer: string): void {

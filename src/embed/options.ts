@@ -42,8 +42,10 @@ export interface WalnutOptions {
   readonly unsafeNoFsync?: boolean;
   /** Serve profiles of this process below `/debug/pprof/` on the client URLs (etcd's `--enable-pprof`). */
   readonly enablePprof?: boolean;
-  /** Report NOT_SERVING in the health service while the member defragments (etcd's `--experimental-stop-grpc-service-on-defrag`). */
+  /** Report NOT_SERVING in the health service while the member defragments (etcd's feature gate `StopGRPCServiceOnDefrag`). */
   readonly stopServiceOnDefragmentation?: boolean;
+  /** Milliseconds after which a unary call is logged as slow (etcd's `--warning-unary-request-duration`); 300 by default. */
+  readonly slowCallMs?: number;
   /** Replaces Node's disk, clock, network and random numbers. For tests. */
   readonly platform?: Platform;
   /** Include metrics of the whole process, such as its memory. For a process that only runs the member. */

@@ -159,7 +159,7 @@ export class Surroundings {
       member,
       metrics,
       exposition: () => metrics.exposition(),
-      observer: new SlowCalls(metrics, platform),
+      observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
       moreEndpoints: this.#options.enablePprof === true ? profileEndpoints() : new Map<string, HttpHandler>(),

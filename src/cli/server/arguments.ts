@@ -11,6 +11,7 @@ import { CodedError } from "../../base/errors.js";
 import { closestWord } from "../closest-word.js";
 import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
 import { hasRawBytes } from "../raw-text.js";
+import { formatGates, parseGates } from "./feature-gates.js";
 import { flagDescription, isFlagName, SERVER_FLAGS, variableOf, type FlagName } from "./flags.js";
 import { parseDuration, parseGoBoolean, parseGoInteger } from "./go-values.js";
 import { faultInUrl, splitUrls } from "./urls.js";
@@ -72,6 +73,8 @@ export function parseArguments(args: readonly string[]): CommandLine {
     }
     // The last value of a repeated flag counts, but an empty list of URLs does not replace an earlier one.
     if (value === "" && flagDescription(name).kind === "urls" && given.has(name)) continue;
+    // Feature gates add up instead.
+    if (flagDescription(name).kind === "gates") value = `${given.get(name) ?? ""},${value}`;
     given.set(name, checked(name, value, source));
   }
   return { given, asked };
@@ -132,11 +135,11 @@ function known(name: string, source: Source): FlagName {
 function describeUnknownFlag(name: string, where: string): string {
   const ofClient = GLOBAL_FLAGS.map((flag) => flag.name);
   if (ofClient.includes(name)) {
-    return `${where} is not a flag of etcd 3.5 but of client commands: add a command, such as \`walnut --${name}=… get KEY\``;
+    return `${where} is not a flag of the server but of client commands: add a command, such as \`walnut --${name}=… get KEY\``;
   }
   const meant = closestWord(name, [...Object.keys(SERVER_FLAGS), ...ofClient]);
   const hint = meant === undefined ? ":" : `; did you mean --${meant}?`;
-  return `${where} is not a flag of etcd 3.5${hint} \`walnut --help\` lists all flags`;
+  return `${where} is not a flag of etcd${hint} \`walnut --help\` lists all flags`;
 }
 
 /** The canonical form of a value. @throws ArgumentError where the flag does not accept it */
@@ -187,6 +190,11 @@ function canonical(kind: ReturnType<typeof flagDescription>["kind"], value: stri
           : splitUrls(value).find((url) => faultInUrl(url) !== undefined);
       if (bad === undefined) return value;
       throw new ArgumentError("FLAG_INVALID", `${source.where}: "${bad}" ${faultInUrl(bad)!}`, source);
+    }
+    case "gates": {
+      const parsed = parseGates(value);
+      if (parsed.kind === "valid") return formatGates(parsed.gates);
+      throw new ArgumentError("FLAG_INVALID", `${source.where}: ${parsed.why}`, source);
     }
     case "text":
     case "list":

@@ -3,6 +3,7 @@ import { formatDuration, parseDuration } from "../../base/go-duration.js";
 import type { AutoCompaction } from "../../server/keys/auto-compaction.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { flagDescription, type FlagName } from "./flags.js";
+import { nameAsGiven } from "./former-names.js";
 
 const HOUR_MS = 3_600_000;
 const NANOSECONDS_PER_MS = 1_000_000;
@@ -59,8 +60,7 @@ export function warningsOfCompaction(given: GivenFlags): readonly Warning[] {
     const reason = `in revision mode ${formatDuration(duration)} means ${revisions} revisions, as in etcd; set a number of revisions, or use --auto-compaction-mode=periodic`;
     warn("auto-compaction-retention", reason);
   }
-  if (Number(text("experimental-compaction-batch-limit")) < 0) {
-    warn("experimental-compaction-batch-limit", "a negative limit selects the default");
-  }
+  const limit = nameAsGiven(given, "compaction-batch-limit");
+  if (Number(text(limit)) < 0) warn(limit, "a negative limit selects the default");
   return warnings;
 }

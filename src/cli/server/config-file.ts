@@ -1,5 +1,5 @@
 /**
- * Reads the flags from etcd's YAML file (`etcd.conf.yml.sample` of etcd 3.5), by the rules of etcd's reader, which converts YAML 1.1 to JSON
+ * Reads the flags from etcd's YAML file (`etcd.conf.yml.sample`), by the rules of etcd's reader, which converts YAML 1.1 to JSON
  * and that to a Go structure:
  *
  * - Keys are case-insensitive. Of several spellings of a key the last in byte order counts (`name` after `Name`); of a repeated key the last in
@@ -10,42 +10,13 @@
 import { type Document, type DocumentOptions, parseAllDocuments, type ParseOptions, type SchemaOptions } from "yaml";
 import { describeError } from "../../base/errors.js";
 import { ArgumentError, checked, type GivenFlags, type Warning } from "./arguments.js";
-import { flagDescription, isFlagName, type FlagName } from "./flags.js";
+import { meaningOfKey, type KeyMeaning } from "./config-keys.js";
+import { flagDescription, type FlagName } from "./flags.js";
 
-/** Keys that are spelled differently from their flags. */
-const KEYS: Readonly<Record<string, FlagName>> = {
-  "experimental-snapshot-catch-up-entries": "experimental-snapshot-catchup-entries",
-};
-/** Keys whose value is a mapping, with the flags that its keys set. */
-const SECTIONS: Readonly<Record<string, Readonly<Record<string, FlagName>>>> = {
-  "client-transport-security": {
-    "cert-file": "cert-file",
-    "key-file": "key-file",
-    "client-cert-file": "client-cert-file",
-    "client-key-file": "client-key-file",
-    "client-cert-auth": "client-cert-auth",
-    "trusted-ca-file": "trusted-ca-file",
-    "auto-tls": "auto-tls",
-    "allowed-cn": "client-cert-allowed-cn",
-    "allowed-hostname": "client-cert-allowed-hostname",
-  },
-  "peer-transport-security": {
-    "cert-file": "peer-cert-file",
-    "key-file": "peer-key-file",
-    "client-cert-file": "peer-client-cert-file",
-    "client-key-file": "peer-client-key-file",
-    "client-cert-auth": "peer-client-cert-auth",
-    "trusted-ca-file": "peer-trusted-ca-file",
-    "auto-tls": "peer-auto-tls",
-    "allowed-cn": "peer-cert-allowed-cn",
-    "allowed-hostname": "peer-cert-allowed-hostname",
-  },
-  "socket-options": { "reuse-port": "socket-reuse-port", "reuse-address": "socket-reuse-address" },
-};
-/** Flags that can only be set in such a mapping: their own names are no keys of the file. */
-const IN_SECTIONS: ReadonlySet<string> = new Set(Object.values(SECTIONS).flatMap((section) => Object.values(section)));
 /** Durations that etcd's file cannot set. Here they are written as on the command line, or in nanoseconds. */
 const AS_ON_COMMAND_LINE: ReadonlySet<FlagName> = new Set(["raft-read-timeout", "raft-write-timeout"]);
+
+const CLUSTER_DEFAULT = `${flagDescription("name").default}=${flagDescription("initial-advertise-peer-urls").default}`;
 
 type Mapping = Readonly<Record<string, unknown>>;
 
@@ -56,29 +27,37 @@ export function parseConfigFile(
 ): { readonly given: GivenFlags; readonly warnings: readonly Warning[] } {
   const given = new Map<FlagName, string>();
   const warnings: Warning[] = [];
-  const set = (key: string, name: string | undefined, value: unknown): void => {
+  const read = (key: string, meaning: KeyMeaning, value: unknown): void => {
     if (value === null || value === undefined) return;
     const where = `${key} in ${path}`;
-    if (name !== undefined && isFlagName(name) && flagDescription(name).kind !== "ignored") {
-      const plain = textOf(name, value, where);
-      if (plain === "" && !isMeaningfulWhenEmpty(name, value)) given.delete(name);
-      else given.set(name, checked(name, plain, { where }));
-    } else {
-      warnings.push({ message: "unrecognized key in the configuration file", fields: { key, path } });
+    switch (meaning.kind) {
+      case "flag": {
+        const plain = textOf(meaning.name, value, where);
+        if (plain === "" && !isMeaningfulWhenEmpty(meaning.name, value)) given.delete(meaning.name);
+        else given.set(meaning.name, checked(meaning.name, plain, { where }));
+        return;
+      }
+      case "section":
+        if (!isMapping(value)) {
+          const keys = Object.keys(meaning.section).join(", ");
+          throw new ArgumentError("FLAG_INVALID", `${where} is ${shown(value)}: it must be a mapping with ${keys}`);
+        }
+        for (const [inner, field] of entriesInOrder(value))
+          read(`${key}.${inner}`, meaningOfKey(inner, meaning.section), field);
+        return;
+      case "ignored":
+        // Without the value, which may be a secret.
+        if (value) warnings.push({ message: "setting has no effect", fields: { name: key, reason: meaning.reason } });
+        return;
+      case "unknown":
+        warnings.push({ message: "unrecognized key in the configuration file", fields: { key, path } });
     }
   };
   const { mapping, documents } = readDocuments(text, path);
-  for (const [key, value] of entriesInOrder(mapping)) {
-    const name = key.toLowerCase();
-    const section = SECTIONS[name];
-    if (section === undefined) set(key, IN_SECTIONS.has(name) ? undefined : (KEYS[name] ?? name), value);
-    else if (isMapping(value)) {
-      for (const [inner, field] of entriesInOrder(value)) set(`${key}.${inner}`, section[inner.toLowerCase()], field);
-    } else if (value !== null) {
-      const detail = `${key} in ${path} is ${JSON.stringify(value)}: it must be a mapping with ${Object.keys(section).join(", ")}`;
-      throw new ArgumentError("FLAG_INVALID", detail);
-    }
-  }
+  for (const [key, value] of entriesInOrder(mapping)) read(key, meaningOfKey(key), value);
+  // As in etcd, the default that a sample file spells out does not conflict with the discovery service.
+  if (given.has("discovery-endpoints") && given.get("initial-cluster") === CLUSTER_DEFAULT)
+    given.delete("initial-cluster");
   if (documents > 1) {
     warnings.push({ message: "only the first document of the configuration file is read", fields: { path } });
   }
@@ -133,8 +112,8 @@ function isMapping(value: unknown): value is Mapping {
 function textOf(name: FlagName, value: unknown, where: string): string {
   const { kind } = flagDescription(name);
   const reject = (what: string): never => {
-    const shown = JSON.stringify(value, (_key, part: unknown) => (typeof part === "bigint" ? Number(part) : part));
-    throw new ArgumentError("FLAG_INVALID", `${where} is ${shown}: it must be ${what}`);
+    const found = name === "discovery-password" ? "of another type" : shown(value);
+    throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be ${what}`);
   };
   switch (kind) {
     case "list":
@@ -151,12 +130,17 @@ function textOf(name: FlagName, value: unknown, where: string): string {
       return nanoseconds === undefined ? reject("a whole number of nanoseconds") : `${nanoseconds}ns`;
     }
     case "text":
+    case "gates":
     case "origins":
     case "urls":
       return typeof value === "string" ? value : reject("a string; put it in quotes");
     case "ignored":
       return "";
   }
+}
+
+function shown(value: unknown): string {
+  return JSON.stringify(value, (_key, part: unknown) => (typeof part === "bigint" ? Number(part) : part));
 }
 
 /** `1e9` and `5.0` are whole numbers, too. */

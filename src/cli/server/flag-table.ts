@@ -1,29 +1,10 @@
 /**
- * etcd 3.5's server flags by subject: their defaults, the values that they accept, and what they do. The help, the shell's completion and
- * `docs/reference/flags.md` are made from this table.
+ * The server flags of etcd 3.5, 3.6 and 3.7 by subject: their defaults, the values that they accept, and what they do. All are accepted whichever
+ * version the member acts as. The help, the shell's completion and `docs/reference/flags.md` are made from this table.
  */
-export interface FlagDescription {
-  /** A `number` is 0 or more, an `integer` may be negative; `origins` are URLs or `*`; `ignored` is a flag of old releases, whose value is not read. */
-  readonly kind: "text" | "number" | "integer" | "boolean" | "duration" | "urls" | "origins" | "list" | "ignored";
-  /** As etcd's help shows it; empty where there is none. */
-  readonly default: string;
-  /** What the flag does; undefined for a flag that has no effect here. */
-  readonly help?: string;
-  /** What a number counts, such as `ms`. Durations carry their own unit. */
-  readonly unit?: string;
-  /** The only values that are accepted. */
-  readonly choices?: readonly string[];
-  /** Whether several of the choices may be given, separated by commas. */
-  readonly isSeveral?: true;
-  /** The largest number, where it is not that of 64 bits. */
-  readonly max?: number;
-  /** Why another value than the default has no effect, and what to use instead. Undefined where no user can notice the difference. */
-  readonly noEffect?: string;
-  /** Whether etcd 3.5 warns that the flag is removed in 3.6. */
-  readonly isDeprecated?: true;
-}
-
-type Flags = Readonly<Record<string, FlagDescription>>;
+import { describeGates, type GateName } from "./feature-gates.js";
+import { formerNamesOf, type FlagDescription, type Flags } from "./flag-description.js";
+import { WITHOUT_EFFECT } from "./flags-without-effect.js";
 
 const MEMBER = {
   name: { kind: "text", default: "default", help: "Name of this member." },
@@ -63,12 +44,6 @@ const MEMBER = {
     default: "0",
     unit: "entries",
     help: "Number of applied log entries after which a snapshot is written. 0 selects 10000, or 100000 as etcd 3.5.",
-  },
-  "experimental-snapshot-catchup-entries": {
-    kind: "number",
-    default: "5000",
-    unit: "entries",
-    help: "Number of log entries kept in memory after a snapshot, for slow followers.",
   },
   "heartbeat-interval": {
     kind: "number",
@@ -206,7 +181,7 @@ const CLUSTERING = {
     help: "Reject membership changes that would cause a loss of quorum.",
   },
   "max-learners": {
-    kind: "number",
+    kind: "integer",
     default: "1",
     unit: "learners",
     help: "Maximum number of learners in the cluster. Use the same value on all members.",
@@ -222,6 +197,67 @@ const CLUSTERING = {
     default: "0",
     help: "History to keep when the leader compacts automatically: hours or a duration such as 30m (periodic), or a number of revisions; 0 disables automatic compaction.",
   },
+} as const satisfies Flags;
+
+const DISCOVERY = {
+  "discovery-endpoints": {
+    kind: "list",
+    default: "",
+    help: "Client URLs of the discovery service: an etcd or Walnut at which the members of a new cluster register, instead of --initial-cluster.",
+  },
+  "discovery-token": {
+    kind: "text",
+    default: "",
+    help: "Name of the new cluster in the discovery service. It replaces --initial-cluster-token.",
+  },
+  "discovery-dial-timeout": {
+    kind: "duration",
+    default: "2s",
+    help: "Time to wait for an endpoint of the discovery service before the others are tried.",
+  },
+  "discovery-request-timeout": {
+    kind: "duration",
+    default: "5s",
+    help: "Timeout of a request to the discovery service.",
+  },
+  "discovery-keepalive-time": {
+    kind: "duration",
+    default: "2s",
+    help: "Idle time before a keepalive ping is sent to the discovery service; less than 5s means 5s, and 0s disables the pings.",
+  },
+  "discovery-keepalive-timeout": {
+    kind: "duration",
+    default: "6s",
+    help: "Time to wait for the answer to such a ping before the connection is closed.",
+  },
+  "discovery-insecure-transport": {
+    kind: "boolean",
+    default: "true",
+    help: "Connect without TLS to endpoints that have no scheme, unless another TLS flag of the discovery service is set.",
+  },
+  "discovery-insecure-skip-tls-verify": {
+    kind: "boolean",
+    default: "false",
+    help: "Accept any certificate of the discovery service. For tests.",
+  },
+  "discovery-cert": {
+    kind: "text",
+    default: "",
+    help: "Path of the client certificate for the discovery service (PEM).",
+  },
+  "discovery-key": { kind: "text", default: "", help: "Path of the private key of --discovery-cert." },
+  "discovery-cacert": {
+    kind: "text",
+    default: "",
+    help: "Path of the CA certificates that the discovery service is verified against; those of the system if empty.",
+  },
+  "discovery-server-name": {
+    kind: "text",
+    default: "",
+    help: "Name that the certificate of the discovery service must be valid for; the host of the endpoint if empty. In etcd, only the configuration file has this setting.",
+  },
+  "discovery-user": { kind: "text", default: "", help: "User of the discovery service, as NAME or NAME:PASSWORD." },
+  "discovery-password": { kind: "text", default: "", help: "Password of --discovery-user." },
 } as const satisfies Flags;
 
 const SECURITY = {
@@ -363,7 +399,7 @@ const LOGGING = {
   "log-format": {
     kind: "text",
     default: "json",
-    help: "Format of log lines: json or console. etcd has this flag from 3.6 on.",
+    help: "Format of log lines: json or console.",
   },
   logger: {
     kind: "text",
@@ -406,79 +442,91 @@ const MONITORING = {
   },
 } as const satisfies Flags;
 
-const EXPERIMENTAL = {
-  "experimental-initial-corrupt-check": {
-    kind: "boolean",
-    default: "false",
-    help: "Check for data corruption against the other members before serving clients.",
+/** In etcd 3.5 their names begin with `experimental-`. */
+const RENAMED = {
+  "snapshot-catchup-entries": {
+    kind: "number",
+    default: "5000",
+    unit: "entries",
+    help: "Number of log entries kept in memory after a snapshot, for slow followers.",
   },
-  "experimental-corrupt-check-time": {
+  "corrupt-check-time": {
     kind: "duration",
     default: "0s",
     help: "Interval between cluster corruption checks; 0s disables them.",
   },
-  "experimental-compact-hash-check-enabled": {
-    kind: "boolean",
-    default: "false",
-    help: "Let the leader compare the hashes that the members compute at each compaction.",
-  },
-  "experimental-compact-hash-check-time": {
+  "compact-hash-check-time": {
     kind: "duration",
     default: "1m",
     help: "Interval between comparisons of the compaction hashes.",
   },
-  "experimental-enable-lease-checkpoint": {
-    kind: "boolean",
-    default: "false",
-    help: "Replicate the remaining TTL of long-lived leases. Otherwise a leader change resets them to their full TTL.",
-  },
-  "experimental-enable-lease-checkpoint-persist": {
-    kind: "boolean",
-    default: "false",
-    help: "Store the remaining time of leases in the database file, so that it survives a restart of all members.",
-  },
-  "experimental-compaction-batch-limit": {
+  "compaction-batch-limit": {
     kind: "integer",
     default: "1000",
     unit: "revisions",
     help: "Number of revisions that a compaction processes in one batch.",
   },
-  "experimental-compaction-sleep-interval": {
+  "compaction-sleep-interval": {
     kind: "duration",
     default: "10ms",
     help: "Pause between compaction batches.",
   },
-  "experimental-peer-skip-client-san-verification": {
+  "peer-skip-client-san-verification": {
     kind: "boolean",
     default: "false",
     help: "Accept a member's certificate even if it does not contain the address that the member connects from.",
   },
-  "experimental-watch-progress-notify-interval": {
+  "watch-progress-notify-interval": {
     kind: "duration",
     default: "10m",
     help: "Interval between progress notifications; at least 100ms.",
   },
-  "experimental-downgrade-check-time": {
+  "downgrade-check-time": {
     kind: "duration",
     default: "5s",
     help: "Interval at which the leader checks whether a downgrade has finished; 0s disables the checks.",
   },
-  "experimental-warning-apply-duration": {
+  "warning-apply-duration": {
     kind: "duration",
     default: "100ms",
     help: "Time after which a request is logged as slow.",
   },
-  "experimental-bootstrap-defrag-threshold-megabytes": {
+  "warning-unary-request-duration": {
+    kind: "duration",
+    default: "300ms",
+    help: "Time after which a unary call is logged as slow, with its method and client; 0s selects the default.",
+  },
+  "bootstrap-defrag-threshold-megabytes": {
     kind: "number",
     default: "0",
     unit: "MiB",
     help: "Defragment the database file at startup if at least this much of it is free; 0 disables it.",
   },
-  "experimental-stop-grpc-service-on-defrag": {
-    kind: "boolean",
-    default: "false",
-    help: "Report NOT_SERVING in gRPC's health service while the member defragments.",
+} as const satisfies Flags;
+
+const FEATURES = {
+  "feature-gates": {
+    kind: "gates",
+    default: "",
+    help: `Features to enable or disable, as NAME=true,NAME=false. ${describeGates()}`,
   },
+  ...RENAMED,
+} as const satisfies Flags;
+
+const flagOfGate = (gate: GateName): FlagDescription => ({
+  kind: "boolean",
+  default: "false",
+  help: `Same as --feature-gates=${gate}=true.`,
+  gate,
+});
+
+const FORMER_NAMES = {
+  "experimental-initial-corrupt-check": flagOfGate("InitialCorruptCheck"),
+  "experimental-compact-hash-check-enabled": flagOfGate("CompactHashCheck"),
+  "experimental-enable-lease-checkpoint": flagOfGate("LeaseCheckpoint"),
+  "experimental-enable-lease-checkpoint-persist": flagOfGate("LeaseCheckpointPersist"),
+  "experimental-stop-grpc-service-on-defrag": flagOfGate("StopGRPCServiceOnDefrag"),
+  ...formerNamesOf(RENAMED),
 } as const satisfies Flags;
 
 const UNSAFE = {
@@ -494,88 +542,17 @@ const UNSAFE = {
   },
 } as const satisfies Flags;
 
-/** A flag for a feature that Walnut does not have. */
-const withoutEffect = <More extends Partial<FlagDescription>>(
-  kind: FlagDescription["kind"],
-  value: string,
-  noEffect: string,
-  more?: More,
-): FlagDescription => ({ kind, default: value, noEffect, ...more });
-
-/** etcd accepts these flags of releases before 2.0 and ignores them. */
-const IGNORED: FlagDescription = {
-  kind: "ignored",
-  default: "",
-  noEffect: "etcd ignores this flag of old releases, too; leave it out",
-};
-
-const DEPRECATED = { isDeprecated: true } as const;
-const NO_V2 = "the v2 API is not served; use clients of v3";
-const NO_PROXY = "there is no v2 proxy; put etcd's grpc-proxy or any gRPC load balancer in front of the members";
-const NO_DISCOVERY =
-  "the v2 discovery service is not supported; name the members with --initial-cluster, or by DNS with --discovery-srv";
-const NO_TRACING =
-  "spans are not exported; slow requests are logged (--experimental-warning-apply-duration) and calls are timed with --metrics=extensive";
-
-const WITHOUT_EFFECT = {
-  "backend-bbolt-freelist-type": { kind: "text", default: "map" },
-  "experimental-txn-mode-write-with-shared-buffer": { kind: "boolean", default: "true" },
-  "socket-reuse-port": {
-    kind: "boolean",
-    default: "false",
-    noEffect: "not every Node that Walnut runs on can share a port; give each member ports of its own",
-  },
-  "experimental-memory-mlock": withoutEffect(
-    "boolean",
-    "false",
-    "db is read through the system's page cache and not mapped, so there is nothing to lock; switch swapping off for the service (systemd: MemorySwapMax=0)",
-  ),
-  discovery: withoutEffect("text", "", NO_DISCOVERY),
-  "discovery-fallback": withoutEffect("text", "proxy", NO_DISCOVERY, { choices: ["proxy", "exit"] }),
-  "discovery-proxy": withoutEffect("text", "", NO_DISCOVERY),
-  "enable-v2": withoutEffect("boolean", "false", NO_V2, DEPRECATED),
-  "experimental-enable-v2v3": withoutEffect("text", "", NO_V2, DEPRECATED),
-  "v2-deprecation": withoutEffect("text", "not-yet", NO_V2, {
-    choices: ["not-yet", "write-only", "write-only-drop-data", "gone"],
-    isSeveral: true,
-  }),
-  proxy: withoutEffect("text", "off", NO_PROXY, { choices: ["off", "readonly", "on"], ...DEPRECATED }),
-  "proxy-failure-wait": withoutEffect("number", "5000", NO_PROXY, DEPRECATED),
-  "proxy-refresh-interval": withoutEffect("number", "30000", NO_PROXY, DEPRECATED),
-  "proxy-dial-timeout": withoutEffect("number", "1000", NO_PROXY, DEPRECATED),
-  "proxy-write-timeout": withoutEffect("number", "5000", NO_PROXY, DEPRECATED),
-  "proxy-read-timeout": withoutEffect("number", "0", NO_PROXY, DEPRECATED),
-  "experimental-enable-distributed-tracing": withoutEffect("boolean", "false", NO_TRACING),
-  "experimental-distributed-tracing-address": withoutEffect("text", "localhost:4317", NO_TRACING),
-  "experimental-distributed-tracing-service-name": withoutEffect("text", "etcd", NO_TRACING),
-  "experimental-distributed-tracing-instance-id": withoutEffect("text", "", NO_TRACING),
-  "experimental-distributed-tracing-sampling-rate": withoutEffect("integer", "0", NO_TRACING),
-  "cluster-active-size": IGNORED,
-  "cluster-remove-delay": IGNORED,
-  "cluster-sync-interval": IGNORED,
-  config: IGNORED,
-  force: IGNORED,
-  "max-result-buffer": IGNORED,
-  "max-retry-attempts": IGNORED,
-  "peer-heartbeat-interval": IGNORED,
-  "peer-election-timeout": IGNORED,
-  "retry-interval": IGNORED,
-  snapshot: IGNORED,
-  v: IGNORED,
-  vv: IGNORED,
-  "test.coverprofile": IGNORED,
-  "test.outputdir": IGNORED,
-} as const satisfies Flags;
-
 /** All flags by name. */
 export const SERVER_FLAGS = {
   ...MEMBER,
   ...CLUSTERING,
+  ...DISCOVERY,
   ...SECURITY,
   ...AUTHENTICATION,
   ...LOGGING,
   ...MONITORING,
-  ...EXPERIMENTAL,
+  ...FEATURES,
+  ...FORMER_NAMES,
   ...UNSAFE,
   ...WITHOUT_EFFECT,
 };
@@ -584,12 +561,14 @@ export const SERVER_FLAGS = {
 export const FLAG_GROUPS: Readonly<Record<string, Flags>> = {
   Member: MEMBER,
   Clustering: CLUSTERING,
+  "Discovery service": DISCOVERY,
   Security: SECURITY,
   Authentication: AUTHENTICATION,
   Logging: LOGGING,
   "Profiling, monitoring and tuning": MONITORING,
-  "Experimental features": EXPERIMENTAL,
+  Features: FEATURES,
   "Unsafe features": UNSAFE,
+  "Former names, which etcd 3.7 no longer has": FORMER_NAMES,
 };
 
 /** Flags that are accepted and ignored. */

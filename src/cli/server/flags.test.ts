@@ -1,12 +1,13 @@
-/** Every flag of etcd 3.5.30, by the kind of its value: each is known, and accepts and rejects the same values as in etcd. */
+/** Every flag of etcd 3.5.30, 3.6.14 and 3.7.1, by the kind of its value: each is known, and accepts and rejects the same values as in etcd. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { EtcdVersion } from "../../versions/index.js";
 import { ArgumentError, parseArguments } from "./arguments.js";
 import { flagDescription, isFlagName, SERVER_FLAGS, type FlagName } from "./flags.js";
 import { settingsOf } from "./settings.js";
-import { rejectNewMember, warningsOfSettings } from "./ignored-settings.js";
+import { rejectNewMember, warningsOfSettings, warningsOfVersion } from "./ignored-settings.js";
 
-const ETCD_FLAGS = {
+const FLAGS_OF_3_5 = {
   text: [
     "config-file",
     "data-dir",
@@ -131,8 +132,55 @@ const ETCD_FLAGS = {
   ],
 };
 
+/** 3.7 has added none. */
+const ADDED_IN_3_6 = {
+  text: [
+    "log-format",
+    "discovery-token",
+    "discovery-cert",
+    "discovery-key",
+    "discovery-cacert",
+    "discovery-user",
+    "discovery-password",
+    "distributed-tracing-address",
+    "distributed-tracing-instance-id",
+    "distributed-tracing-service-name",
+  ],
+  number: ["bootstrap-defrag-threshold-megabytes", "snapshot-catchup-entries"],
+  integer: ["max-learners", "compaction-batch-limit", "distributed-tracing-sampling-rate"],
+  boolean: [
+    "discovery-insecure-transport",
+    "discovery-insecure-skip-tls-verify",
+    "enable-distributed-tracing",
+    "memory-mlock",
+    "peer-skip-client-san-verification",
+  ],
+  duration: [
+    "compact-hash-check-time",
+    "compaction-sleep-interval",
+    "corrupt-check-time",
+    "discovery-dial-timeout",
+    "discovery-request-timeout",
+    "discovery-keepalive-time",
+    "discovery-keepalive-timeout",
+    "downgrade-check-time",
+    "experimental-warning-unary-request-duration",
+    "warning-unary-request-duration",
+    "warning-apply-duration",
+    "watch-progress-notify-interval",
+  ],
+  list: ["discovery-endpoints"],
+  gates: ["feature-gates"],
+};
+
+const OF_WALNUT = ["emulate", "lease-revoke-rate", "client-cert-allowed-cn", "discovery-server-name"];
+
+const ETCD_FLAGS = [...Object.entries(FLAGS_OF_3_5), ...Object.entries(ADDED_IN_3_6)];
+
+type Kind = keyof typeof FLAGS_OF_3_5 | keyof typeof ADDED_IN_3_6;
+
 /** A value that etcd accepts for every flag of the kind, and one that it rejects; text may be anything. */
-const VALUES: Readonly<Record<keyof typeof ETCD_FLAGS, readonly [good: string, bad?: string]>> = {
+const VALUES: Readonly<Record<Kind, readonly [good: string, bad?: string]>> = {
   text: ["anything"],
   list: ["a,b"],
   urls: ["unix://a:1,http://127.0.0.1:1", "ftp://127.0.0.1:1"],
@@ -141,13 +189,14 @@ const VALUES: Readonly<Record<keyof typeof ETCD_FLAGS, readonly [good: string, b
   boolean: ["T", "yes"],
   duration: ["1h2m", "5"],
   choice: ["", "another"],
+  gates: ["AllBeta=true", "AllBeta"],
 };
 
 const given = (...args: string[]): ReadonlyMap<FlagName, string> => parseArguments(args).given;
 
 test("every flag of etcd accepts its default and rejects the values that etcd rejects", () => {
-  for (const [kind, names] of Object.entries(ETCD_FLAGS)) {
-    const [good, bad] = VALUES[kind as keyof typeof ETCD_FLAGS];
+  for (const [kind, names] of ETCD_FLAGS) {
+    const [good, bad] = VALUES[kind as Kind];
     for (const name of names) {
       assert.ok(isFlagName(name), name);
       const { default: usual, choices = [good] } = flagDescription(name);
@@ -160,6 +209,33 @@ test("every flag of etcd accepts its default and rejects the values that etcd re
         `${name}=${bad}`,
       );
     }
+  }
+});
+
+test("the server has the flags of the three versions, four of its own, and no others", () => {
+  const names = (Object.keys(SERVER_FLAGS) as FlagName[]).filter((name) => flagDescription(name).kind !== "ignored");
+  assert.deepEqual(names.sort(), [...ETCD_FLAGS.flatMap(([, each]) => each), ...OF_WALNUT].sort());
+});
+
+test("the version decides which flags are deprecated, and the defaults of the flags for v2", () => {
+  const warned = (version: EtcdVersion, ...args: string[]): string[] =>
+    [...warningsOfSettings(given(...args), "flags"), ...warningsOfVersion(given(...args), version)].map(
+      ({ message }) => message,
+    );
+  const former = ["--experimental-corrupt-check-time=1h", "--experimental-initial-corrupt-check", "--max-snapshots=3"];
+  const noEffect = "setting has no effect";
+  const deprecated = "--v2-deprecation is deprecated and scheduled for removal in v3.8.";
+  assert.deepEqual(warned("3.5", ...former, "--v2-deprecation=not-yet", "--discovery-fallback=proxy"), []);
+  assert.deepEqual(warned("3.5", "--v2-deprecation=write-only", "--discovery-fallback=exit"), [noEffect, noEffect]);
+  for (const version of ["3.6", "3.7"] as const) {
+    assert.deepEqual(warned(version, "--corrupt-check-time=1h", "--discovery-fallback=exit"), []);
+    assert.deepEqual(warned(version, "--v2-deprecation=write-only"), [deprecated]);
+    assert.deepEqual(warned(version, "--v2-deprecation=write-only-skip-check"), [deprecated, noEffect]);
+    assert.deepEqual(warned(version, ...former), [
+      "--experimental-corrupt-check-time is deprecated in v3.6 and will be decommissioned in v3.7. Use '--corrupt-check-time' instead.",
+      "--experimental-initial-corrupt-check is deprecated in v3.6 and will be decommissioned in v3.7. Use '--feature-gates=InitialCorruptCheck=true' instead.",
+      "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.",
+    ]);
   }
 });
 

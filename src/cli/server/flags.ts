@@ -2,7 +2,8 @@
  * The server's flags by name. A flag that has no effect here is accepted with any value that etcd accepts, so that an etcd's command line starts
  * a member; where the value asks for something, a warning in the log says that it has no effect, and what to use instead.
  */
-import { SERVER_FLAGS, type FlagDescription } from "./flag-table.js";
+import type { FlagDescription } from "./flag-description.js";
+import { SERVER_FLAGS } from "./flag-table.js";
 import { parseDuration } from "./go-values.js";
 
 export { SERVER_FLAGS } from "./flag-table.js";
@@ -13,7 +14,7 @@ export type FlagName = keyof typeof SERVER_FLAGS;
 /** What is known of a flag. */
 export const flagDescription = (name: FlagName): FlagDescription => SERVER_FLAGS[name];
 
-/** Whether etcd 3.5 has a flag of this name. */
+/** Whether the server has a flag of this name. */
 export function isFlagName(name: string): name is FlagName {
   return Object.hasOwn(SERVER_FLAGS, name);
 }
@@ -22,8 +23,12 @@ export function isFlagName(name: string): name is FlagName {
 export const variableOf = (name: FlagName): string => `ETCD_${name.toUpperCase().replaceAll("-", "_")}`;
 
 /** Why a canonical value has no effect; undefined where it has one, or where it is the default. */
-export function ignoredReason(name: FlagName, value: string): string | undefined {
-  const { kind, default: usual, noEffect } = flagDescription(name);
+export function ignoredReason(
+  name: FlagName,
+  value: string,
+  usual = flagDescription(name).default,
+): string | undefined {
+  const { kind, noEffect } = flagDescription(name);
   if (kind === "ignored") return noEffect;
   const isUsual = value === usual || (kind === "duration" && parseDuration(value) === parseDuration(usual));
   return isUsual ? undefined : noEffect;

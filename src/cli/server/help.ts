@@ -1,7 +1,8 @@
 /** The text of `walnut --help`: the commands, then the flags of the server by subject. */
 import { commandNames } from "../commands/command-names.js";
 import { describeCommand } from "../commands/descriptions.js";
-import { FLAG_GROUPS, IGNORED_FLAGS, type FlagDescription } from "./flag-table.js";
+import type { FlagDescription } from "./flag-description.js";
+import { FLAG_GROUPS, IGNORED_FLAGS } from "./flag-table.js";
 
 const WIDTH_DEFAULT = 80;
 /** Where the text beside a name begins. A longer name has a line of its own. */

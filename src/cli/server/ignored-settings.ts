@@ -1,25 +1,65 @@
-/** Settings that have no effect here: the warnings in the log, and the two that a new member must not start with. */
+/** Settings that are deprecated or have no effect here: the warnings in the log, and the two that a new member must not start with. */
+import { FLAG_BEHAVIOURS, type EtcdVersion } from "../../versions/index.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { warningsOfCompaction } from "./compaction-settings.js";
-import { flagDescription, ignoredReason } from "./flags.js";
+import { gateSettingsWithoutEffect } from "./feature-gates.js";
+import { flagDescription, ignoredReason, type FlagName } from "./flags.js";
+import { givenGates } from "./former-names.js";
 
-/** The warnings for all settings. @param source for a configuration file etcd does not warn of deprecated flags */
+/** Flags without effect whose default depends on the version, with their field in `FlagBehaviour`. */
+const DEFAULTS_BY_VERSION: ReadonlyMap<FlagName, "v2Deprecation" | "discoveryFallback"> = new Map([
+  ["v2-deprecation", "v2Deprecation"],
+  ["discovery-fallback", "discoveryFallback"],
+]);
+
+/** The warnings that are the same for all versions. @param source for a configuration file etcd does not warn of deprecated flags */
 export function warningsOfSettings(given: GivenFlags, source: "flags" | "file"): readonly Warning[] {
   const names = [...given.keys()];
   const deprecated = source === "file" ? [] : names.filter((name) => flagDescription(name).isDeprecated);
-  const withoutEffect = names.flatMap((name) => {
-    const value = given.get(name)!;
-    const reason = ignoredReason(name, value);
-    return reason === undefined ? [] : [{ message: "setting has no effect", fields: { name, value, reason } }];
-  });
+  const withoutEffect = names.filter((name) => !DEFAULTS_BY_VERSION.has(name));
   return [
     ...deprecated.map((name) => ({
       message: `--${name} is deprecated in 3.5 and will be decommissioned in 3.6.`,
       fields: {},
     })),
-    ...withoutEffect,
+    ...withoutEffect.flatMap((name) => warningOfIgnored(given, name)),
+    ...gateSettingsWithoutEffect(givenGates(given)).map(({ value, reason }) =>
+      noEffect("feature-gates", value, reason),
+    ),
     ...warningsOfCompaction(given),
   ];
+}
+
+/** The warnings that depend on the member's version, which is known only when it has started. */
+export function warningsOfVersion(given: GivenFlags, version: EtcdVersion): readonly Warning[] {
+  const behaviour = FLAG_BEHAVIOURS[version];
+  const deprecations = [...given].flatMap(([name, value]) => {
+    const successor = behaviour.warnsOfFormerNames ? successorOf(name, value) : undefined;
+    if (successor === undefined) return behaviour.deprecations[name] ?? [];
+    return `--${name} is deprecated in v3.6 and will be decommissioned in v3.7. Use '--${successor}' instead.`;
+  });
+  return [
+    ...deprecations.map((message) => ({ message, fields: {} })),
+    ...[...DEFAULTS_BY_VERSION].flatMap(([name, field]) => warningOfIgnored(given, name, behaviour[field])),
+  ];
+}
+
+/** What replaces an `experimental-` flag; undefined for other flags. */
+function successorOf(name: FlagName, value: string): string | undefined {
+  const { renamedTo, gate } = flagDescription(name);
+  return gate === undefined ? renamedTo : `feature-gates=${gate}=${value}`;
+}
+
+/** @param usual the default, if it is not that of the table */
+function warningOfIgnored(given: GivenFlags, name: FlagName, usual?: string): Warning[] {
+  const value = given.get(name);
+  if (value === undefined) return [];
+  const reason = ignoredReason(name, value, usual);
+  return reason === undefined ? [] : [noEffect(name, value, reason)];
+}
+
+function noEffect(name: FlagName, value: string, reason: string): Warning {
+  return { message: "setting has no effect", fields: { name, value, reason } };
 }
 
 /**

@@ -1,9 +1,8 @@
 /** Runs a server in this process, until a signal or a failure ends it. */
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import type { Walnut } from "../../embed/index.js";
-import { NEW_CLUSTER_VERSION, SERVERS } from "../../versions/index.js";
+import { SERVERS } from "../../versions/index.js";
 import type { Log } from "../../platform/log.js";
 import { nodeLog } from "../../platform/node/log.js";
 import { lowerRuntimeThreads } from "../../platform/node/runtime-threads.js";
@@ -14,11 +13,11 @@ import { rawEnvironment } from "../raw-text.js";
 import { BootProgressBar } from "./boot-progress-bar.js";
 import { ArgumentError, parseEnvironment, type CommandLine, type GivenFlags, type Warning } from "./arguments.js";
 import { decodeConfigText } from "./config-text.js";
-import { discoverCluster } from "./discover-srv.js";
+import { withDiscoveredCluster } from "./discovery/discovered-cluster.js";
 import { EXIT_BUG, exitCodeOfFailure, exitCodeOfFailedStart, wasRemoved } from "./exit-codes.js";
 import { Reporter } from "./reporter.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
-import { rejectNewMember, warningsOfSettings } from "./ignored-settings.js";
+import { warningsOfSettings, warningsOfVersion } from "./ignored-settings.js";
 
 /** Collects the flags from the command line and the environment, or all of them from a configuration file. */
 export async function gatherFlags(
@@ -67,8 +66,10 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   reporter.useLog(log, settings.log.outputs);
   logWarningsOfNode(log);
   for (const { message, fields } of warnings) log.warn(message, fields);
+  const { emulate } = settings.member;
   log.info("starting an etcd server", {
-    "etcd-version": SERVERS[settings.member.emulate ?? NEW_CLUSTER_VERSION].release,
+    // Without the setting the cluster decides, and the member logs its version when it has read the data directory.
+    ...(emulate === undefined ? {} : { "etcd-version": SERVERS[emulate].release }),
     "node-version": process.version,
     name: settings.member.name,
     "data-dir": settings.member.dataDir,
@@ -106,6 +107,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
       log: { custom: log },
       processMetrics: true,
       extensiveMetrics: settings.extensiveMetrics,
+      slowCallMs: settings.slowCallMs,
       enablePprof: settings.enablePprof,
       unsafeNoFsync: settings.unsafeNoFsync,
       stopServiceOnDefragmentation: settings.stopServiceOnDefragmentation,
@@ -116,6 +118,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   } finally {
     bar.close();
   }
+  for (const { message, fields } of warningsOfVersion(given, walnut.member.serverVersion())) log.warn(message, fields);
   reporter.ready(walnut.clientUrls, settings.member.dataDir);
   stopOnSignals(walnut, log);
   await notifyReady(log);
@@ -132,30 +135,6 @@ async function notifyReady(log: Log): Promise<void> {
   } catch (error) {
     log.error("failed to notify systemd for readiness", { error: describeError(error) });
   }
-}
-
-/** Finds a new member's cluster by DNS. A member that has a log reads it from there. @throws ArgumentError as `discoverCluster` and `rejectNewMember` */
-async function withDiscoveredCluster(
-  { member, peerTls, discovery }: ServerSettings,
-  given: GivenFlags,
-  log: Log,
-): Promise<Pick<ServerSettings, "member" | "peerTls">> {
-  const walDir = member.walDir ?? join(member.dataDir, "member", "wal");
-  if (existsSync(walDir)) return { member, peerTls };
-  rejectNewMember(given);
-  if (discovery === undefined) return { member, peerTls };
-  const { name, initialAdvertisePeerUrls: peerUrls } = member;
-  const initialCluster = await discoverCluster(discovery, { name, peerUrls }, log);
-  // The URLs as DNS names them, since the other members know this one by them.
-  const named = initialCluster.get(name) ?? [];
-  const initialAdvertisePeerUrls = named.length === peerUrls.length ? named : peerUrls;
-  // As in etcd: DNS can name any host, so without the cluster's own CA the members' certificates must be valid for the domain.
-  const checksDomain =
-    peerTls?.trustedCaFile === undefined && [...initialCluster.values()].flat().some((url) => url.startsWith("https:"));
-  return {
-    member: { ...member, initialCluster, initialAdvertisePeerUrls },
-    peerTls: checksDomain ? { ...peerTls, serverName: discovery.domain } : peerTls,
-  };
 }
 
 /** @throws ArgumentError for a file that cannot be written */

@@ -418,6 +418,7 @@ test("an unknown word is rejected with the accepted ones", () => {
   rejects(["--log-format=bad"], /neither json nor console/);
   assert.equal(settings("--log-level=DEBUG").log.level, "debug");
   assert.equal(settings("--log-level=").log.level, "info");
+  assert.equal(settings("--log-format=").log.format, "json");
   for (const level of ["panic", "fatal", "dpanic"]) assert.equal(settings(`--log-level=${level}`).log.level, "error");
 });
 

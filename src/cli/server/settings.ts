@@ -14,6 +14,8 @@ import { ArgumentError, type GivenFlags } from "./arguments.js";
 import { autoCompactionOf } from "./compaction-settings.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
+import { discoveryServiceOf, srvDiscoveryOf, type DiscoveryService } from "./discovery/settings.js";
+import { featureGatesOf, nameAsGiven, withCurrentNames } from "./former-names.js";
 import { parseDuration } from "./go-values.js";
 import { logOutputsOf, logRotationOf } from "./log-settings.js";
 import { faultInBinding, faultInAdvertising, faultInUrl, splitUrls } from "./urls.js";
@@ -34,6 +36,9 @@ export interface ServerSettings {
   readonly auth: CredentialsOptions;
   /** How the members of a new cluster are found by DNS; undefined where the flags list them. */
   readonly discovery: SrvDiscovery | undefined;
+  /** Where the members of a new cluster register; undefined without a discovery service. */
+  readonly discoveryService: DiscoveryService | undefined;
+  readonly slowCallMs: number;
   readonly extensiveMetrics: boolean;
   readonly http: ClientHttpOptions;
   readonly enablePprof: boolean;
@@ -48,7 +53,9 @@ export interface ServerSettings {
 }
 
 /** @throws ArgumentError that names the flag and the values that it accepts */
-export function settingsOf(given: GivenFlags): ServerSettings {
+export function settingsOf(asGiven: GivenFlags): ServerSettings {
+  const given = withCurrentNames(asGiven);
+  const gates = featureGatesOf(given);
   const text = (name: FlagName): string => given.get(name) ?? flagDescription(name).default;
   // Larger limits are reduced to the largest exact whole number.
   const number = (name: FlagName): number =>
@@ -71,11 +78,12 @@ export function settingsOf(given: GivenFlags): ServerSettings {
   }
   if (text("logger") !== "zap")
     throw new ArgumentError("FLAG_INVALID", `--logger: "${text("logger")}" is not supported, only "zap" is`);
-  const samples = number("experimental-distributed-tracing-sampling-rate");
-  if (toggle("experimental-enable-distributed-tracing") && (samples < 0 || samples > SAMPLES_MAX)) {
-    const detail = `--experimental-distributed-tracing-sampling-rate: ${samples} is not between 0 and ${SAMPLES_MAX}`;
+  const samples = number("distributed-tracing-sampling-rate");
+  if (toggle("enable-distributed-tracing") && (samples < 0 || samples > SAMPLES_MAX)) {
+    const detail = `--${nameAsGiven(asGiven, "distributed-tracing-sampling-rate")}: ${samples} is not between 0 and ${SAMPLES_MAX}`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
+  const discoveryService = discoveryServiceOf(given);
   const defaults = defaultOptions(dataDir);
   return {
     member: {
@@ -86,17 +94,16 @@ export function settingsOf(given: GivenFlags): ServerSettings {
       walDir: text("wal-dir") === "" ? undefined : resolve(text("wal-dir")),
       initialAdvertisePeerUrls: peerUrls,
       advertiseClientUrls: urls("advertise-client-urls", "advertise"),
-      initialCluster: given.has("initial-cluster")
-        ? parseInitialCluster(text("initial-cluster"))
-        : usualCluster(name, peerUrls),
+      initialCluster:
+        discoveryService === undefined ? listedCluster(given, name, peerUrls) : new Map([[name, peerUrls]]),
       initialClusterState: text("initial-cluster-state") === "existing" ? "existing" : "new",
-      initialClusterToken: text("initial-cluster-token"),
+      initialClusterToken: discoveryService?.token ?? text("initial-cluster-token"),
       forceNewCluster: toggle("force-new-cluster"),
       heartbeatMs: number("heartbeat-interval"),
       electionMs: number("election-timeout"),
       preVote: toggle("pre-vote"),
       snapshotCount: number("snapshot-count") === 0 ? defaults.snapshotCount : number("snapshot-count"),
-      catchUpEntries: number("experimental-snapshot-catchup-entries"),
+      catchUpEntries: number("snapshot-catchup-entries"),
       snapshotsKept: number("max-snapshots"),
       segmentsKept: number("max-wals"),
       quotaBytes: number("quota-backend-bytes"),
@@ -105,23 +112,24 @@ export function settingsOf(given: GivenFlags): ServerSettings {
       batchIntervalMs: positive(parseDuration(text("backend-batch-interval"))) ?? defaults.batchIntervalMs,
       batchWritesMax: positive(number("backend-batch-limit")) ?? defaults.batchWritesMax,
       autoCompaction: autoCompactionOf(text("auto-compaction-mode"), text("auto-compaction-retention")),
-      compactionBatchMax: positive(number("experimental-compaction-batch-limit")) ?? defaults.compactionBatchMax,
-      compactionPauseMs: Math.max(0, duration("experimental-compaction-sleep-interval")) || defaults.compactionPauseMs,
+      compactionBatchMax: positive(number("compaction-batch-limit")) ?? defaults.compactionBatchMax,
+      compactionPauseMs: Math.max(0, duration("compaction-sleep-interval")) || defaults.compactionPauseMs,
       strictReconfigCheck: toggle("strict-reconfig-check"),
       initialElectionTickAdvance: toggle("initial-election-tick-advance"),
-      initialCorruptCheck: toggle("experimental-initial-corrupt-check"),
-      leaseCheckpoint: toggle("experimental-enable-lease-checkpoint"),
-      leaseCheckpointPersist: toggle("experimental-enable-lease-checkpoint-persist"),
+      initialCorruptCheck: gates.InitialCorruptCheck,
+      leaseCheckpoint: gates.LeaseCheckpoint,
+      leaseCheckpointPersist: gates.LeaseCheckpointPersist,
       leaseRevocationsPerSecond: number("lease-revoke-rate"),
-      corruptCheckMs: Math.max(0, duration("experimental-corrupt-check-time")),
-      bootDefragmentBytes: number("experimental-bootstrap-defrag-threshold-megabytes") * 1024 * 1024,
+      corruptCheckMs: Math.max(0, duration("corrupt-check-time")),
+      bootDefragmentBytes: number("bootstrap-defrag-threshold-megabytes") * 1024 * 1024,
       compactHashCheckMs: compactHashCheckOf(
-        toggle("experimental-compact-hash-check-enabled"),
-        duration("experimental-compact-hash-check-time"),
+        gates.CompactHashCheck,
+        duration("compact-hash-check-time"),
+        nameAsGiven(asGiven, "compact-hash-check-time"),
       ),
-      downgradeCheckMs: Math.max(0, duration("experimental-downgrade-check-time")),
-      slowApplyMs: duration("experimental-warning-apply-duration"),
-      watchProgressMs: positive(duration("experimental-watch-progress-notify-interval")) ?? defaults.watchProgressMs,
+      downgradeCheckMs: Math.max(0, duration("downgrade-check-time")),
+      slowApplyMs: duration("warning-apply-duration"),
+      watchProgressMs: positive(duration("watch-progress-notify-interval")) ?? defaults.watchProgressMs,
       syncOnLoop: true, // this process is the member and nothing else
     },
     listenClientUrls: urls("listen-client-urls", "listen"),
@@ -145,10 +153,12 @@ export function settingsOf(given: GivenFlags): ServerSettings {
       authTokenTtlSeconds: number("auth-token-ttl"),
       bcryptCost: number("bcrypt-cost"),
     },
-    discovery: discoveryOf(given),
+    discovery: srvDiscoveryOf(given),
+    discoveryService,
+    slowCallMs: duration("warning-unary-request-duration"),
     enablePprof: toggle("enable-pprof"),
     unsafeNoFsync: toggle("unsafe-no-fsync"),
-    stopServiceOnDefragmentation: toggle("experimental-stop-grpc-service-on-defrag"),
+    stopServiceOnDefragmentation: gates.StopGRPCServiceOnDefrag,
     extensiveMetrics: text("metrics") === "extensive",
     http: {
       gateway: toggle("enable-grpc-gateway"),
@@ -167,22 +177,10 @@ export function settingsOf(given: GivenFlags): ServerSettings {
   };
 }
 
-/** @throws ArgumentError where the members are listed, too */
-function discoveryOf(given: GivenFlags): SrvDiscovery | undefined {
-  const domain = given.get("discovery-srv") ?? "";
-  if (domain === "") return undefined;
-  if ((given.get("initial-cluster") ?? "") !== "") {
-    const detail =
-      'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery" or "discovery-srv"';
-    throw new ArgumentError("FLAG_INVALID", detail);
-  }
-  return { domain, serviceName: given.get("discovery-srv-name") ?? "" };
-}
-
 /** etcd rejects an interval of 0 even where the check is disabled. */
-function compactHashCheckOf(enabled: boolean, intervalMs: number): number {
+function compactHashCheckOf(enabled: boolean, intervalMs: number, flag: FlagName): number {
   if (intervalMs <= 0) {
-    const detail = `--experimental-compact-hash-check-time must be >0 (set to ${formatDuration(intervalMs)})`;
+    const detail = `--${flag} must be >0 (set to ${formatDuration(intervalMs)})`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
   return enabled ? intervalMs : 0;
@@ -269,7 +267,7 @@ function peerTlsOf(text: Text, given: GivenFlags): PeerTls | undefined {
     crlFile: fileOf(text, "peer-crl-file"),
     allowedCommonNames: listOf(given, "peer-cert-allowed-cn"),
     allowedHostnames: listOf(given, "peer-cert-allowed-hostname"),
-    anyClientAddress: text("experimental-peer-skip-client-san-verification") === "true",
+    anyClientAddress: text("peer-skip-client-san-verification") === "true",
     auto: text("peer-auto-tls") === "true",
     ...commonTlsOf(text, given),
   };
@@ -305,6 +303,7 @@ function levelOf(given: string): ServerSettings["log"]["level"] {
 }
 
 function formatOf(format: string): ServerSettings["log"]["format"] {
+  if (format === "") return "json";
   if (format === "json" || format === "console") return format;
   throw new ArgumentError("FLAG_INVALID", `--log-format: "${format}" is neither json nor console`);
 }
@@ -327,8 +326,10 @@ function parseUrls(text: string, flag: FlagName, use: UrlUse): string[] {
   return [...new Set(urls)];
 }
 
-/** etcd's default: this member alone. Its own peer URLs are used only where it has a name other than the default. */
-function usualCluster(name: string, peerUrls: readonly string[]): Map<string, readonly string[]> {
+/** By default this member alone. As in etcd, its own peer URLs are used only where it has a name other than the default. */
+function listedCluster(given: GivenFlags, name: string, peerUrls: readonly string[]): Map<string, readonly string[]> {
+  const listed = given.get("initial-cluster");
+  if (listed !== undefined) return parseInitialCluster(listed);
   const usual = flagDescription("name").default;
   return name === usual ? new Map([[usual, [PEER_URL_DEFAULT]]]) : new Map([[name, peerUrls]]);
 }

@@ -1,0 +1,77 @@
+/** Finds the cluster of a new member by a discovery service or by DNS. A member that has a log reads its cluster from there. */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { Log } from "../../../platform/log.js";
+import { checkOptions, type MemberOptions } from "../../../server/options.js";
+import type { GivenFlags } from "../arguments.js";
+import { discoverCluster, type SrvDiscovery } from "../discover-srv.js";
+import { rejectNewMember } from "../ignored-settings.js";
+import type { ServerSettings } from "../settings.js";
+import type { DiscoveryService } from "./settings.js";
+
+type ClusterSettings = Pick<ServerSettings, "member" | "peerTls">;
+
+/** @throws DiscoveryError, MemberError; ArgumentError as `discoverCluster` and `rejectNewMember` */
+export async function withDiscoveredCluster(
+  settings: ServerSettings,
+  given: GivenFlags,
+  log: Log,
+): Promise<ClusterSettings> {
+  const { member, peerTls, discovery, discoveryService } = settings;
+  const walDir = member.walDir ?? join(member.dataDir, "member", "wal");
+  if (mayHaveLog(walDir)) {
+    if (discoveryService !== undefined) {
+      log.warn("discovery token is ignored since cluster already initialized; valid logs are found", {
+        "wal-dir": walDir,
+      });
+    }
+    return { member, peerTls };
+  }
+  rejectNewMember(given);
+  if (discovery !== undefined) return foundByDns(discovery, settings, log);
+  // As in etcd, the service only forms new clusters.
+  if (discoveryService === undefined || member.initialClusterState === "existing") return { member, peerTls };
+  return { member: await foundByService(discoveryService, member, log), peerTls };
+}
+
+/** An empty folder is no log: `--wal-dir` is often the mount point of a disk. */
+function mayHaveLog(walDir: string): boolean {
+  try {
+    return readdirSync(walDir).some((name) => name.endsWith(".wal"));
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ENOENT"; // the member reports other errors when it starts
+  }
+}
+
+async function foundByService(service: DiscoveryService, member: MemberOptions, log: Log): Promise<MemberOptions> {
+  checkOptions(member); // a member that cannot start must not take a place in the cluster
+  log.info("Bootstrapping cluster using v3 discovery.");
+  const { discoverByService } = await import("./service-client.js");
+  const initialCluster = await discoverByService(
+    service,
+    { name: member.name, peerUrls: member.initialAdvertisePeerUrls },
+    log,
+  );
+  const pairs = [...initialCluster].flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
+  log.info("discovery joined cluster successfully", { cluster: pairs.join(",") });
+  return { ...member, initialCluster };
+}
+
+async function foundByDns(
+  discovery: SrvDiscovery,
+  { member, peerTls }: ClusterSettings,
+  log: Log,
+): Promise<ClusterSettings> {
+  const { name, initialAdvertisePeerUrls: peerUrls } = member;
+  const initialCluster = await discoverCluster(discovery, { name, peerUrls }, log);
+  // The URLs as DNS names them, since the other members know this one by them.
+  const named = initialCluster.get(name) ?? [];
+  const initialAdvertisePeerUrls = named.length === peerUrls.length ? named : peerUrls;
+  // As in etcd: DNS can name any host, so without the cluster's own CA the members' certificates must be valid for the domain.
+  const checksDomain =
+    peerTls?.trustedCaFile === undefined && [...initialCluster.values()].flat().some((url) => url.startsWith("https:"));
+  return {
+    member: { ...member, initialCluster, initialAdvertisePeerUrls },
+    peerTls: checksDomain ? { ...peerTls, serverName: discovery.domain } : peerTls,
+  };
+}

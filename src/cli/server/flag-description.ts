@@ -1,0 +1,43 @@
+/** What the tables of the server's flags say about a flag. */
+import type { GateName } from "./feature-gates.js";
+
+/** A row of the tables. */
+export interface FlagDescription {
+  /** A `number` is 0 or more, an `integer` may be negative; `origins` are URLs or `*`; `gates` are `NAME=BOOLEAN` pairs; `ignored` is a flag of old releases, whose value is not read. */
+  readonly kind:
+    "text" | "number" | "integer" | "boolean" | "duration" | "urls" | "origins" | "list" | "gates" | "ignored";
+  /** As etcd's help shows it; empty where there is none. */
+  readonly default: string;
+  /** What the flag does; undefined for a flag that has no effect here. */
+  readonly help?: string;
+  /** What a number counts, such as `ms`. Durations carry their own unit. */
+  readonly unit?: string;
+  /** The only values that are accepted. */
+  readonly choices?: readonly string[];
+  /** Whether several of the choices may be given, separated by commas. */
+  readonly isSeveral?: true;
+  /** The largest number, where it is not that of 64 bits. */
+  readonly max?: number;
+  /** Why another value than the default has no effect, and what to use instead. Undefined where no user can notice the difference. */
+  readonly noEffect?: string;
+  /** Whether etcd 3.5 warns that the flag is removed in 3.6. */
+  readonly isDeprecated?: true;
+  /** The name that this flag has from etcd 3.6 on. Both names are one setting. */
+  readonly renamedTo?: string;
+  /** The feature gate that replaces this flag from etcd 3.6 on. */
+  readonly gate?: GateName;
+}
+
+/** Flags by name. */
+export type Flags = Readonly<Record<string, FlagDescription>>;
+
+/** The same flags with the prefix `experimental-`, which etcd 3.6 has dropped. */
+export function formerNamesOf<Name extends string>(
+  flags: Readonly<Record<Name, FlagDescription>>,
+): Readonly<Record<`experimental-${Name}`, FlagDescription>> {
+  const entries = Object.entries<FlagDescription>(flags).map(([name, flag]) => {
+    const help = flag.help === undefined ? {} : { help: `Same as --${name}.` };
+    return [`experimental-${name}`, { ...flag, ...help, renamedTo: name }] as const;
+  });
+  return Object.fromEntries<FlagDescription>(entries) as Record<`experimental-${Name}`, FlagDescription>;
+}

@@ -518,3 +518,43 @@ test("the number of client version labels is limited; further versions are count
   const sum = lines.reduce((total, line) => total + Number(line.slice(line.lastIndexOf(" "))), 0);
   assert.equal(sum, 100, "every call is counted");
 });
+
+test("a change of the version changes the next answers of a running member", async (t) => {
+  const { member, failure, get } = await callFixture(t);
+  const answers = async (): Promise<string[]> => {
+    member.learner = true;
+    const ofLearner = await failure("/etcdserverpb.KV/Put", put("a"));
+    member.learner = false;
+    member.failWith = new RequestError("SERVER_NO_CLUSTER_VERSION", "not decided");
+    const undecided = await failure("/etcdserverpb.KV/Put", put("a"));
+    const [, error] = await get("/v3/kv/put", { method: "POST", body: "{}" });
+    const [, metrics] = await get("/metrics");
+    return [ofLearner, undecided, error, `gate: ${metrics.includes("FastLeaseKeepAlive")}`];
+  };
+  const before = await answers();
+  assert.deepEqual(before, [
+    "14 etcdserver: rpc not supported for learner",
+    "14 etcdserver: cluster version not found during downgrade",
+    '{"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}',
+    "gate: false",
+  ]);
+  member.emulated = "3.7";
+  assert.deepEqual(await answers(), [
+    "9 etcdserver: rpc not supported for learner",
+    "9 etcdserver: cluster version not found during downgrade",
+    '{"code":3,"message":"etcdserver: key is not provided"}',
+    "gate: true",
+  ]);
+  member.emulated = "3.5";
+  assert.deepEqual(await answers(), before);
+  // In a cluster of 3.5, `db` has no storage version, whichever version the member is.
+  member.emulated = "3.6";
+  assert.doesNotMatch((await get("/v3/maintenance/snapshot", { method: "POST" }))[1], /"version"/);
+});
+
+test("a feature gate is shown with the value of its option", async () => {
+  const metrics = new PrometheusMetrics({ processFigures: false, features: { compactHashCheckMs: 60_000 } });
+  const { text } = await metrics.exposition("3.6");
+  assert.match(text, /^etcd_server_feature_enabled\{name="CompactHashCheck",stage="ALPHA"\} 1$/m);
+  assert.match(text, /^etcd_server_feature_enabled\{name="LeaseCheckpoint",stage="ALPHA"\} 0$/m);
+});

@@ -4,9 +4,12 @@ import { inspect } from "node:util";
 import fc from "fast-check";
 import { Compare, DeleteRangeRequest, PutRequest, RangeRequest, type RequestOp, TxnRequest } from "../proto/index.js";
 import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_internal.js";
+import { ANSWERS } from "../versions/index.js";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./checks.js";
 import { ApiError } from "./errors.js";
 import { decodeRequest } from "./request-handling.js";
+
+const RULES = ANSWERS["3.5"];
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 const put = (key: string): RequestOp => ({
@@ -32,12 +35,12 @@ function verdict(check: () => void): string {
   }
 }
 const txnVerdict = (success: RequestOp[], failure: RequestOp[] = []): string =>
-  verdict(() => checkTxn({ compare: [], success, failure }, 128));
+  verdict(() => checkTxn({ compare: [], success, failure }, 128, RULES));
 
 test("an empty key is rejected in every request, before any other error", () => {
   const value = bytes("v");
   assert.equal(
-    verdict(() => checkRange(RangeRequest.create({ rangeEnd: value }))),
+    verdict(() => checkRange(RangeRequest.create({ rangeEnd: value }), RULES)),
     "API_EMPTY_KEY",
   );
   assert.equal(
@@ -50,7 +53,7 @@ test("an empty key is rejected in every request, before any other error", () => 
   );
   const compare = [Compare.create()];
   assert.equal(
-    verdict(() => checkTxn(TxnRequest.create({ compare }), 128)),
+    verdict(() => checkTxn(TxnRequest.create({ compare }), 128, RULES)),
     "API_EMPTY_KEY",
   );
   assert.equal(txnVerdict([get("a"), put("")]), "API_EMPTY_KEY");
@@ -70,7 +73,7 @@ test("a put with ignore_value or ignore_lease must not have one", () => {
 test("an unknown sort target is rejected; an unknown sort order is accepted, as in etcd", () => {
   const key = bytes("k");
   const check = (sortOrder: number, sortTarget: number): string =>
-    verdict(() => checkRange({ ...RangeRequest.create({ key }), sortOrder, sortTarget } as RangeRequest));
+    verdict(() => checkRange({ ...RangeRequest.create({ key }), sortOrder, sortTarget } as RangeRequest, RULES));
   for (const order of [-1, 0, 1, 2, 3]) for (const target of [0, 1, 2, 3, 4]) assert.equal(check(order, target), "ok");
   for (const target of [-1, 5]) assert.equal(check(0, target), "API_INVALID_SORT");
 });
@@ -82,7 +85,7 @@ test("the longest list of operations counts; a nested transaction gets what its 
   assert.equal(txnVerdict([], many(129)), "API_TOO_MANY_OPERATIONS");
   const compare = Array.from({ length: 129 }, () => Compare.create({ key: bytes("k") }));
   assert.equal(
-    verdict(() => checkTxn(TxnRequest.create({ compare }), 128)),
+    verdict(() => checkTxn(TxnRequest.create({ compare }), 128, RULES)),
     "API_TOO_MANY_OPERATIONS",
   );
   assert.equal(txnVerdict([txn(many(127))]), "ok");
@@ -100,7 +103,9 @@ test("transactions can be nested as deep as every member can apply them; deeper 
     return request;
   };
   const sent = (levels: number, operationsMax: number): string =>
-    verdict(() => checkTxn(decodeRequest(TxnRequest, TxnRequest.encode(nested(levels)).finish()), operationsMax));
+    verdict(() =>
+      checkTxn(decodeRequest(TxnRequest, TxnRequest.encode(nested(levels)).finish()), operationsMax, RULES),
+    );
   assert.deepEqual([sent(128, 128), sent(129, 128)], ["ok", "API_TOO_MANY_OPERATIONS"]);
   assert.deepEqual([sent(500, 10_000), sent(501, 10_000)], ["ok", "API_TOO_MANY_OPERATIONS"]);
   assert.deepEqual([sent(1_000, 128), sent(1_000, 10_000)], ["API_TOO_MANY_OPERATIONS", "API_TOO_MANY_OPERATIONS"]);

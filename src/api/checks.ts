@@ -19,20 +19,26 @@ import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
 } from "../proto/generated/etcdserverpb/maintenance.js";
+import type { AnswerBehaviour } from "../versions/index.js";
 import { ApiError } from "./errors.js";
 
-export function checkRange(request: RangeRequest): void {
+/** The checks that differ by version. */
+export type CheckRules = Pick<AnswerBehaviour, "rejectsUnknownSortOrder">;
+
+export function checkRange(request: RangeRequest, rules: CheckRules): void {
   checkKey(request.key);
-  // An unknown order leaves the answer unsorted; an unknown target crashes etcd 3.5.
-  const { sortTarget } = request;
+  const { sortOrder, sortTarget } = request;
+  const isKnownOrder = sortOrder >= RangeRequest_SortOrder.NONE && sortOrder <= RangeRequest_SortOrder.DESCEND;
+  if (!isKnownOrder && rules.rejectsUnknownSortOrder) throw new ApiError("API_INVALID_SORT", `sort order ${sortOrder}`);
+  // An unknown target crashes etcd 3.5.
   if (sortTarget < RangeRequest_SortTarget.KEY || sortTarget > RangeRequest_SortTarget.VALUE) {
     throw new ApiError("API_INVALID_SORT", `sort target ${sortTarget}`);
   }
 }
 
 /** Rejects what etcd 3.7 rejects: sorted or filtered streams would need all pairs before the first part. */
-export function checkRangeStream(request: RangeRequest): void {
-  checkRange(request);
+export function checkRangeStream(request: RangeRequest, rules: CheckRules): void {
+  checkRange(request, rules);
   const { sortOrder, sortTarget } = request;
   const isKeyOrder = sortTarget === RangeRequest_SortTarget.KEY && sortOrder === RangeRequest_SortOrder.ASCEND;
   if (sortOrder !== RangeRequest_SortOrder.NONE && !isKeyOrder) {
@@ -52,7 +58,7 @@ export function checkPut(request: PutRequest): void {
   }
 }
 
-/** Rejects the activation of an alarm that nobody knows. Every member of etcd would panic when it applies it. */
+/** Rejects the activation of an alarm that nobody knows. Every member of etcd 3.5 would panic when it applies it. */
 export function checkAlarm({ action, alarm }: AlarmRequest): void {
   if (action === AlarmAction.ACTIVATE && (alarm < AlarmType.NONE || alarm > AlarmType.CORRUPT)) {
     throw new ApiError("API_UNKNOWN_ALARM", `alarm ${String(alarm)}`);
@@ -64,8 +70,8 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
 }
 
 /** @param operationsMax limit for each list; a nested transaction gets what its parent leaves */
-export function checkTxn(request: TxnRequest, operationsMax: number): void {
-  checkOperations(request, operationsMax, TXN_LEVELS_MAX);
+export function checkTxn(request: TxnRequest, operationsMax: number, rules: CheckRules): void {
+  checkOperations(request, operationsMax, TXN_LEVELS_MAX, rules);
   if (hasSeveral(request.success)) collectWrites(request.success);
   if (hasSeveral(request.failure)) collectWrites(request.failure);
 }
@@ -101,7 +107,7 @@ function checkKey(key: Uint8Array): void {
   if (key.length === 0) throw new ApiError("API_EMPTY_KEY", "the key is empty");
 }
 
-function checkOperations(request: TxnRequest, operationsMax: number, levelsMax: number): void {
+function checkOperations(request: TxnRequest, operationsMax: number, levelsMax: number, rules: CheckRules): void {
   const count = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (count > operationsMax) {
     throw new ApiError("API_TOO_MANY_OPERATIONS", `${count} operations, ${operationsMax} are allowed`);
@@ -109,15 +115,15 @@ function checkOperations(request: TxnRequest, operationsMax: number, levelsMax: 
   if (levelsMax === 0)
     throw new ApiError("API_TOO_MANY_OPERATIONS", `more than ${TXN_LEVELS_MAX} levels of nested transactions`);
   for (const comparison of request.compare) checkKey(comparison.key);
-  for (const operation of request.success) checkOperation(operation, operationsMax - count, levelsMax - 1);
-  for (const operation of request.failure) checkOperation(operation, operationsMax - count, levelsMax - 1);
+  for (const operation of request.success) checkOperation(operation, operationsMax - count, levelsMax - 1, rules);
+  for (const operation of request.failure) checkOperation(operation, operationsMax - count, levelsMax - 1, rules);
 }
 
-function checkOperation(operation: RequestOp, nestedMax: number, levelsMax: number): void {
+function checkOperation(operation: RequestOp, nestedMax: number, levelsMax: number, rules: CheckRules): void {
   const { request } = operation;
   switch (request?.$case) {
     case "requestRange":
-      checkRange(request.value);
+      checkRange(request.value, rules);
       return;
     case "requestPut":
       checkPut(request.value);
@@ -126,7 +132,7 @@ function checkOperation(operation: RequestOp, nestedMax: number, levelsMax: numb
       checkDeleteRange(request.value);
       return;
     case "requestTxn":
-      checkOperations(request.value, nestedMax, levelsMax);
+      checkOperations(request.value, nestedMax, levelsMax, rules);
       return;
     case undefined:
       throw new ApiError("KEY_NOT_FOUND", "empty operation");

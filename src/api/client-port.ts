@@ -18,9 +18,11 @@ import type { Clock } from "../platform/clock.js";
 import type { Address } from "../platform/network.js";
 import type { MemberService } from "../server/contract.js";
 import type { Metrics } from "../server/metrics.js";
+import type { AnswerBehaviour } from "../versions/index.js";
 import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./access-control.js";
-import { toClientError } from "./errors.js";
+import { type ClientError, clientErrorIn } from "./errors.js";
 import { createHttpTable, createMetricsTable, type HttpDependencies } from "./http.js";
+import { answersOf } from "./request-handling.js";
 import { createHandlers } from "./services.js";
 import type { ServingState } from "./serving-state.js";
 
@@ -92,7 +94,7 @@ export function serveClientPort(
     {
       clock,
       handlers,
-      mapError: toClientError,
+      mapError: errorMapper(dependencies),
       ...(http === undefined ? {} : { plain: http }),
       ...(observer === undefined ? {} : { observer }),
     },
@@ -107,13 +109,20 @@ export function serveMetricsPort(
   dependencies: ClientPortDependencies,
   secure: Secure = {},
 ): SharedPort {
-  const bodyBytesMax = messageBytesMax(dependencies);
+  const options = {
+    bodyBytesMax: messageBytesMax(dependencies),
+    redirectStatus: () => answersOf(dependencies.member).redirectStatus,
+  };
   const table = createMetricsTable(dependencies);
-  return serveHttp(port, dependencies, new HttpServer({ bodyBytesMax }, { clock: dependencies.clock, table }), secure);
+  return serveHttp(port, dependencies, new HttpServer(options, { clock: dependencies.clock, table }), secure);
 }
 
 const messageBytesMax = ({ member }: ClientPortDependencies): number =>
   member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
+
+function errorMapper({ member }: ClientPortDependencies): (thrown: unknown) => ClientError {
+  return (thrown) => clientErrorIn(answersOf(member), thrown);
+}
 
 /** HTTP for clients: version, health, metrics, and the gateway. */
 function httpServer(
@@ -124,8 +133,10 @@ function httpServer(
   const { clock, member, observer } = dependencies;
   const bytesMax = messageBytesMax(dependencies);
   const observed = observer === undefined ? {} : { observer };
+  const mapError = errorMapper(dependencies);
+  const answers = (): AnswerBehaviour => answersOf(member);
   const gateway = options.gateway
-    ? new Gateway({ messageBytesMax: bytesMax }, { clock, handlers, mapError: toClientError, ...observed })
+    ? new Gateway({ messageBytesMax: bytesMax, answers }, { clock, handlers, mapError, ...observed })
     : undefined;
   if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);
   const sockets = gateway && new GatewaySockets(gateway, clock);
@@ -133,6 +144,7 @@ function httpServer(
   return new HttpServer(
     {
       bodyBytesMax: bytesMax,
+      redirectStatus: () => answers().redirectStatus,
       gate: createGate(options, () => gateway !== undefined && member.access.usesCommonNames()),
       ...(sockets === undefined ? {} : { upgrade: (upgrade) => sockets.accept(upgrade) }),
     },
@@ -151,7 +163,7 @@ function serveHttp(
   if (secure.tls === undefined) return port.serve({ clock, http });
   const grpc = new GrpcServer(
     { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies) },
-    { clock, handlers: new Map(), mapError: toClientError, plain: http },
+    { clock, handlers: new Map(), mapError: errorMapper(dependencies), plain: http },
   );
   return port.serve({ clock, grpc, http, ...secure });
 }

@@ -23,6 +23,7 @@ import type { CallContext, MemberService } from "../server/contract.js";
 import { checkDeleteRange, checkTxn } from "./checks.js";
 import { toClientError } from "./errors.js";
 import {
+  answersOf,
   checkCall,
   type Codec,
   contextOf,
@@ -78,7 +79,7 @@ export function concurrencyHandlers(dependencies: ServiceDependencies): [string,
 function checkedRequests(member: MemberService): Requests {
   return {
     txn: async (request, context) => {
-      checkTxn(request, member.limits.txnOperationsMax);
+      checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
       return member.txn(request, context);
     },
     deleteRange: async (request, context) => {

@@ -1,11 +1,13 @@
 /**
  * Maps error codes of all modules to gRPC's status and etcd's text. Clients match on both, so the texts are exactly
- * those of etcd 3.5.
+ * those of etcd 3.5. `clientErrorIn` has the changes of later versions.
  *
  * An error without an entry is reported as UNKNOWN with its message, as in etcd; stack traces are never sent.
  */
+import type { WireError } from "../base/bytes.js";
 import { CodedError, InvariantError } from "../base/errors.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
+import type { AnswerBehaviour } from "../versions/index.js";
 
 export interface ClientError {
   readonly status: GrpcStatus;
@@ -31,7 +33,8 @@ export const CLIENT_ERRORS = {
   API_DUPLICATE_KEY: error(invalidArgument, "duplicate key given in txn request"),
   // The text of 3.6: 3.5 crashes on an unknown sort target.
   API_INVALID_SORT: error(invalidArgument, "invalid sort option"),
-  // etcd crashes on one that it does not know.
+  API_BAD_CLIENT_VERSION: error(invalidArgument, "invalid client api version"),
+  // etcd 3.5 crashes on one that it does not know.
   API_UNKNOWN_ALARM: error(invalidArgument, "unknown alarm"),
   // The texts of 3.7, without a prefix there, too.
   API_STREAM_SORTED: { status: GrpcStatus.unimplemented, text: "RangeStream does not support custom sort orders" },
@@ -139,9 +142,33 @@ export class ApiError extends CodedError<
   override readonly name = "ApiError";
 }
 
-/** Converts any error to the one that is sent to the client. */
+/** Bytes that are not a message. It is no `GrpcError`, which would be sent as it is: the text depends on the version. */
+export class MalformedRequest extends Error {
+  override readonly name = "MalformedRequest";
+  /** The text before the reason. */
+  readonly prefix: string;
+
+  constructor(prefix: string, cause: WireError) {
+    const why = cause.code === "WIRE_TRUNCATED" ? "unexpected EOF" : cause.detail;
+    super(`${prefix}: ${why}`, { cause });
+    this.prefix = prefix;
+  }
+}
+
+/** Converts any error to the one that a member of some version sends to the client. */
+export function clientErrorIn({ failedPreconditions, malformedReason }: AnswerBehaviour, thrown: unknown): ClientError {
+  const { status, text } = toClientError(thrown);
+  if (thrown instanceof MalformedRequest && malformedReason !== undefined) {
+    return { status, text: `${thrown.prefix}: ${malformedReason}` };
+  }
+  const isPrecondition = thrown instanceof CodedError && failedPreconditions.includes(String(thrown.code));
+  return { status: isPrecondition ? failedPrecondition : status, text };
+}
+
+/** Converts any error to the one that etcd 3.5 sends to the client. */
 export function toClientError(thrown: unknown): ClientError {
   if (thrown instanceof GrpcError) return thrown;
+  if (thrown instanceof MalformedRequest) return { status: GrpcStatus.internal, text: thrown.message };
   if (thrown instanceof CodedError) {
     const code = (thrown as CodedError<string>).code;
     const known = (CLIENT_ERRORS as Readonly<Record<string, ClientError>>)[code];

@@ -6,13 +6,14 @@ import { plainAnswer } from "../grpc/index.js";
 import { AlarmType, alarmTypeToJSON } from "../proto/generated/etcdserverpb/maintenance.js";
 import type { MemberService } from "../server/contract.js";
 import type { Metrics } from "../server/metrics.js";
+import type { EtcdVersion } from "../versions/index.js";
 import { toClientError } from "./errors.js";
 
 export interface HttpDependencies {
   readonly member: MemberService;
   readonly metrics: Metrics;
-  /** The metrics in Prometheus' text format. */
-  readonly exposition: () => Promise<{ readonly contentType: string; readonly text: string }>;
+  /** The metrics of a version of etcd, in Prometheus' text format. */
+  readonly exposition: (version: EtcdVersion) => Promise<{ readonly contentType: string; readonly text: string }>;
 }
 
 /** Throws an error with the reason when the check fails. */
@@ -62,8 +63,8 @@ function version(member: MemberService): HttpAnswer {
 
 const compress = (bytes: string): Promise<Buffer> => promisify(gzip)(bytes);
 
-async function metrics({ exposition }: HttpDependencies, request: HttpRequest): Promise<HttpAnswer> {
-  const { contentType, text } = await exposition();
+async function metrics({ exposition, member }: HttpDependencies, request: HttpRequest): Promise<HttpAnswer> {
+  const { contentType, text } = await exposition(member.serverVersion());
   const headers = { "content-type": contentType };
   if (!acceptsGzip(request)) return { status: 200, headers, body: text };
   // In libuv's thread pool: a page has 100 KB, compressed 10 KB.

@@ -17,7 +17,7 @@ import { isReadOnlyTxn, type StoredPairs } from "../mvcc/index.js";
 import type { MemberService, Receiver } from "../server/contract.js";
 import { checkPut, checkRange, checkTxn } from "./checks.js";
 import { sendWriteTxn, sendRange, sendReadTxn } from "./kv-responses.js";
-import { checkCall, contextOf, decodeRequest, type ServiceDependencies } from "./request-handling.js";
+import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies } from "./request-handling.js";
 
 /** Answers a call. Invariant: it throws nothing into the member, which calls it in the middle of its work. */
 abstract class Reply<Answer> implements Receiver<Answer> {
@@ -131,7 +131,7 @@ export function rangeHandler(dependencies: ServiceDependencies): Handler {
       if (span === undefined) {
         const request = decodeRequest(RangeRequest, bytes);
         checkCall(dependencies, call, "unary", request.serializable);
-        checkRange(request);
+        checkRange(request, answersOf(member));
         sendRange(call, member.readRange(request, context));
         return undefined;
       }
@@ -156,7 +156,7 @@ export function txnHandler(dependencies: ServiceDependencies): Handler {
       const known = decodeTxn(bytes);
       const request = known ?? decodeRequest(TxnRequest, bytes);
       checkCall(dependencies, call, "unary", false);
-      checkTxn(request, member.limits.txnOperationsMax);
+      checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
       const reply = new TxnReply(call, dependencies, encoder);
       const context = contextOf(call);
       if (isReadOnlyTxn(request)) sendReadTxn(call, member.readTxn(request, context));

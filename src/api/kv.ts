@@ -11,7 +11,7 @@ import {
 import { checkDeleteRange, checkRangeStream } from "./checks.js";
 import { putHandler, rangeHandler, txnHandler } from "./kv-fast-paths.js";
 import { sendDeleteRange } from "./kv-responses.js";
-import { checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
+import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
 
 export function kvHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const { member } = dependencies;
@@ -24,7 +24,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
         handle: (bytes: Uint8Array, call: Call) => {
           const request = decodeRequest(RangeRequest, bytes);
           checkCall(dependencies, call, "stream", false);
-          checkRangeStream(request);
+          checkRangeStream(request, answersOf(member));
           return rangeMessages(member.rangeStream(request, contextOf(call)));
         },
       },

@@ -21,9 +21,10 @@ import {
   StatusResponse,
 } from "../proto/generated/etcdserverpb/maintenance.js";
 import type { CallContext, MemberService } from "../server/contract.js";
+import { clusterBehaviour } from "../versions/index.js";
 import { checkAlarm } from "./checks.js";
 import { ApiError, withoutStatus } from "./errors.js";
-import { checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
+import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
 import { ServingState } from "./serving-state.js";
 import { SNAPSHOT_CHUNK_BYTES, snapshotMessages } from "./snapshot-messages.js";
 
@@ -37,7 +38,8 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
         StatusRequest,
         StatusResponse,
         async (_request, context) => {
-          await member.access.requireAdmin(context);
+          if (answersOf(member).statusCaller === "root") await member.access.requireAdmin(context);
+          else await member.access.requireUser(context);
           return member.status();
         },
         () => true,
@@ -46,14 +48,14 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
     [
       "/etcdserverpb.Maintenance/Hash",
       unary(dependencies, HashRequest, HashResponse, async (_request, context) => {
-        await requireAdminWithoutStatus(member, context);
+        await requireDatabaseAdmin(member, context);
         return member.hash();
       }),
     ],
     [
       "/etcdserverpb.Maintenance/HashKV",
       unary(dependencies, HashKVRequest, HashKVResponse, async (request, context) => {
-        await requireAdminWithoutStatus(member, context);
+        await requireDatabaseAdmin(member, context);
         return member.hashKv(request);
       }),
     ],
@@ -82,9 +84,9 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
     [
       "/etcdserverpb.Maintenance/Defragment",
       unary(dependencies, DefragmentRequest, DefragmentResponse, async (_request, context) => {
-        await requireAdminWithoutStatus(member, context);
+        await requireDatabaseAdmin(member, context);
         await serving.whileDefragmenting(() => member.defragment());
-        // 3.5 sends no header here.
+        // etcd sends no header here.
         return { header: undefined };
       }),
     ],
@@ -108,12 +110,12 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
   ];
 }
 
-/** For calls whose rejection has no gRPC status in etcd, only a text. */
-async function requireAdminWithoutStatus({ access }: MemberService, context: CallContext): Promise<void> {
+/** For the calls about `db`, whose rejection has no gRPC status in etcd 3.5, only a text. */
+async function requireDatabaseAdmin(member: MemberService, context: CallContext): Promise<void> {
   try {
-    await access.requireAdmin(context);
+    await member.access.requireAdmin(context);
   } catch (error) {
-    throw withoutStatus(error);
+    throw answersOf(member).maintenanceHasAuthStatus ? error : withoutStatus(error);
   }
 }
 
@@ -126,11 +128,18 @@ async function moveLeader(member: MemberService, target: bigint, context: CallCo
     throw new ApiError("API_BAD_TRANSFEREE", `${memberIdText(target)} is not a voting member`);
   }
   if (target !== member.memberId) await member.moveLeader(target, context);
-  // 3.5 sends no header here.
+  // etcd sends no header here.
   return { header: undefined };
 }
 
 async function* snapshot({ member, clock }: ServiceDependencies, context: CallContext): AsyncGenerator<Uint8Array> {
-  await requireAdminWithoutStatus(member, context);
-  yield* snapshotMessages(await member.snapshot(new Uint8Array(SNAPSHOT_CHUNK_BYTES)), clock);
+  await requireDatabaseAdmin(member, context);
+  const version = answersOf(member).snapshotHasVersion ? storedVersion(member) : "";
+  yield* snapshotMessages(await member.snapshot(new Uint8Array(SNAPSHOT_CHUNK_BYTES)), version, clock);
+}
+
+/** The storage version in `db`; empty in the format of 3.5, which has none. */
+function storedVersion(member: MemberService): string {
+  const version = member.clusterVersion();
+  return version !== undefined && clusterBehaviour(version).storesStorageVersion ? version : "";
 }

@@ -1,7 +1,9 @@
 /** A member's metrics under etcd's names, and those of its gRPC calls, for Prometheus. */
 import type { CallObserver, HandlerKind, HandlerTable, MessageCounters, Traffic } from "../grpc/handler.js";
 import { type MetricDescription, METRICS, type Metrics, type Observations, type Tally } from "../server/metrics.js";
+import { type AnswerBehaviour, ANSWERS, type EtcdVersion } from "../versions/index.js";
 import { CallMetrics } from "./metrics/call-metrics.js";
+import { featureFamily, type FeatureOptions } from "./metrics/feature-metrics.js";
 import { ProcessMetrics } from "./metrics/process-metrics.js";
 import { type Distribution, type Family, inOrder, type Labels, Registry, type Sample } from "./metrics/registry.js";
 import { familyText, TEXT_CONTENT_TYPE } from "./metrics/text-format.js";
@@ -20,6 +22,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   readonly #histograms = new Map<string, Family<Distribution>>();
   readonly #calls: CallMetrics;
   readonly #scrapes: Scrapes;
+  readonly #features: FeatureOptions;
   readonly #process: ProcessMetrics | undefined;
   /** Run before each scrape, to update metrics that are derived from a state. */
   readonly #refreshes: (() => void)[] = [];
@@ -27,12 +30,13 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   /**
    * @param options `processFigures`: include metrics of the process (memory, CPU, descriptors, event loop), which
    * keep timers running; `figures`: the metrics to keep, by default a member's; `extensive`: include the duration of
-   * calls (`--metrics extensive`)
+   * calls (`--metrics extensive`); `features`: the options that are shown as feature gates
    */
   constructor(options: {
     readonly processFigures: boolean;
     readonly figures?: Readonly<Record<string, MetricDescription>>;
     readonly extensive?: boolean;
+    readonly features?: FeatureOptions;
   }) {
     for (const [name, description] of Object.entries(options.figures ?? METRICS)) {
       const settings = { name, ...description };
@@ -43,6 +47,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
       this.#samples.set(name, this.#registry.samples({ name, help, kind: "counter" }));
     }
     this.#calls = new CallMetrics(this.#registry, { extensive: options.extensive === true });
+    this.#features = options.features ?? {};
     this.#scrapes = scrapesIn(this.#registry);
     this.set("etcd_server_go_version", 1, { server_go_version: `node${process.versions.node}` });
     if (options.processFigures) this.#process = new ProcessMetrics();
@@ -100,11 +105,11 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.#calls.ended(path, kind, status, tookMs);
   }
 
-  /** All metrics in Prometheus' text format. */
-  async exposition(): Promise<{ contentType: string; text: string }> {
+  /** The metrics that a version of etcd has, in Prometheus' text format. */
+  async exposition(version: EtcdVersion): Promise<{ contentType: string; text: string }> {
     this.#scrapes.inFlight.add(1);
     try {
-      const page = await this.#page();
+      const page = await this.#page(ANSWERS[version]);
       this.#scrapes.succeeded.add(1);
       return page;
     } catch (error) {
@@ -115,10 +120,12 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     }
   }
 
-  async #page(): Promise<{ contentType: string; text: string }> {
+  async #page(answers: AnswerBehaviour): Promise<{ contentType: string; text: string }> {
     const ofProcess = (await this.#process?.read())?.families ?? [];
     for (const refresh of this.#refreshes) refresh();
-    const families = inOrder([...this.#registry.families, ...ofProcess]);
+    this.#calls.beforeScrape(answers);
+    const own = this.#registry.families.filter(({ name }) => !answers.absentMetrics.includes(name));
+    const families = inOrder([...own, featureFamily(answers.features, this.#features), ...ofProcess]);
     return { contentType: TEXT_CONTENT_TYPE, text: families.map(familyText).join("") };
   }
 }

@@ -1,12 +1,14 @@
 /** Shared by all services: decoding, encoding, and the checks before every call. */
+import { isUtf8 } from "node:buffer";
 import { WireError } from "../base/bytes.js";
 import type { Call, Handler } from "../grpc/handler.js";
-import { GrpcError, GrpcStatus } from "../grpc/status.js";
+import { GrpcError } from "../grpc/status.js";
 import type { Clock } from "../platform/clock.js";
 import type { BinaryWriter } from "../proto/binary.js";
 import type { CallContext, MemberService } from "../server/contract.js";
 import type { Metrics, Tally } from "../server/metrics.js";
-import { ApiError, CLIENT_ERRORS } from "./errors.js";
+import { type AnswerBehaviour, ANSWERS } from "../versions/index.js";
+import { ApiError, CLIENT_ERRORS, MalformedRequest } from "./errors.js";
 import type { ServingState } from "./serving-state.js";
 
 /** The functions that are generated for each message. */
@@ -22,6 +24,11 @@ export interface ServiceDependencies {
   readonly metrics: Metrics;
   /** Status of the health service; always serving when omitted. */
   readonly serving?: ServingState;
+}
+
+/** How the member answers now. Read it for each call: the version can change while the member runs. */
+export function answersOf(member: Pick<MemberService, "serverVersion">): AnswerBehaviour {
+  return ANSWERS[member.serverVersion()];
 }
 
 /** Whether a learner serves the request. */
@@ -60,8 +67,8 @@ export function unaryWith<Request, Response>(
 }
 
 /**
- * @throws GrpcError `INTERNAL` for bytes that are not a message, as in grpc-go; ApiError for transactions that are
- * nested too deeply to decode
+ * @throws MalformedRequest for bytes that are not a message; ApiError for transactions that are nested too deeply to
+ * decode
  */
 export function decodeRequest<Request>(codec: Codec<Request>, bytes: Uint8Array): Request {
   try {
@@ -69,8 +76,7 @@ export function decodeRequest<Request>(codec: Codec<Request>, bytes: Uint8Array)
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     if (error.code === "WIRE_TOO_DEEP") throw new ApiError("API_TOO_MANY_OPERATIONS", error.detail);
-    const why = error.code === "WIRE_TRUNCATED" ? "unexpected EOF" : error.detail;
-    throw new GrpcError(GrpcStatus.internal, `grpc: error unmarshalling request: ${why}`, { cause: error });
+    throw new MalformedRequest("grpc: error unmarshalling request", error);
   }
 }
 
@@ -78,13 +84,14 @@ export function decodeRequest<Request>(codec: Codec<Request>, bytes: Uint8Array)
  * The checks of etcd's interceptors: does a learner serve the call, and is there a leader if the client requires one?
  */
 export function checkCall(
-  { member, metrics }: ServiceDependencies,
+  dependencies: ServiceDependencies,
   call: Call,
   type: "unary" | "stream",
   servedByLearner: boolean,
 ): void {
+  const { member } = dependencies;
   if (!servedByLearner && member.isLearner()) throw new ApiError("API_NOT_FOR_LEARNER", "this member is a learner");
-  requestTally(metrics, type, call.metadata("client-api-version") ?? UNKNOWN_VERSION).add(1);
+  requestTally(dependencies, type, call.metadata("client-api-version") ?? UNKNOWN_VERSION).add(1);
   if (call.metadata("hasleader") === "true" && member.leader() === 0n) {
     const { status, text } = CLIENT_ERRORS.SERVER_NO_LEADER;
     throw new GrpcError(status, text);
@@ -98,14 +105,18 @@ const UNKNOWN_VERSION = "unknown";
 /** By the type of the call, then by the client's version. */
 const requestTallies = new WeakMap<Metrics, Record<"unary" | "stream", Map<string, Tally>>>();
 
-function requestTally(metrics: Metrics, type: "unary" | "stream", version: string): Tally {
+function requestTally(dependencies: ServiceDependencies, type: "unary" | "stream", version: string): Tally {
+  const { member, metrics } = dependencies;
   let byType = requestTallies.get(metrics);
   if (byType === undefined) requestTallies.set(metrics, (byType = { unary: new Map(), stream: new Map() }));
   const tallies = type === "unary" ? byType.unary : byType.stream;
   const known = tallies.get(version);
   if (known !== undefined) return known;
+  if (answersOf(member).checksClientVersion && !isUtf8(Buffer.from(version, "latin1"))) {
+    throw new ApiError("API_BAD_CLIENT_VERSION", "the metadata client-api-version is not UTF-8");
+  }
   const isFull = byType.unary.size + byType.stream.size >= VERSIONS_MAX;
-  if (isFull && version !== UNKNOWN_VERSION) return requestTally(metrics, type, UNKNOWN_VERSION);
+  if (isFull && version !== UNKNOWN_VERSION) return requestTally(dependencies, type, UNKNOWN_VERSION);
   const tally = metrics.tally("etcd_server_client_requests_total", { type, client_api_version: version });
   tallies.set(version, tally);
   return tally;

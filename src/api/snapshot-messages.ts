@@ -20,14 +20,24 @@ export const SNAPSHOT_CHUNK_BYTES = 16 * PIECE_BYTES;
 /** Tags of `SnapshotResponse`. */
 const REMAINING_BYTES_TAG = 0x10;
 const BLOB_TAG = 0x1a;
+const VERSION_TAG = 0x22;
 /** Encoding, reading and sending a part takes about as long as hashing it. */
 const TIMES_HASHING = 2;
 
-/** Runs only in time that other calls leave free. @param database its chunks are used before the next one is requested */
-export async function* snapshotMessages(database: DatabaseStream, clock: Clock): AsyncGenerator<Uint8Array> {
+/**
+ * Runs only in time that other calls leave free.
+ *
+ * @param database its chunks are used before the next one is requested
+ * @param version the storage version for each message; empty for none
+ */
+export async function* snapshotMessages(
+  database: DatabaseStream,
+  version: string,
+  clock: Clock,
+): AsyncGenerator<Uint8Array> {
   const { totalBytes, chunks } = database;
   const hash = createHash("sha256");
-  const memory = new MessageMemory();
+  const memory = new MessageMemory(Buffer.from(version));
   const pacer = new BackgroundPacer(clock);
   let sent = 0;
   for await (const chunk of chunks) {
@@ -49,11 +59,19 @@ export async function* snapshotMessages(database: DatabaseStream, clock: Clock):
 /** Encodes messages one after the other in the same memory: the oldest are overwritten, which were sent long ago. */
 class MessageMemory {
   readonly #bytes = new Uint8Array(2 * UNSENT_BYTES_MAX + 4 * PIECE_BYTES);
+  readonly #version: Uint8Array;
   #end = 0;
+
+  constructor(version: Uint8Array) {
+    this.#version = version;
+  }
 
   /** Encodes a `SnapshotResponse`. */
   encode(blob: Uint8Array, remainingBytes: number): Uint8Array {
-    const size = (remainingBytes === 0 ? 0 : 1 + varintSize(remainingBytes)) + bytesFieldSize(blob.length);
+    const version = this.#version;
+    const versionSize = version.length === 0 ? 0 : bytesFieldSize(version.length);
+    const size =
+      (remainingBytes === 0 ? 0 : 1 + varintSize(remainingBytes)) + bytesFieldSize(blob.length) + versionSize;
     if (this.#end + size > this.#bytes.length) this.#end = 0;
     const start = this.#end;
     let at = start;
@@ -62,6 +80,7 @@ class MessageMemory {
       at = writeVarint(this.#bytes, at + 1, remainingBytes);
     }
     this.#end = writeBytesField(this.#bytes, at, BLOB_TAG, blob);
+    if (versionSize > 0) this.#end = writeBytesField(this.#bytes, this.#end, VERSION_TAG, version);
     return this.#bytes.subarray(start, this.#end);
   }
 }

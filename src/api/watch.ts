@@ -28,13 +28,15 @@ import {
 import type { Clock, Timer } from "../platform/clock.js";
 import type { MemberService } from "../server/contract.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "../server/watches/watch-contract.js";
-import { CLIENT_ERRORS, toClientError } from "./errors.js";
+import { CLIENT_ERRORS, MalformedRequest, toClientError } from "./errors.js";
+import { WatchTimes } from "./metrics/watch-times.js";
 import { ProgressRequests } from "./progress-requests.js";
 import { checkCall, contextOf, type ServiceDependencies } from "./request-handling.js";
 
 export function watchHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const { member } = dependencies;
   const encoding = new Encoding(member.clusterId, member.memberId);
+  const times = new WatchTimes(dependencies.clock, dependencies.metrics);
   return [
     [
       "/etcdserverpb.Watch/Watch",
@@ -42,7 +44,7 @@ export function watchHandlers(dependencies: ServiceDependencies): [string, Handl
         kind: "bidirectional",
         handle: (stream, call) => {
           checkCall(dependencies, call, "stream", false);
-          new WatchCall(stream, dependencies, encoding).begin(call);
+          new WatchCall(stream, dependencies, encoding, times).begin(call);
         },
       },
     ],
@@ -83,6 +85,7 @@ class WatchCall implements WatchStreamReceiver {
   readonly #stream: MessageStream;
   readonly #member: MemberService;
   readonly #encoding: Encoding;
+  readonly #times: WatchTimes;
   readonly #fragmentBytesMax: number;
   /** Watchers that were created and not canceled by the client. */
   #watcherCount = 0;
@@ -90,11 +93,12 @@ class WatchCall implements WatchStreamReceiver {
   #watch: WatchStream | undefined;
   #progress: ProgressRequests | undefined;
 
-  constructor(stream: MessageStream, { member, clock }: ServiceDependencies, encoding: Encoding) {
+  constructor(stream: MessageStream, { member, clock }: ServiceDependencies, encoding: Encoding, times: WatchTimes) {
     this.#stream = stream;
     this.#clock = clock;
     this.#member = member;
     this.#encoding = encoding;
+    this.#times = times;
     this.#fragmentBytesMax = member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
   }
 
@@ -148,6 +152,7 @@ class WatchCall implements WatchStreamReceiver {
   }
 
   onEvents({ id, options }: Watcher, events: WatchEvents, revision: number): void {
+    this.#times.beginEvents();
     this.#guarded(() => {
       const { raftTerm } = this.#member.header();
       const { encoder } = this.#encoding;
@@ -174,9 +179,11 @@ class WatchCall implements WatchStreamReceiver {
         }
       }
     });
+    this.#times.endEvents(events.length);
   }
 
   onNotice({ revision, watchId, created, canceled, compactRevision, refusal }: WatchNotice): void {
+    this.#times.beginNotice();
     this.#guarded(() => {
       const header = { ...this.#member.header(), revision };
       const cancelReason = refusal === undefined ? "" : cancelReasonOf(refusal);
@@ -195,6 +202,7 @@ class WatchCall implements WatchStreamReceiver {
       if (created !== canceled && compactRevision === 0) this.#watcherCount += created ? 1 : -1;
       if (!this.#hasQueueSpace) this.#stream.pause();
     });
+    this.#times.endNotice();
   }
 
   /**
@@ -233,15 +241,13 @@ class WatchCall implements WatchStreamReceiver {
   }
 }
 
-/** @throws GrpcError `INTERNAL` for bytes that are not a message, which ends the stream as in grpc-go */
+/** @throws MalformedRequest for bytes that are not a message, which ends the stream as in grpc-go */
 function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   try {
     return WatchRequest.decode(bytes);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    const why = error.code === "WIRE_TRUNCATED" ? "unexpected EOF" : error.detail;
-    const text = `grpc: failed to unmarshal the received message: ${why}`;
-    throw new GrpcError(GrpcStatus.internal, text, { cause: error });
+    throw new MalformedRequest("grpc: failed to unmarshal the received message", error);
   }
 }
 

@@ -32,8 +32,8 @@ export interface Tokens {
   assign(username: string, prefix: string, index: number): string;
   /** The token to return to the client, made by the member that received the request. @throws AuthError `AUTH_VERIFY_ONLY`; as a rejection */
   issue(assigned: string, username: string, revision: number): Promise<string>;
-  /** Undefined for an unknown or expired token. */
-  find(token: string): Bearer | undefined | Promise<Bearer | undefined>;
+  /** Undefined for an unknown or expired token. @param checksIssueTime false accepts a token whose time of issue is in the future */
+  find(token: string, checksIssueTime?: boolean): Bearer | undefined | Promise<Bearer | undefined>;
   /** The log index that must be applied here before `find` can decide about the token; 0 when it can decide immediately. */
   indexOf(token: string): number;
   /** Ends all tokens of a user, who was deleted or has a new password. */

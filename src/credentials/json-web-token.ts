@@ -12,7 +12,7 @@ export async function signToken(method: SignMethod, key: Key, claims: Claims): P
 }
 
 /**
- * Verifies the signature and the times of a token and returns its claims. The header does not select the method: otherwise a public key could be
+ * Verifies the signature, `exp` and `nbf` of a token and returns its claims. The header does not select the method: otherwise a public key could be
  * used as an HMAC secret.
  *
  * @param nowMs milliseconds since 1970
@@ -30,7 +30,6 @@ export async function verifyToken(method: SignMethod, key: Key, token: string, n
   const found = decode(claims);
   const now = Math.floor(nowMs / 1000);
   if (now >= (timeOf(found, "exp") ?? Infinity)) throw new Error("token is expired");
-  if (now < (timeOf(found, "iat") ?? 0)) throw new Error("token used before issued");
   if (now < (timeOf(found, "nbf") ?? 0)) throw new Error("token is not valid yet");
   return found;
 }

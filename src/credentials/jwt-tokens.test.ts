@@ -122,6 +122,8 @@ test("tokens with another key or method, or with missing or invalid claims, are 
   ] as const) {
     assert.equal(await tokens.find(token), undefined, why);
   }
+  const early = forged(header, { ...payload, iat: now() / 1000 + 30 }, "secret");
+  assert.equal((await tokens.find(early, false))?.username, "root", "etcd 3.6 ignores the time of issue");
 });
 
 test("a token signed with the public key as an HMAC secret is rejected", async (t) => {

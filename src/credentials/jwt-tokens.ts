@@ -67,18 +67,20 @@ export class JwtTokens implements Tokens {
     return signToken(this.#settings.signMethod, signing, { username, revision, exp: endsAt });
   }
 
-  find(token: string): Bearer | undefined | Promise<Bearer | undefined> {
+  find(token: string, checksIssueTime = true): Bearer | undefined | Promise<Bearer | undefined> {
     const known = this.#cache.get(token);
-    if (known === undefined) return this.#verify(token);
+    if (known === undefined) return this.#verify(token, checksIssueTime);
     if (this.#d.clock.wallNow() < known.endsAt) return known;
     this.#cache.delete(token);
     return undefined;
   }
 
-  async #verify(token: string): Promise<Bearer | undefined> {
+  async #verify(token: string, checksIssueTime: boolean): Promise<Bearer | undefined> {
     const now = this.#d.clock.wallNow();
     try {
       const claims = await verifyToken(this.#settings.signMethod, this.#keys.verifying, token, now);
+      if (checksIssueTime && Math.floor(now / 1000) < (timeOf(claims, "iat") ?? 0))
+        throw new Error("token used before issued");
       const { username, revision } = claims;
       if (typeof username !== "string" || typeof revision !== "number")
         throw new Error("username or revision is missing");

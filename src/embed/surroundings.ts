@@ -75,6 +75,7 @@ export class Surroundings {
     checkPeerPort({ listenPeerUrls, peerTls });
     const dataDir = resolve(options.dataDir);
     const metrics = new PrometheusMetrics({
+      features: { ...options.member, stopServiceOnDefragmentation: options.stopServiceOnDefragmentation },
       processFigures: options.processMetrics ?? false,
       extensive: options.extensiveMetrics ?? false,
       figures: { ...METRICS, ...PEER_METRICS },
@@ -158,7 +159,7 @@ export class Surroundings {
       clock: platform.clock,
       member,
       metrics,
-      exposition: () => metrics.exposition(),
+      exposition: (version) => metrics.exposition(version),
       observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),

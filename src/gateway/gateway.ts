@@ -28,6 +28,7 @@ import {
 } from "../grpc/index.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { Clock } from "../platform/clock.js";
+import { type AnswerBehaviour, ANSWERS, OLDEST_VERSION } from "../versions/index.js";
 import { GatewayCall, CLIENT_CANCELED, joinInSlices, timeoutOf } from "./gateway-call.js";
 import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
 import { messageFromJson } from "./json-to-message.js";
@@ -45,6 +46,8 @@ export interface GatewayDependencies {
 export interface GatewayOptions {
   /** Largest message of a request in bytes, as in the gRPC server. */
   readonly messageBytesMax: number;
+  /** What differs by version, asked for each answer; default: that of 3.5. */
+  readonly answers?: () => AnswerBehaviour;
 }
 
 /** Limit for a request's JSON, relative to its message: base64 adds a third; the rest is for names and whitespace. */
@@ -85,16 +88,18 @@ export class Gateway implements HttpTable {
   readonly #mapError: ErrorMapper;
   readonly #observer: CallObserver | undefined;
   readonly #messageBytesMax: number;
+  readonly #answers: () => AnswerBehaviour;
   /** Size of the messages, as if they had been sent over gRPC. */
   readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #serve: HttpHandler = (request) => this.#answer(request);
 
-  constructor({ messageBytesMax }: GatewayOptions, { clock, handlers, mapError, observer }: GatewayDependencies) {
+  constructor(options: GatewayOptions, { clock, handlers, mapError, observer }: GatewayDependencies) {
     this.#clock = clock;
     this.#handlers = handlers;
     this.#mapError = mapError;
     this.#observer = observer;
-    this.#messageBytesMax = messageBytesMax;
+    this.#messageBytesMax = options.messageBytesMax;
+    this.#answers = options.answers ?? (() => ANSWERS[OLDEST_VERSION]);
   }
 
   /** Largest JSON text of a message in bytes. */
@@ -104,7 +109,7 @@ export class Gateway implements HttpTable {
 
   /** Returns the handler for all paths below `/v3/`, including unknown ones, which it rejects. */
   get(path: string): HttpHandler | undefined {
-    if (path === "/v3") return (request) => movedTo("/v3/", request);
+    if (path === "/v3") return (request) => movedTo("/v3/", request, this.#answers().redirectStatus);
     return gatewayPath(path) === undefined ? undefined : this.#serve;
   }
 
@@ -347,8 +352,8 @@ export class Gateway implements HttpTable {
 
   #errorAnswer(error: unknown): HttpAnswer {
     const { status, text } = this.#toStatus(error);
-    // Clients of older gateways read `error`.
-    const body = JSON.stringify({ error: text, code: status, message: text });
+    const old = this.#answers().hasOldGatewayFields ? { error: text } : {};
+    const body = JSON.stringify({ ...old, code: status, message: text });
     return { status: HTTP_STATUS[status] ?? 500, headers: JSON_TYPE, body };
   }
 
@@ -361,11 +366,11 @@ export class Gateway implements HttpTable {
     };
   }
 
-  /** The last line of a stream that fails later, with the fields of older gateways. */
+  /** The last line of a stream that fails later. */
   #errorLine(error: unknown): string {
     const { status, text } = this.#toStatus(error);
-    const http_code = HTTP_STATUS[status] ?? 500;
-    return `${JSON.stringify({ error: { code: status, message: text, grpc_code: status, http_code } })}\n`;
+    const old = this.#answers().hasOldGatewayFields ? { grpc_code: status, http_code: HTTP_STATUS[status] ?? 500 } : {};
+    return `${JSON.stringify({ error: { code: status, message: text, ...old } })}\n`;
   }
 }
 

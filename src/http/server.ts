@@ -57,6 +57,8 @@ export interface HttpServerOptions {
   readonly bodyBytesMax: number;
   readonly gate?: HttpGate;
   readonly upgrade?: UpgradeHandler;
+  /** Status of the redirect from a path that is not clean; default: 301. */
+  readonly redirectStatus?: () => 301 | 307;
   /** Default: `HTTP_LIMITS`. */
   readonly limits?: Partial<HttpLimits>;
   /** Called when a connection ends because of invalid HTTP or an unfinished head. */
@@ -145,7 +147,8 @@ export class HttpServer<Streamed extends StreamedAnswer = never> {
 
   #find(request: HttpRequest): ReturnType<HttpHandler<Streamed>> {
     const cleaned = cleanPath(request.path);
-    if (cleaned !== request.path && request.method !== "CONNECT") return movedTo(cleaned, request);
+    if (cleaned !== request.path && request.method !== "CONNECT")
+      return movedTo(cleaned, request, this.#options.redirectStatus?.());
     return this.#table.get(request.path)?.(request) ?? plainAnswer(404, "404 page not found");
   }
 

@@ -32,13 +32,17 @@ export function cleanPath(path: string): string {
 }
 
 /** A redirect to another path with the same query. */
-export function movedTo(path: string, { method, query }: Pick<HttpRequest, "method" | "query">): HttpAnswer {
+export function movedTo(
+  path: string,
+  { method, query }: Pick<HttpRequest, "method" | "query">,
+  status: 301 | 307 = 301,
+): HttpAnswer {
   const target = encodeURI(path) + (query.size === 0 ? "" : `?${query.toString()}`);
   const headers = { location: target };
-  if (method !== "GET" && method !== "HEAD") return { status: 301, headers, body: "" };
+  if (method !== "GET" && method !== "HEAD") return { status, headers, body: "" };
   const link = target.replaceAll("&", "&amp;").replaceAll('"', "&#34;").replaceAll("<", "&lt;");
-  const body = `<a href="${link}">Moved Permanently</a>.\n\n`;
-  return { status: 301, headers: { ...headers, "content-type": "text/html; charset=utf-8" }, body };
+  const body = `<a href="${link}">${status === 301 ? "Moved Permanently" : "Temporary Redirect"}</a>.\n\n`;
+  return { status, headers: { ...headers, "content-type": "text/html; charset=utf-8" }, body };
 }
 
 /** Parses the target of a request. @throws BadTarget */

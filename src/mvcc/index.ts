@@ -27,6 +27,7 @@ export {
   readRangeInSlices,
   spanOf,
 } from "./requests.js";
+export { rangeReadOf, type RequestRules } from "./request-rules.js";
 export { isTombstoneKey, mainOf, revisionBytes, subOf, tombstoneBytes, type Revision } from "./revision.js";
 export * from "./store.js";
 export { readStoredRevision } from "./stored-revision.js";

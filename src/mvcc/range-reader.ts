@@ -32,6 +32,7 @@ import { corruptError } from "./errors.js";
 import type { KeyIndex, KeySpan } from "./key-index.js";
 import type { LeaseAttacher } from "./lease-attacher.js";
 import { PairBlocks } from "./pair-blocks.js";
+import type { RangeRead } from "./request-rules.js";
 import { REVISION_BYTES, writeRevision } from "./revision.js";
 
 /** Keys of the index that one step scans, and keys that are read between two checks of the clock. */
@@ -65,8 +66,8 @@ export interface RangeQuery {
   readonly isNewest: boolean;
   /** The revision that the response reports as the current one. */
   readonly current: number;
-  /** Of this, sort, filters, limit, `countOnly` and `keysOnly` are used. */
-  readonly request: RangeRequest;
+  /** Of this, sort, filters, limit, `countOnly`, `keysOnly` and `withoutLeases` are used. */
+  readonly request: RangeRead;
   /** Whether the response's count is not needed. */
   readonly isUncounted: boolean;
 }
@@ -258,6 +259,8 @@ class RangeReader {
   *#readInto(blocks: PairBlocks, found: FoundKeys, order: Uint32Array, keysOnly: boolean): Steps<Float64Array> {
     const { backend, clock } = this.#source;
     const { rows, mains, subs } = found;
+    const omitted =
+      this.#query.request.withoutLeases === true ? { value: EMPTY_BYTES, lease: 0n } : { value: EMPTY_BYTES };
     const places = new Float64Array(order.length);
     const unread = yield* keysOnly ? this.#readFromIndex(blocks, found, order, places) : positions(order.length);
     const revisions = yield* revisionsOf(found, order, unread);
@@ -282,9 +285,7 @@ class RangeReader {
         },
         (stored) => {
           const pair = this.#checked(stored, rows[position]!, mains[position]!, subs[position]!);
-          places[at] = keysOnly
-            ? blocks.addKeyValue({ ...decodeKeyValue(pair), value: EMPTY_BYTES })
-            : blocks.add(pair);
+          places[at] = keysOnly ? blocks.addKeyValue({ ...decodeKeyValue(pair), ...omitted }) : blocks.add(pair);
           next++;
         },
       );
@@ -302,6 +303,7 @@ class RangeReader {
   ): Steps<Uint32Array> {
     const { index, leases } = this.#source;
     if (leases?.leaseOf === undefined) return yield* positions(order.length);
+    const { withoutLeases = false } = this.#query.request;
     const unread: number[] = [];
     for (let at = 0; at < order.length; at++) {
       if (at % KEYS_PER_STEP === 0) yield;
@@ -319,7 +321,7 @@ class RangeReader {
         modRevision: main,
         version: index.versionOf(row),
         value: EMPTY_BYTES,
-        lease: leases.leaseOf(key),
+        lease: withoutLeases ? 0n : leases.leaseOf(key),
       });
     }
     return Uint32Array.from(unread);

@@ -28,6 +28,7 @@ import { withPackedPairs } from "../proto/fast/packed-pairs.js";
 import { MvccError } from "./errors.js";
 import type { KeySpan } from "./key-index.js";
 import type { EncodedRange } from "./range-reader.js";
+import type { RangeRead } from "./request-rules.js";
 import type { ReadView, Store, WriteTxn } from "./store.js";
 
 /** The span of a request's key and range end: the range end `\0` means "from the key on", an empty one means the single key. */
@@ -38,10 +39,11 @@ export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
 }
 
 /** @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION` */
-export function applyRange(view: ReadView, request: RangeRequest): RangeResponse {
+export function applyRange(view: ReadView, request: RangeRead): RangeResponse {
   if (!isOneKey(request)) return runToCompletion(rangeInSteps(view, request));
   const { kvs, count, revision } = view.range(spanOf(request.key, request.rangeEnd), request);
   if (request.keysOnly) for (const kv of kvs) kv.value = EMPTY_BYTES;
+  if (request.withoutLeases === true) for (const kv of kvs) kv.lease = 0n;
   return { header: headerOf(revision), kvs, more: false, count };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Transactions, as etcd 3.5 applies them. Invariants, in addition to those of all requests (`requests.ts`):
+ * Transactions, as etcd applies them. Invariants, in addition to those of all requests (`requests.ts`):
  * - compares and checks of a transaction, nested ones included, see the store as it was before the transaction;
  *   its operations see the effects of the operations before them;
  * - the header of a nested transaction stays empty, as in etcd.
@@ -38,6 +38,7 @@ import {
   spanOf,
   withCompactionsPaused,
 } from "./requests.js";
+import { DEFAULT_RULES, rangeReadOf, type RequestRules } from "./request-rules.js";
 import type { ReadView, Store, WriteTxn } from "./store.js";
 
 /** The response of a read-only transaction, its ranges as encoded bytes. */
@@ -56,6 +57,7 @@ export async function readTxnInSlices(
   store: Store,
   request: TxnRequest,
   clock: Pick<Clock, "now" | "yield">,
+  rules = DEFAULT_RULES,
 ): Promise<EncodedTxn> {
   const { revision, compactRevision } = store;
   const view = store.pinned();
@@ -68,7 +70,7 @@ export async function readTxnInSlices(
     forEachOperation(plan, (operation) => checkRangeOperation({ revision, compactRevision }, operation));
     const ranges: EncodedRange[] = [];
     for (const { operation } of plan.steps) {
-      const range = rangeOf(operation);
+      const range = rangeReadOf(rangeOf(operation), rules);
       ranges.push(await runInSlices(view.read(spanOf(range.key, range.rangeEnd), range), clock));
     }
     return { succeeded: plan.succeeded, revision, ranges };
@@ -83,13 +85,13 @@ function rangeOf({ request }: RequestOp): RangeRequest {
 /**
  * @throws MvccError `LEASE_NOT_FOUND`, `KEY_NOT_FOUND`, `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`: nothing was changed
  */
-export function applyTxn(store: Store, request: TxnRequest): TxnResponse {
+export function applyTxn(store: Store, request: TxnRequest, rules = DEFAULT_RULES): TxnResponse {
   const operationsBefore = store.counts.operations;
   const succeeded = holds(store, request);
   const operations = succeeded ? request.success : request.failure;
   const only = operations.length === 1 ? operations[0]!.request : undefined;
   if (only?.$case !== "requestPut" || only.value.ignoreValue || only.value.ignoreLease) {
-    return applyPlan(store, request, planOf(store, request, succeeded), operationsBefore);
+    return applyPlan(store, request, planOf(store, request, succeeded), operationsBefore, rules);
   }
   // A single put, as in every create and update of Kubernetes, needs no plan.
   const value = applyPutAfterCompares(store, only.value, operationsBefore);
@@ -102,30 +104,33 @@ function applyPutAfterCompares(store: Store, request: PutRequest, operationsBefo
   return applyPut(store, request);
 }
 
-function applyPlan(store: Store, request: TxnRequest, plan: Plan, operationsBefore: number): TxnResponse {
+function applyPlan(
+  store: Store,
+  request: TxnRequest,
+  plan: Plan,
+  operationsBefore: number,
+  rules: RequestRules,
+): TxnResponse {
   const writes = !isReadOnlyTxn(request);
-  // All puts are checked before any range, so that of several errors the same one is returned as by etcd.
-  if (writes) checkPuts(store, plan);
-  forEachOperation(plan, (operation) => checkRangeOperation(store, operation));
-  const response = writes ? undefined : responseOf(plan, store, undefined, headerOf(store.revision));
+  checkPlan(store, plan, rules);
+  const response = writes ? undefined : responseOf(plan, store, undefined, headerOf(store.revision), rules);
   store.counts.endGroup(operationsBefore); // in a writing transaction: its compares and checks; the changes are a separate group
   if (response !== undefined) return response;
   return inTransaction(store, (txn) => {
-    const response = responseOf(plan, txn, txn, undefined);
+    const response = responseOf(plan, txn, txn, undefined, rules);
     response.header = headerOf(revisionAfter(txn));
     return response;
   });
 }
 
 /** The same in steps, for a transaction that `isLongTxn`. Nothing else may be written between the first step and the last. */
-export function* applyTxnInSteps(store: Store, request: TxnRequest): Steps<TxnResponse> {
+export function* applyTxnInSteps(store: Store, request: TxnRequest, rules = DEFAULT_RULES): Steps<TxnResponse> {
   const operationsBefore = store.counts.operations;
   const plan = yield* planInSteps(store, request);
-  checkPuts(store, plan);
-  forEachOperation(plan, (operation) => checkRangeOperation(store, operation));
+  checkPlan(store, plan, rules);
   store.counts.endGroup(operationsBefore);
   return yield* inTransactionInSteps(store, function* (txn): Steps<TxnResponse> {
-    const response = yield* responseInSteps(plan, txn, undefined);
+    const response = yield* responseInSteps(plan, txn, undefined, rules);
     response.header = headerOf(revisionAfter(txn));
     return response;
   });
@@ -169,23 +174,25 @@ function isRange({ request }: RequestOp): boolean {
 }
 
 /**
- * Checks the puts of a transaction against the current store, as etcd does. In addition it rejects a put that keeps the value or lease of a
- * key that an earlier operation deletes. etcd misses this case when the deletion is in a nested transaction, and panics, again at every
- * start, since the entry stays in the log.
+ * Checks a transaction against the current store in etcd's order, so that of several errors the same one is returned. In addition it rejects a
+ * put that keeps the value or lease of a key that an earlier operation deletes. etcd misses this case when the deletion is in a nested
+ * transaction, and panics, again at every start, since the entry stays in the log.
  */
-function checkPuts(store: Store, plan: Plan): void {
+function checkPlan(store: Store, plan: Plan, { checksPutsFirst, checksLeaseFirst }: RequestRules): void {
   const before: RequestOp[] = [];
   forEachOperation(plan, (operation) => {
     if (operation.request?.$case === "requestPut") {
       const request = operation.request.value;
+      if (checksLeaseFirst && request.lease !== 0n) checkLease(store, request.lease);
       if (request.ignoreValue || request.ignoreLease) {
         checkKeyExists(store, request.key);
         if (isDeletedBy(before, latin1FromBytes(request.key))) throw keyNotFound(request.key);
       }
-      if (request.lease !== 0n) checkLease(store, request.lease);
-    }
+      if (!checksLeaseFirst && request.lease !== 0n) checkLease(store, request.lease);
+    } else if (!checksPutsFirst) checkRangeOperation(store, operation);
     before.push(operation);
   });
+  if (checksPutsFirst) for (const operation of before) checkRangeOperation(store, operation);
 }
 
 /** Whether a key does not exist after these operations: the last one that touches it decides. */
@@ -265,46 +272,52 @@ function responseOf(
   view: ReadView,
   txn: WriteTxn | undefined,
   header: ResponseHeader | undefined,
+  rules: RequestRules,
 ): TxnResponse {
-  const responses = plan.steps.map((step) => ({ response: run(step, view, txn) }));
+  const responses = plan.steps.map((step) => ({ response: run(step, view, txn, rules) }));
   return { header, succeeded: plan.succeeded, responses };
 }
 
-function run(step: Step, view: ReadView, txn: WriteTxn | undefined): ResponseOp["response"] {
+function run(step: Step, view: ReadView, txn: WriteTxn | undefined, rules: RequestRules): ResponseOp["response"] {
   const { request } = step.operation;
   switch (request?.$case) {
     case undefined:
       return undefined;
     case "requestRange":
-      return { $case: "responseRange", value: applyRange(view, request.value) };
+      return { $case: "responseRange", value: applyRange(view, rangeReadOf(request.value, rules)) };
     case "requestPut":
       return { $case: "responsePut", value: put(txn!, request.value) };
     case "requestDeleteRange":
       return { $case: "responseDeleteRange", value: deleteRange(txn!, request.value) };
     case "requestTxn":
-      return { $case: "responseTxn", value: responseOf(step.plan!, view, txn, headerOf(0)) };
+      return { $case: "responseTxn", value: responseOf(step.plan!, view, txn, headerOf(0), rules) };
   }
 }
 
-function* responseInSteps(plan: Plan, txn: WriteTxn, header: ResponseHeader | undefined): Steps<TxnResponse> {
+function* responseInSteps(
+  plan: Plan,
+  txn: WriteTxn,
+  header: ResponseHeader | undefined,
+  rules: RequestRules,
+): Steps<TxnResponse> {
   const responses: ResponseOp[] = [];
   for (const step of plan.steps) {
-    responses.push({ response: yield* runInSteps(step, txn) });
+    responses.push({ response: yield* runInSteps(step, txn, rules) });
     yield;
   }
   return { header, succeeded: plan.succeeded, responses };
 }
 
-function* runInSteps(step: Step, txn: WriteTxn): Steps<ResponseOp["response"]> {
+function* runInSteps(step: Step, txn: WriteTxn, rules: RequestRules): Steps<ResponseOp["response"]> {
   const { request } = step.operation;
   switch (request?.$case) {
     case "requestRange":
-      return { $case: "responseRange", value: yield* packedRangeInSteps(txn, request.value) };
+      return { $case: "responseRange", value: yield* packedRangeInSteps(txn, rangeReadOf(request.value, rules)) };
     case "requestDeleteRange":
       return { $case: "responseDeleteRange", value: yield* deleteRangeInSteps(txn, request.value) };
     case "requestTxn":
-      return { $case: "responseTxn", value: yield* responseInSteps(step.plan!, txn, headerOf(0)) };
+      return { $case: "responseTxn", value: yield* responseInSteps(step.plan!, txn, headerOf(0), rules) };
     default:
-      return run(step, txn, txn);
+      return run(step, txn, txn, rules);
   }
 }

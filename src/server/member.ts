@@ -518,7 +518,7 @@ export class Member extends FormerNames implements MemberService {
       pendingProposals: proposals.size,
       isLearner: this.isLearner(),
       walBytes: this.#context.booted.wal.writtenBytes,
-      clusterVersion: this.clusterVersion(),
+      membership: this.#context.booted.membership,
       serverVersion: this.versions().server,
     };
   }

@@ -1,6 +1,6 @@
 /**
  * The metrics of a member, under etcd's names, so that etcd's dashboards work. The server counts; the embedding program decides how they are
- * exported.
+ * exported. Each version of etcd shows only some of them (`absentMetrics` in `versions/answers.ts`).
  */
 
 interface Description {
@@ -48,6 +48,28 @@ export const METRICS = {
     help: "Time to apply a request. Requests applied in one batch count with equal shares of its time.",
     labels: ["version", "op", "success"],
     buckets: exponential(0.0001, 2, 20),
+  },
+  etcd_server_range_duration_seconds: {
+    kind: "histogram",
+    help: "Time to read a range from the store.",
+    labels: ["success"],
+    buckets: exponential(0.0001, 2, 20),
+  },
+  etcd_server_request_duration_seconds: {
+    kind: "histogram",
+    help: "Time from the start of a request to its answer, by type.",
+    labels: ["type", "success"],
+    buckets: exponential(0.001, 2, 14),
+  },
+  etcd_debugging_server_alarms: {
+    kind: "gauge",
+    help: "Whether an alarm of a member is active: 1, or 0.",
+    labels: ["server_id", "alarm_type"],
+  },
+  etcd_network_known_peers: {
+    kind: "gauge",
+    help: "1 for each member of the cluster, 0 for each removed one.",
+    labels: ["Local", "Remote"],
   },
   etcd_server_slow_apply_total: { kind: "counter", help: "Requests that took over 100 ms to apply." },
   etcd_server_slow_read_indexes_total: { kind: "counter", help: "Read index answers that arrived too late." },
@@ -178,6 +200,26 @@ export const METRICS = {
   etcd_debugging_mvcc_pending_events_total: {
     kind: "gauge",
     help: "Events held in memory for slow watchers: always 0, because they are read from db when needed.",
+  },
+  etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds: {
+    kind: "histogram",
+    help: "Time to encode and queue a watch response with events.",
+    buckets: exponential(0.001, 2, 14),
+  },
+  etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds: {
+    kind: "histogram",
+    help: "Time to encode and queue a watch response, divided by its number of events.",
+    buckets: exponential(0.001, 2, 14),
+  },
+  etcd_debugging_server_watch_send_loop_control_stream_duration_seconds: {
+    kind: "histogram",
+    help: "Time to encode and queue a watch response without events.",
+    buckets: exponential(0.001, 2, 14),
+  },
+  etcd_debugging_server_watch_send_loop_progress_duration_seconds: {
+    kind: "histogram",
+    help: "Time to send the periodic progress notifications of a watch stream.",
+    buckets: exponential(0.001, 2, 14),
   },
   etcd_debugging_auth_revision: { kind: "gauge", help: "The current revision of auth store." },
   etcd_debugging_mvcc_keys_total: { kind: "gauge", help: "Keys." },

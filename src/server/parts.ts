@@ -9,7 +9,7 @@ import { bytesFromLatin1 } from "../base/text.js";
 import type { Platform } from "../platform/index.js";
 import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
 import { ConfChangeType, type ConfChange } from "../proto/raft.js";
-import { clusterBehaviour, isOlderVersion } from "../versions/index.js";
+import { type AnswerBehaviour, ANSWERS, clusterBehaviour, isOlderVersion } from "../versions/index.js";
 import { NONE } from "../raft/index.js";
 import { Access } from "./access/access.js";
 import { rootCaller } from "./tables/auth-applier.js";
@@ -44,6 +44,7 @@ import { Publication } from "./cluster/publication.js";
 import { LinearizableReads } from "./keys/linearizable-reads.js";
 import { ReadyLoop } from "./log/ready-loop.js";
 import { idBytes, RequestIds } from "./log/request-ids.js";
+import { RequestTimes } from "./keys/request-times.js";
 import { SlowRequests } from "./keys/slow-requests.js";
 import { SnapshotExchange } from "./snapshots/snapshot-exchange.js";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer.js";
@@ -119,6 +120,8 @@ export function connectParts(d: PartsDependencies): MemberParts {
     () => clock.wallNow(),
     storage.entries(storage.firstIndex(), storage.lastIndex() + 1, Infinity),
   );
+  const answers = (): AnswerBehaviour => ANSWERS[own.version];
+  const times = new RequestTimes({ clock, metrics, answers });
   const appliedRequests = new AppliedRequests(metrics);
   const slow = new SlowRequests({ clock, log, metrics }, options.slowApplyMs);
   const leadership = new Leadership({ memberId: local.memberId, clock, metrics, options });
@@ -176,6 +179,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       lifecycle,
       appliedRequests,
       applierEvents,
+      answers,
       watches: () => watches,
       onLeaseRevoked,
     },
@@ -202,6 +206,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     {
       tables: () => current.tables,
       tokens: credentials.tokens,
+      answers,
       appliedIndex: () => current.appliedIndex,
       clock,
       log,
@@ -234,8 +239,28 @@ export function connectParts(d: PartsDependencies): MemberParts {
     },
     requestTimeoutMs(options),
   );
-  const requests = new LoggedRequests({ local, options, membership, lifecycle, current, access, ids, proposals });
-  const reads = new KeyReads({ clock, lifecycle, current, access, reads: confirmations, slow, requests });
+  const requests = new LoggedRequests({
+    local,
+    options,
+    membership,
+    lifecycle,
+    current,
+    access,
+    ids,
+    proposals,
+    times,
+  });
+  const reads = new KeyReads({
+    clock,
+    lifecycle,
+    current,
+    access,
+    reads: confirmations,
+    slow,
+    times,
+    requests,
+    answers,
+  });
   const maintenance = new MaintenanceRequests({
     local,
     clock,
@@ -250,7 +275,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     requests,
   });
   const refuseForQuota = (): Promise<never> => maintenance.refuseForQuota();
-  const writes = new KeyWrites({ current, access, requests, reads, refuseForQuota });
+  const writes = new KeyWrites({ current, membership, access, requests, reads, refuseForQuota });
   const leases = new LeaseRequests({
     local,
     transport,
@@ -291,6 +316,8 @@ export function connectParts(d: PartsDependencies): MemberParts {
     tables: () => current.tables.auth,
     credentials,
     access,
+    answers,
+    header: () => requests.header(),
     linearizableRead: () => reads.linearizable(),
     request: async (fields, caller) => {
       const { response } = await requests.request(fields, caller);
@@ -361,6 +388,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
   const watches = new WatchStreams({
     clock,
     random: platform.random,
+    metrics,
     progressMs: options.watchProgressMs,
     limits: {
       deliveriesPerTurnMax: options.watchDeliveriesPerTurnMax,

@@ -1,2 +1,152 @@
-/** What the server version changes in the answers to clients. */
-export {};
+/** What the server version changes in the answers to clients. Nothing here changes the log or `db`. */
+import type { EtcdVersion } from "./server.js";
+
+/** A feature gate as the metric `etcd_server_feature_enabled` shows it. */
+export interface ShownFeature {
+  readonly name: string;
+  readonly stage: "ALPHA" | "BETA";
+  /** Whether it is enabled by default. */
+  readonly isEnabled: boolean;
+}
+
+export interface AnswerBehaviour {
+  // ---- permissions and tokens
+  /** Who may call Status while authentication is enabled. */
+  readonly statusCaller: "root" | "any user";
+  /** Who may call AuthStatus while authentication is enabled. */
+  readonly authStatusCaller: "root" | "anyone";
+  /** Whether `Bearer ` before a token is ignored. Websockets always send it. */
+  readonly acceptsBearerPrefix: boolean;
+  /** Whether a JWT is rejected before the time in its claim `iat`. */
+  readonly checksTokenIssueTime: boolean;
+  /** Whether RoleGet of `root` returns the permission for all keys, and not those that were granted. */
+  readonly showsRootPermission: boolean;
+
+  // ---- errors
+  /** Whether Hash, HashKV, Defragment and Snapshot reject a caller with the usual status, and not with UNKNOWN. */
+  readonly maintenanceHasAuthStatus: boolean;
+  /** Codes of the errors whose status is FAILED_PRECONDITION, and not UNAVAILABLE as in 3.5. Clients do not repeat these calls. */
+  readonly failedPreconditions: readonly string[];
+  /** Whether a range with an unknown sort order is rejected. Otherwise it is not sorted. */
+  readonly rejectsUnknownSortOrder: boolean;
+  /** Whether a call is rejected if its metadata `client-api-version` is not UTF-8. */
+  readonly checksClientVersion: boolean;
+  /** The reason given for all bytes that are not a message; undefined if each fault has its own. */
+  readonly malformedReason: string | undefined;
+  /** Whether errors of the JSON gateway also have the fields of grpc-gateway 1: `error`, `grpc_code`, `http_code`. */
+  readonly hasOldGatewayFields: boolean;
+  /** HTTP status of the redirect from a path such as `/v3//kv/put`. With 307 a client repeats its POST. */
+  readonly redirectStatus: 301 | 307;
+
+  // ---- keys
+  /** Whether pairs have their lease with `keys_only`. They always have it when they are sorted by value. */
+  readonly keysOnlyHasLease: boolean;
+  /** Whether all puts of a transaction are checked before its ranges. This decides which of several errors is returned. */
+  readonly checksPutsFirst: boolean;
+  /** Whether a put in a transaction is checked for its lease before the key whose value it keeps. */
+  readonly checksLeaseFirst: boolean;
+
+  // ---- maintenance
+  /** Whether each message of a snapshot has the storage version. */
+  readonly snapshotHasVersion: boolean;
+  /** Whether the text of an alarm in Status ends with a space. */
+  readonly alarmEndsWithSpace: boolean;
+
+  // ---- metrics
+  /** The metrics of other versions that this one does not have. */
+  readonly absentMetrics: readonly string[];
+  /** Whether requests are timed for `etcd_server_request_duration_seconds`. */
+  readonly timesRequests: boolean;
+  /** Whether the series of RangeStream exist before its first call. */
+  readonly listsRangeStream: boolean;
+  /** Whether a unary call that fails counts in `grpc_server_msg_sent_total`. */
+  readonly countsErrorsAsSent: boolean;
+  /** The feature gates. */
+  readonly features: readonly ShownFeature[];
+}
+
+const METRICS_SINCE_3_6 = [
+  "etcd_debugging_server_alarms",
+  "etcd_network_known_peers",
+  "etcd_server_range_duration_seconds",
+];
+const METRICS_SINCE_3_7 = [
+  "etcd_server_request_duration_seconds",
+  "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds",
+  "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
+  "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds",
+  "etcd_debugging_server_watch_send_loop_progress_duration_seconds",
+];
+const METRICS_UNTIL_3_5 = ["etcd_debugging_mvcc_range_total"];
+
+const alpha = (name: string): ShownFeature => ({ name, stage: "ALPHA", isEnabled: false });
+const beta = (name: string): ShownFeature => ({ name, stage: "BETA", isEnabled: true });
+
+const V3_5: AnswerBehaviour = {
+  statusCaller: "root",
+  authStatusCaller: "root",
+  acceptsBearerPrefix: false,
+  checksTokenIssueTime: true,
+  showsRootPermission: false,
+  maintenanceHasAuthStatus: false,
+  failedPreconditions: [],
+  rejectsUnknownSortOrder: false,
+  checksClientVersion: false,
+  malformedReason: undefined,
+  hasOldGatewayFields: true,
+  redirectStatus: 301,
+  keysOnlyHasLease: true,
+  checksPutsFirst: true,
+  checksLeaseFirst: false,
+  snapshotHasVersion: false,
+  alarmEndsWithSpace: true,
+  absentMetrics: [...METRICS_SINCE_3_6, ...METRICS_SINCE_3_7],
+  timesRequests: false,
+  listsRangeStream: false,
+  countsErrorsAsSent: false,
+  features: [],
+};
+
+const V3_6: AnswerBehaviour = {
+  ...V3_5,
+  statusCaller: "any user",
+  acceptsBearerPrefix: true,
+  checksTokenIssueTime: false,
+  showsRootPermission: true,
+  maintenanceHasAuthStatus: true,
+  failedPreconditions: ["API_NOT_FOR_LEARNER", "SERVER_NOT_CAPABLE", "SERVER_NO_CLUSTER_VERSION"],
+  rejectsUnknownSortOrder: true,
+  checksClientVersion: true,
+  hasOldGatewayFields: false,
+  redirectStatus: 307,
+  checksPutsFirst: false,
+  snapshotHasVersion: true,
+  absentMetrics: [...METRICS_UNTIL_3_5, ...METRICS_SINCE_3_7],
+  countsErrorsAsSent: true,
+  features: [
+    alpha("AllAlpha"),
+    { ...beta("AllBeta"), isEnabled: false },
+    alpha("CompactHashCheck"),
+    alpha("InitialCorruptCheck"),
+    alpha("LeaseCheckpoint"),
+    alpha("LeaseCheckpointPersist"),
+    alpha("SetMemberLocalAddr"),
+    alpha("StopGRPCServiceOnDefrag"),
+    beta("TxnModeWriteWithSharedBuffer"),
+  ],
+};
+
+const V3_7: AnswerBehaviour = {
+  ...V3_6,
+  authStatusCaller: "anyone",
+  malformedReason: "proto: cannot parse invalid wire-format data",
+  keysOnlyHasLease: false,
+  checksLeaseFirst: true,
+  alarmEndsWithSpace: false,
+  absentMetrics: METRICS_UNTIL_3_5,
+  timesRequests: true,
+  listsRangeStream: true,
+  features: [...V3_6.features, beta("FastLeaseKeepAlive"), alpha("PriorityRequest")],
+};
+
+export const ANSWERS: Readonly<Record<EtcdVersion, AnswerBehaviour>> = { "3.5": V3_5, "3.6": V3_6, "3.7": V3_7 };

@@ -4,6 +4,7 @@
  */
 import type { CallObserver, HandlerKind, HandlerTable, MessageCounters } from "../../grpc/handler.js";
 import { GRPC_STATUS_NAMES } from "../../grpc/status.js";
+import type { AnswerBehaviour } from "../../versions/index.js";
 import type { Distribution, Family, Labels, Registry, Sample } from "./registry.js";
 
 /** The middleware's names for the kinds of calls. */
@@ -17,7 +18,9 @@ const METHOD_LABELS = ["grpc_type", "grpc_service", "grpc_method"];
 const HANDLING_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 /** Methods that etcd's metrics page lists only after their first call. */
-const SHOWN_WHEN_CALLED = /^\/(?:v3lockpb|v3electionpb)\.|^\/etcdserverpb\.KV\/RangeStream$/;
+const SHOWN_WHEN_CALLED = /^\/(?:v3lockpb|v3electionpb)\./;
+/** Served in every version, but listed from the start only in those that have it. */
+const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
 
 /** Defined as a server stream. Its handler sends every change, so it is implemented as a bidirectional stream. */
 const HEALTH_WATCH = "/grpc.health.v1.Health/Watch";
@@ -29,6 +32,8 @@ interface Method {
   readonly received: Sample;
   /** Created with the first message, as in etcd. */
   sent: Sample | undefined;
+  /** Unary calls that have failed since the last scrape. */
+  newErrors: number;
   /** By status. */
   readonly handled: (Sample | undefined)[];
   readonly handling: Distribution | undefined;
@@ -69,11 +74,23 @@ export class CallMetrics implements CallObserver {
    */
   serves(handlers: HandlerTable): void {
     for (const [path, { kind }] of handlers) {
-      if (SHOWN_WHEN_CALLED.test(path)) continue;
-      const method = this.#methodOf(path, kind);
-      this.#sentOf(method);
-      for (const status of GRPC_STATUS_NAMES.keys()) this.#handledAs(method, status);
+      if (path !== RANGE_STREAM && !SHOWN_WHEN_CALLED.test(path)) this.#list(path, kind);
     }
+  }
+
+  /** Applies what differs by version here, so that a call does not have to ask for it. */
+  beforeScrape({ listsRangeStream, countsErrorsAsSent }: AnswerBehaviour): void {
+    if (listsRangeStream) this.#list(RANGE_STREAM, "serverStreaming");
+    for (const method of this.#methods.values()) {
+      if (countsErrorsAsSent && method.newErrors > 0) this.#sentOf(method).add(method.newErrors);
+      method.newErrors = 0;
+    }
+  }
+
+  #list(path: string, kind: HandlerKind): void {
+    const method = this.#methodOf(path, kind);
+    this.#sentOf(method);
+    for (const status of GRPC_STATUS_NAMES.keys()) this.#handledAs(method, status);
   }
 
   started(path: string, kind: HandlerKind): void {
@@ -86,6 +103,7 @@ export class CallMetrics implements CallObserver {
     const method = this.#methodOf(path, kind);
     (method.handled[status] ?? this.#handledAs(method, status)).value++;
     if (kind === "unary" && status === 0) this.#sentOf(method).add(1);
+    else if (kind === "unary") method.newErrors++;
     method.handling?.observe(tookMs / 1000);
   }
 
@@ -111,6 +129,7 @@ export class CallMetrics implements CallObserver {
       handled: [],
       received: this.#received.with(labels),
       sent: undefined,
+      newErrors: 0,
       handling: this.#handling?.with(labels),
     };
   }

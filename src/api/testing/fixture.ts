@@ -19,7 +19,13 @@ export async function apiFixture(t: TestContext, member = new FakeMember()): Pro
   const metrics = new PrometheusMetrics({ processFigures: false });
   const port = await openClientPort(
     { kind: "tcp", host: "127.0.0.1", port: 0 },
-    { clock: new NodeClock(), member, metrics, exposition: () => metrics.exposition(), observer: metrics },
+    {
+      clock: new NodeClock(),
+      member,
+      metrics,
+      exposition: (version) => metrics.exposition(version),
+      observer: metrics,
+    },
   );
   assert.ok(port.address.kind === "tcp");
   const address = `127.0.0.1:${port.address.port}`;

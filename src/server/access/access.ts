@@ -7,6 +7,7 @@
 import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
 import type { LeaseKeys, Tokens } from "../../auth/index.js";
 import type { Clock, Log } from "../../platform/index.js";
+import type { AnswerBehaviour } from "../../versions/index.js";
 import type { AccessChecks, CallContext } from "../contract.js";
 
 export interface AccessDependencies {
@@ -14,6 +15,7 @@ export interface AccessDependencies {
   readonly tables: () => { readonly auth: AuthTables; readonly leases: LeaseKeys };
   readonly tokens: Tokens;
   readonly appliedIndex: () => number;
+  readonly answers: () => AnswerBehaviour;
   readonly clock: Pick<Clock, "after">;
   readonly log: Log;
 }
@@ -30,6 +32,8 @@ export interface AccessOptions {
  * behind.
  */
 const WAITING_MAX = 1_000;
+
+const BEARER_PREFIX = "Bearer ";
 
 interface Waiting {
   readonly index: number;
@@ -54,9 +58,12 @@ export class Access implements AccessChecks {
   callerOf(context: CallContext | undefined): Caller | Promise<Caller> {
     const { auth } = this.#d.tables();
     if (!auth.isEnabled || context === undefined) return ANONYMOUS;
-    const { token } = context;
-    if (token === undefined) return this.#certificateCaller(context, auth);
-    const bearer = this.#d.tokens.find(token);
+    const { token: sent } = context;
+    if (sent === undefined) return this.#certificateCaller(context, auth);
+    const answers = this.#d.answers();
+    const token =
+      answers.acceptsBearerPrefix && sent.startsWith(BEARER_PREFIX) ? sent.slice(BEARER_PREFIX.length) : sent;
+    const bearer = this.#d.tokens.find(token, answers.checksTokenIssueTime);
     if (bearer === undefined) return this.#callerAfterEntry(token, context);
     return bearer instanceof Promise
       ? bearer.then((found) => this.#callerOfBearer(found))

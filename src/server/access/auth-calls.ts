@@ -3,17 +3,21 @@
  * loop, and not when entries are applied, which every member must do identically.
  */
 import { base64FromBytes } from "../../proto/base64.js";
-import { AuthError, type AuthTables, type Caller, type Credentials } from "../../auth/index.js";
+import { AuthError, type AuthTables, type Caller, type Credentials, ROOT } from "../../auth/index.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../platform/index.js";
+import { type Permission, Permission_Type } from "../../proto/generated/authpb/auth.js";
 import type {
   AuthenticateRequest,
   AuthenticateResponse,
+  AuthRoleGetRequest,
+  AuthStatusResponse,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
 } from "../../proto/generated/etcdserverpb/auth.js";
 import type { ResponseHeader } from "../../proto/generated/etcdserverpb/header.js";
 import type { InternalRaftRequest } from "../../proto/generated/etcdserverpb/raft_internal.js";
+import type { AnswerBehaviour } from "../../versions/index.js";
 import type { Access } from "./access.js";
 import type { AuthCalls, AuthRequestKind, AuthRequests, CallContext } from "../contract.js";
 
@@ -22,10 +26,19 @@ interface Answered {
   header: ResponseHeader | undefined;
 }
 
+/** Reading and writing all keys. */
+const ROOT_PERMISSION: Permission = {
+  permType: Permission_Type.READWRITE,
+  key: new Uint8Array(0),
+  rangeEnd: Uint8Array.of(0),
+};
+
 export interface AuthCallsDependencies {
   readonly tables: () => AuthTables;
   readonly credentials: Credentials;
   readonly access: Access;
+  readonly answers: () => AnswerBehaviour;
+  readonly header: () => ResponseHeader;
   readonly linearizableRead: () => Promise<void>;
   /** Proposes a request and returns its answer. */
   readonly request: (fields: Partial<InternalRaftRequest>, caller?: Caller) => Promise<Answered>;
@@ -81,8 +94,19 @@ export class LoggedAuthCalls implements AuthCalls {
     context?: CallContext,
   ): Promise<AuthRequests[Kind]["response"]> {
     const caller = await this.#d.access.callerOf(context);
+    const { authStatusCaller, showsRootPermission } = this.#d.answers();
+    if (kind === "authStatus" && authStatusCaller === "anyone") return this.#status();
     const logged = await this.#withHash(kind, request, caller);
-    return this.#d.request({ [kind]: logged }, caller);
+    const response = await this.#d.request({ [kind]: logged }, caller);
+    const isOfRoot = kind === "authRoleGet" && (request as AuthRoleGetRequest).role === ROOT;
+    return isOfRoot && showsRootPermission ? { ...response, perm: [ROOT_PERMISSION] } : response;
+  }
+
+  /** A read, and not a log entry as in etcd: entries are applied by the same rules on all members, and older ones require root. */
+  async #status(): Promise<AuthStatusResponse> {
+    await this.#d.linearizableRead();
+    const { isEnabled, revision } = this.#d.tables();
+    return { header: this.#d.header(), enabled: isEnabled, authRevision: revision };
   }
 
   /** The request to propose, with a hash instead of the password. */

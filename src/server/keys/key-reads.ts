@@ -4,6 +4,7 @@ import { bytesFromLatin1 } from "../../base/text.js";
 import {
   applyRange,
   applyRangeInSlices,
+  rangeReadOf,
   type EncodedRange,
   readRangeInSlices,
   readTxnInSlices,
@@ -13,6 +14,7 @@ import {
 import type { Clock } from "../../platform/clock.js";
 import type { GetRequest, SimpleRangeRequest } from "../../proto/fast/get.js";
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../proto/generated/etcdserverpb/kv.js";
+import type { AnswerBehaviour } from "../../versions/index.js";
 import type { Access } from "../access/access.js";
 import type { CallContext, EncodedRangeResponse, EncodedTxnResponse, Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -22,6 +24,8 @@ import { rangePieces } from "./range-stream.js";
 import { decodeTxnResponse, rangeResponseInTxn } from "./encoded-responses.js";
 import { settleReceiver } from "./receivers.js";
 import type { LinearizableReads } from "./linearizable-reads.js";
+import type { RequestTimes } from "./request-times.js";
+import { SampledTimer } from "../sampled-timer.js";
 import type { SlowRequests } from "./slow-requests.js";
 import type { Tables } from "../tables/tables.js";
 
@@ -34,14 +38,18 @@ export interface KeyReadsDependencies {
   readonly access: Access;
   readonly reads: LinearizableReads;
   readonly slow: SlowRequests;
+  readonly times: RequestTimes;
   readonly requests: LoggedRequests;
+  readonly answers: () => AnswerBehaviour;
 }
 
 export class KeyReads {
   readonly #d: KeyReadsDependencies;
+  readonly #timer: SampledTimer;
 
   constructor(d: KeyReadsDependencies) {
     this.#d = d;
+    this.#timer = new SampledTimer(d.clock);
   }
 
   /** Resolves when this member has applied everything that was committed when it was called. */
@@ -62,9 +70,9 @@ export class KeyReads {
     const { slow, requests, clock } = this.#d;
     return slow.whileRanging(request, async () =>
       requests.withHeader(
-        await this.#range(request, context, (store) => {
-          const isOneKey = request.rangeEnd.length === 0;
-          return isOneKey ? applyRange(store, request) : applyRangeInSlices(store, request, clock);
+        await this.#range(request, context, (store, read) => {
+          const isOneKey = read.rangeEnd.length === 0;
+          return isOneKey ? applyRange(store, read) : applyRangeInSlices(store, read, clock);
         }),
       ),
     );
@@ -73,19 +81,21 @@ export class KeyReads {
   readRange(request: RangeRequest, context?: CallContext): Promise<EncodedRangeResponse> {
     const { slow, clock } = this.#d;
     return slow.whileRanging(request, async () =>
-      this.#answerOf(await this.#range(request, context, (store) => readRangeInSlices(store, request, clock))),
+      this.#answerOf(await this.#range(request, context, (store, read) => readRangeInSlices(store, read, clock))),
     );
   }
 
   async *rangeStream(request: RangeRequest, context?: CallContext): AsyncGenerator<RangeResponse> {
-    const { lifecycle, reads, current, clock, requests } = this.#d;
+    const { lifecycle, reads, current, clock, requests, times, answers } = this.#d;
     lifecycle.assertRunning();
     if (!request.serializable) await reads.wait();
     const caller = await this.#mustRead(context, (checks, caller) => checks.range(caller, request));
-    const pieces = rangePieces(request, (piece) => {
+    const pieces = rangePieces(rangeReadOf(request, answers()), (piece) => {
       lifecycle.assertRunning();
       const uncounted = !piece.countOnly;
-      return current.read(({ store }) => applyRangeInSlices(store, piece, clock, { uncounted }));
+      return current.read(({ store }) =>
+        times.whileRanging(() => applyRangeInSlices(store, piece, clock, { uncounted })),
+      );
     });
     for await (const piece of pieces) {
       this.#assertCurrent(caller);
@@ -99,27 +109,31 @@ export class KeyReads {
   }
 
   readTxn(request: TxnRequest, context?: CallContext): Promise<EncodedTxnResponse> {
-    const { slow, clock, requests } = this.#d;
-    return slow.whileReadingTxn(request, async () => {
+    const { slow, clock, requests, times, answers } = this.#d;
+    const read = async (): Promise<EncodedTxnResponse> => {
       const { succeeded, revision, ranges } = await this.#readInTurns(
         isSerializableTxn(request),
         context,
         (checks, caller) => checks.txn(caller, request),
-        (store) => readTxnInSlices(store, request, clock),
+        (store) => readTxnInSlices(store, request, clock, answers()),
       );
       return { header: { ...requests.header(), revision }, succeeded, ranges: ranges.map(rangeResponseInTxn) };
-    });
+    };
+    return slow.whileReadingTxn(request, () => times.whileReading("ReadonlyTxn", read));
   }
 
   #range<Answer>(
     request: RangeRequest,
     context: CallContext | undefined,
-    read: (store: Store) => Answer | Promise<Answer>,
+    read: (store: Store, request: RangeRequest) => Answer | Promise<Answer>,
   ): Promise<Answer> {
+    const { times, answers } = this.#d;
     const check = (checks: RequestChecks, caller: Caller): void => {
       checks.range(caller, request);
     };
-    return this.#readInTurns(request.serializable, context, check, read);
+    const timed = (store: Store): Promise<Answer> =>
+      times.whileRanging(() => read(store, rangeReadOf(request, answers())));
+    return times.whileReading("Range", () => this.#readInTurns(request.serializable, context, check, timed));
   }
 
   async #readInTurns<Answer>(
@@ -168,10 +182,12 @@ export class KeyReads {
 
   getWithCallback(request: GetRequest, receiver: Receiver<Uint8Array | undefined>, context?: CallContext): void {
     const { bytes, keyStart, keyEnd } = request;
-    const { reads, slow } = this.#d;
+    const { reads, slow, times } = this.#d;
     this.#readFor(request.serializable, receiver, context, ({ store, auth }, caller) => {
       auth.assertKeyReadPermission(caller, bytes, keyStart, keyEnd);
+      this.#timer.begin();
       const pair = store.find(bytes, keyStart, keyEnd);
+      times.onPlainRange(this.#timer.end(), reads.waitedMs);
       if (reads.waitedMs > slow.thresholdMs) {
         const shown = (): Partial<RangeRequest> => ({ key: bytes.slice(keyStart, keyEnd) });
         slow.onPlainRange(shown, pair === undefined ? 0 : 1, reads.waitedMs);
@@ -187,11 +203,13 @@ export class KeyReads {
   ): void {
     const { key, rangeEnd, limit } = request;
     const span = { key, end: rangeEnd === "\0" ? "" : rangeEnd };
-    const { reads, slow } = this.#d;
+    const { clock, reads, slow, times } = this.#d;
     this.#readFor(request.serializable, receiver, context, ({ store, auth }, caller) => {
       auth.assertRangeReadPermission(caller, key, rangeEnd);
+      const began = clock.now();
       const found = store.pairs(span, limit);
       if (found === undefined) return found;
+      times.onPlainRange(clock.now() - began, reads.waitedMs);
       if (reads.waitedMs > slow.thresholdMs) {
         const shown = (): Partial<RangeRequest> => ({
           key: bytesFromLatin1(key),

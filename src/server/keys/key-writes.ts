@@ -14,6 +14,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../proto/generated/etcdserverpb/kv.js";
+import type { Membership } from "../../membership/membership.js";
 import type { Access } from "../access/access.js";
 import type { CallContext, Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -25,6 +26,7 @@ import { settleReceiver } from "./receivers.js";
 
 export interface KeyWritesDependencies {
   readonly current: CurrentTables;
+  readonly membership: Pick<Membership, "clusterVersion">;
   readonly access: Access;
   readonly requests: LoggedRequests;
   readonly reads: KeyReads;
@@ -57,7 +59,7 @@ export class KeyWrites {
       return;
     }
     const id = requests.nextId();
-    requests.proposeWithCallback(id, encodePutEntry(id, request, signatureOf(caller)), write);
+    requests.proposeWithCallback("Put", id, encodePutEntry(id, request, signatureOf(caller)), write);
   }
 
   async deleteRange(request: DeleteRangeRequest, context?: CallContext): Promise<DeleteRangeResponse> {
@@ -68,7 +70,7 @@ export class KeyWrites {
   async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
     const { reads, current, requests } = this.#d;
     if (isReadOnlyTxn(request)) return reads.txn(request, context);
-    if (!current.fitsQuota(costOfTxn(request))) await this.#d.refuseForQuota();
+    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) await this.#d.refuseForQuota();
     const { response } = await requests.requestOf({ txn: request }, context);
     return requests.withHeader(response as TxnResponse);
   }
@@ -84,7 +86,7 @@ export class KeyWrites {
       settleReceiver(receiver, this.txn(request, context));
       return;
     }
-    if (!current.fitsQuota(costOfTxn(request))) {
+    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) {
       this.#d.refuseForQuota().catch((error: unknown) => receiver.reject(error));
       return;
     }
@@ -96,7 +98,7 @@ export class KeyWrites {
       return;
     }
     const id = requests.nextId();
-    requests.proposeWithCallback(id, encodeTxnEntry(id, encoded, signatureOf(caller)), write);
+    requests.proposeWithCallback("Txn", id, encodeTxnEntry(id, encoded, signatureOf(caller)), write);
   }
 
   async compact(request: CompactionRequest, context?: CallContext): Promise<CompactionResponse> {

@@ -9,8 +9,10 @@ import { InternalRaftRequest } from "../../proto/generated/etcdserverpb/raft_int
 import { bigintOf, type RequestId } from "../../proto/request-id.js";
 import type { Access } from "../access/access.js";
 import type { CallContext, Receiver } from "../contract.js";
+import { requestTypeOf } from "../tables/applied-requests.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import { RequestError } from "../errors.js";
+import type { RequestTimes } from "../keys/request-times.js";
 import type { Lifecycle } from "../lifecycle.js";
 import { encodeMembershipUpdate, type MembershipUpdate } from "./membership-requests.js";
 import type { MemberOptions } from "../options.js";
@@ -29,6 +31,7 @@ export interface LoggedRequestsDependencies {
   readonly access: Access;
   readonly ids: RequestIds;
   readonly proposals: Proposals;
+  readonly times: RequestTimes;
 }
 
 export class LoggedRequests {
@@ -43,7 +46,9 @@ export class LoggedRequests {
     this.assertAccepting();
     const id = this.#d.ids.next();
     const request = { ...NO_REQUEST, ...fields, header: { ID: bigintOf(id), username, authRevision: revision } };
-    return this.#propose(id, InternalRaftRequest.encode(request).finish());
+    const data = InternalRaftRequest.encode(request).finish();
+    this.#assertNotTooLarge(data);
+    return this.#propose(requestTypeOf(fields), id, data);
   }
 
   /** Proposes a request for the user of the call. */
@@ -60,24 +65,27 @@ export class LoggedRequests {
     return this.#d.ids.next();
   }
 
-  /** Proposes an encoded entry, with a callback. @param id the ID in the entry */
-  proposeWithCallback(id: RequestId, data: Uint8Array, receiver: Receiver<Answer>): void {
+  /** Proposes an encoded entry, with a callback. @param type its name in metrics @param id the ID in the entry */
+  proposeWithCallback(type: string, id: RequestId, data: Uint8Array, receiver: Receiver<Answer>): void {
     this.#assertNotTooLarge(data);
-    this.#d.proposals.proposeWithCallback(id, data, receiver);
+    this.#d.proposals.proposeWithCallback(id, data, this.#d.times.proposing(type, receiver));
   }
 
   /** Proposes this member's attributes or the cluster version. The size limit for client requests does not apply. */
   proposeMembershipUpdate(update: MembershipUpdate): Promise<unknown> {
     const id = update.kind === "attributes" ? this.#d.ids.nextForPublication() : this.#d.ids.next();
-    return this.#d.proposals.propose(
+    return this.#propose(
+      update.kind === "attributes" ? "ClusterMemberAttrSet" : "ClusterVersionSet",
       id,
       encodeMembershipUpdate(bigintOf(id), update, this.#d.membership.clusterVersion),
     );
   }
 
-  async #propose(id: RequestId, data: Uint8Array): Promise<Answer> {
-    this.#assertNotTooLarge(data);
-    return this.#d.proposals.propose(id, data);
+  #propose(type: string, id: RequestId, data: Uint8Array): Promise<Answer> {
+    const { proposals, times } = this.#d;
+    return new Promise((resolve, reject) =>
+      proposals.proposeWithCallback(id, data, times.proposing(type, { resolve, reject })),
+    );
   }
 
   #assertNotTooLarge({ length }: Uint8Array): void {

@@ -15,6 +15,7 @@ import {
   type HashResponse,
   type StatusResponse,
 } from "../../proto/generated/etcdserverpb/maintenance.js";
+import { ANSWERS } from "../../versions/index.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { DatabaseStream } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -85,7 +86,8 @@ export class MaintenanceRequests {
   status(): StatusResponse {
     const { current, leadership, membership, options, requests, local } = this.#d;
     const { backend, alarms } = current.tables;
-    const errors = alarms.list().map((alarm) => describeAlarm(alarm));
+    const end = ANSWERS[this.#d.own.version].alarmEndsWithSpace ? " " : "";
+    const errors = alarms.list().map((alarm) => describeAlarm(alarm) + end);
     if (!leadership.hasLeader) errors.unshift("etcdserver: no leader");
     return {
       header: requests.header(),
@@ -156,5 +158,5 @@ export class MaintenanceRequests {
 
 /** An alarm in etcd's status format, the text form of its message. */
 function describeAlarm(alarm: AlarmMember): string {
-  return `memberID:${alarm.memberID} alarm:${alarmTypeToJSON(alarm.alarm)} `;
+  return `memberID:${alarm.memberID} alarm:${alarmTypeToJSON(alarm.alarm)}`;
 }

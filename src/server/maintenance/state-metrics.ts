@@ -1,4 +1,7 @@
 /** Metrics that are read from the member's state at each scrape, so that they cost nothing per request. */
+import { memberIdText } from "../../membership/member.js";
+import type { Membership } from "../../membership/membership.js";
+import { alarmTypeToJSON } from "../../proto/generated/etcdserverpb/maintenance.js";
 import { minorVersion } from "../../versions/index.js";
 import type { Metrics } from "../metrics.js";
 import type { Tables } from "../tables/tables.js";
@@ -12,7 +15,7 @@ export interface MemberState {
   readonly pendingProposals: number;
   readonly isLearner: boolean;
   readonly walBytes: number;
-  readonly clusterVersion: string | undefined;
+  readonly membership: Pick<Membership, "localId" | "clusterVersion" | "state">;
   readonly serverVersion: string;
 }
 
@@ -20,10 +23,14 @@ export interface MemberState {
 export function stateMetrics(metrics: Metrics, stateNow: () => MemberState): () => void {
   let shown: string | undefined;
   let shownServer: string | undefined;
+  const showAlarms = alarmMetrics(metrics);
   return () => {
     const state = stateNow();
     showState(metrics, state);
-    const version = state.clusterVersion && minorVersion(state.clusterVersion);
+    showAlarms(state.tables);
+    showPeers(metrics, state);
+    const { clusterVersion } = state.membership;
+    const version = clusterVersion && minorVersion(clusterVersion);
     if (shown !== undefined && shown !== version) {
       metrics.set("etcd_cluster_version", 0, { cluster_version: shown });
     }
@@ -33,6 +40,29 @@ export function stateMetrics(metrics: Metrics, stateNow: () => MemberState): () 
     shownServer = state.serverVersion;
     metrics.set("etcd_server_version", 1, { server_version: shownServer });
   };
+}
+
+/** @returns a function that sets the series of active alarms to 1, and those of disarmed ones to 0 */
+function alarmMetrics(metrics: Metrics): (tables: Tables) => void {
+  let shown: readonly Readonly<Record<string, string>>[] = [];
+  return ({ alarms }) => {
+    for (const labels of shown) metrics.set("etcd_debugging_server_alarms", 0, labels);
+    shown = alarms
+      .list()
+      .map(({ memberID, alarm }) => ({ server_id: memberIdText(memberID), alarm_type: alarmTypeToJSON(alarm) }));
+    for (const labels of shown) metrics.set("etcd_debugging_server_alarms", 1, labels);
+  };
+}
+
+function showPeers(metrics: Metrics, { membership }: MemberState): void {
+  const { members, removed } = membership.state();
+  const show = (id: bigint, value: number): void =>
+    metrics.set("etcd_network_known_peers", value, {
+      Local: memberIdText(membership.localId),
+      Remote: memberIdText(id),
+    });
+  for (const { id } of members) show(id, 1);
+  for (const id of removed) show(id, 0);
 }
 
 function showState(metrics: Metrics, state: MemberState): void {

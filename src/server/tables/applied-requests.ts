@@ -64,9 +64,14 @@ export class AppliedRequests {
 }
 
 /** etcd's name for a request type: the name of its field, capitalized. */
-export function operationOf(request: InternalRaftRequest): string | undefined {
+export function operationOf(request: Partial<InternalRaftRequest>): string | undefined {
   for (const [name, value] of Object.entries(request)) {
     if (value !== undefined && !UNNAMED.has(name)) return `${name[0]!.toUpperCase()}${name.slice(1)}`;
   }
   return undefined;
+}
+
+/** The name in `etcd_server_request_duration_seconds`, which has one for every type. */
+export function requestTypeOf(request: Partial<InternalRaftRequest>): string {
+  return operationOf(request) ?? "AuthStatus";
 }

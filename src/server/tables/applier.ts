@@ -31,6 +31,7 @@ import {
   applyTxnInSteps,
   isLongDeleteRange,
   isLongTxn,
+  type RequestRules,
   type Store,
 } from "../../mvcc/index.js";
 import type { Log } from "../../platform/log.js";
@@ -57,6 +58,7 @@ import {
   type Entry,
 } from "../../proto/raft.js";
 import type { V2Request } from "../../proto/v2-request.js";
+import { clusterBehaviour } from "../../versions/index.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome } from "./outcome.js";
 import { ATTRIBUTES_PATH } from "../../membership/logged-members.js";
@@ -77,6 +79,8 @@ export interface ApplierDependencies {
   /** The buckets of `db`, in the open transaction. */
   readonly table: BucketTable;
   readonly dbBytes: () => number;
+  /** They change only answers, so members may differ in them. */
+  readonly rules?: () => RequestRules;
   readonly log: Log;
 }
 
@@ -298,8 +302,11 @@ export class Applier {
 
   *#longTxn(txn: TxnRequest, caller: Caller): Steps<Outcome> {
     this.#dependencies.auth.checks?.txn(caller, txn);
-    const fits = this.#checkQuota(costOfTxn(txn));
-    return this.#unlessOverQuota(yield* applyTxnInSteps(this.#dependencies.store, txn), fits);
+    const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
+    return this.#unlessOverQuota(
+      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.rules?.()),
+      fits,
+    );
   }
 
   // ---- requests applied at once -------------------------------------------------------------------------------------
@@ -396,8 +403,8 @@ export class Applier {
 
   #mustApplyTxn(txn: TxnRequest, caller: Caller): Outcome {
     this.#dependencies.auth.checks?.txn(caller, txn);
-    const fits = this.#checkQuota(costOfTxn(txn));
-    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn), fits);
+    const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
+    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.rules?.()), fits);
   }
 
   #assertNotCorrupt(): void {
@@ -447,7 +454,9 @@ export class Applier {
       return { kind: "answer", response: { header: headerOf(store.revision) } };
     }
     if (request.leaseCheckpoint !== undefined) {
-      for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints) leases.checkpoint(ID, remainingTTL);
+      const mustKeep = clusterBehaviour(this.#dependencies.membership.clusterVersion).storesLeaseCheckpoints;
+      for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints)
+        leases.checkpoint(ID, remainingTTL, mustKeep);
       return { kind: "answer", response: { header: headerOf(0) } };
     }
     return undefined;

@@ -3,6 +3,7 @@
  * reject requests at the same size.
  */
 import type { PutRequest, TxnRequest, RequestOp } from "../../proto/generated/etcdserverpb/kv.js";
+import { clusterBehaviour } from "../../versions/index.js";
 
 /** Estimated size of a key's metadata, in addition to key and value. */
 const KEY_OVERHEAD_BYTES = 256;
@@ -14,17 +15,26 @@ export function costOfPut(request: PutRequest): number {
 /** Estimated size of a lease. */
 export const COST_OF_LEASE = 64;
 
-/**
- * The cost of the more expensive branch; 0 for a transaction without puts. Nested transactions count as 0, as in etcd 3.5, so they are applied even
- * while the NOSPACE alarm is active.
- */
-export function costOfTxn(request: TxnRequest): number {
-  return Math.max(costOfOperations(request.success), costOfOperations(request.failure));
+interface Cluster {
+  readonly clusterVersion: string | undefined;
 }
 
-function costOfOperations(operations: readonly RequestOp[]): number {
+/**
+ * The cost of the more expensive branch; 0 for a transaction without puts. In a cluster of 3.5 nested transactions count as 0, so they are applied
+ * even while the NOSPACE alarm is active.
+ */
+export function costOfTxn(request: TxnRequest, cluster: Cluster): number {
+  return Math.max(costOfOperations(request.success, cluster), costOfOperations(request.failure, cluster));
+}
+
+function costOfOperations(operations: readonly RequestOp[], cluster: Cluster): number {
   let cost = 0;
-  for (const { request } of operations) if (request?.$case === "requestPut") cost += costOfPut(request.value);
+  for (const { request } of operations) {
+    if (request?.$case === "requestPut") cost += costOfPut(request.value);
+    else if (request?.$case === "requestTxn" && clusterBehaviour(cluster.clusterVersion).chargesNestedTxns) {
+      cost += costOfTxn(request.value, cluster);
+    }
+  }
   return cost;
 }
 

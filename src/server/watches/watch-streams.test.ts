@@ -7,6 +7,7 @@ import type { KeySpan, Watcher, WatchEvent } from "../../mvcc/index.js";
 import { storeFixture, type StoreFixture } from "../../mvcc/testing/fixture.js";
 import { Event } from "../../proto/generated/mvccpb/kv.js";
 import { LeaderLoss } from "../cluster/leader-loss.js";
+import { noMetrics } from "../metrics.js";
 import { RequestError } from "../errors.js";
 import { putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "./watch-contract.js";
@@ -70,6 +71,7 @@ async function fixture(
   const failures: unknown[] = [];
   const state = { hasLeader: true };
   const streams = new WatchStreams({
+    metrics: noMetrics,
     clock,
     random: new SimRandom(1),
     progressMs: 60_000,

@@ -28,6 +28,7 @@ import type { Clock, Random, Timer } from "../../platform/index.js";
 import { BackgroundPacer } from "../../platform/background-pacer.js";
 import type { CallContext } from "../contract.js";
 import { RequestError } from "../errors.js";
+import type { Metrics } from "../metrics.js";
 import type { LeaderLoss } from "../cluster/leader-loss.js";
 import type {
   WatchCreation,
@@ -52,6 +53,7 @@ const JITTER = 0.1;
 export interface WatchStreamsDependencies {
   readonly clock: Clock;
   readonly random: Random;
+  readonly metrics: Metrics;
   /** Interval between progress notifications. */
   readonly progressMs: number;
   /** Omit it for the default limits. */
@@ -79,7 +81,14 @@ export class WatchStreams {
       mayWatch: d.mayWatch,
       startTicking: (run) => {
         const intervalMs = Math.max(WATCH_PROGRESS_MS_MIN, d.progressMs);
-        return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), run);
+        return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), () => {
+          const began = d.clock.now();
+          run();
+          d.metrics.observe(
+            "etcd_debugging_server_watch_send_loop_progress_duration_seconds",
+            (d.clock.now() - began) / 1000,
+          );
+        });
       },
       onClosed: (stream) => this.#streams.delete(stream),
     };

@@ -7,6 +7,7 @@ import { CodedError } from "../base/errors.js";
 import { decodeGet } from "../proto/fast/get.js";
 import { RangeRequest, type RequestOp } from "../proto/generated/etcdserverpb/kv.js";
 import { Permission_Type as PermissionType } from "../proto/generated/authpb/auth.js";
+import type { EtcdVersion } from "../versions/index.js";
 import type { AuthRequestKind, AuthRequests, CallContext } from "./contract.js";
 import {
   bytesOf,
@@ -28,7 +29,8 @@ const credentialsOf = ({ platform }: Machine): Credentials => ({
   tokens: new SimpleTokens(platform.clock, platform.random),
 });
 
-const start = (machine: Machine): Promise<RunningMember> => startMember(machine, {}, credentialsOf(machine));
+const start = (machine: Machine, emulate: EtcdVersion = "3.5"): Promise<RunningMember> =>
+  startMember(machine, { emulate }, credentialsOf(machine));
 
 interface AuthFixture extends RunningMember {
   /** The outcome of a call: `done`, or its error code. */
@@ -70,8 +72,8 @@ const userAdd = (name: string): AuthRequests["authUserAdd"]["request"] => ({
 });
 
 /** A member with the user `root`, and `alice`, who may read and write below `a/`; authentication is enabled. */
-async function guardedMember(machine = machineOf(new SimDisk())): Promise<AuthFixture> {
-  const fixture = authFixtureOf(await start(machine));
+async function guardedMember(machine = machineOf(new SimDisk()), emulate?: EtcdVersion): Promise<AuthFixture> {
+  const fixture = authFixtureOf(await start(machine, emulate));
   for (const name of ["root", "alice"]) await fixture.call("authUserAdd", userAdd(name));
   await fixture.call("authUserGrantRole", { user: "root", role: "root" });
   await fixture.call("authRoleAdd", { name: "role" });
@@ -342,3 +344,28 @@ test("a member without a password hasher accepts only users without a password",
   assert.equal(await fixture.outcome(() => fixture.member.auth.call("authUserAdd", bare)), "done");
   await stopMember(fixture);
 });
+
+const INVALID = "AUTH_TOKEN_INVALID";
+
+for (const [version, expected] of [
+  ["3.5", { status: ["AUTH_USER_EMPTY", DENIED, INVALID], bearer: INVALID, rootRanges: 0 }],
+  ["3.6", { status: ["AUTH_USER_EMPTY", DENIED, INVALID], bearer: "done", rootRanges: 1 }],
+  ["3.7", { status: ["done", "done", INVALID], bearer: "done", rootRanges: 1 }],
+] as const) {
+  test(`AuthStatus, a token after Bearer and the role root are answered as by ${version}`, async () => {
+    const fixture = await guardedMember(undefined, version);
+    const [alice, root] = [await fixture.login("alice"), await fixture.login("root")];
+    const status: string[] = [];
+    for (const context of [{}, alice, { token: "x" }]) {
+      status.push(await fixture.outcome(() => fixture.member.auth.call("authStatus", {}, context)));
+    }
+    const bearer = await fixture.outcome(() =>
+      fixture.member.range(rangeRequest("a/1"), { token: `Bearer ${alice.token}` }),
+    );
+    await fixture.call("authRoleAdd", { name: "root" }, root);
+    const { perm } = await fixture.call("authRoleGet", { role: "root" }, root);
+    assert.deepEqual({ status, bearer, rootRanges: perm.length }, expected);
+    assert.equal(await fixture.outcome(() => fixture.member.auth.call("authUserList", {}, alice)), DENIED);
+    await stopMember(fixture);
+  });
+}

@@ -317,7 +317,6 @@ export function connectParts(d: PartsDependencies): MemberParts {
     credentials,
     access,
     answers,
-    header: () => requests.header(),
     linearizableRead: () => reads.linearizable(),
     request: async (fields, caller) => {
       const { response } = await requests.request(fields, caller);

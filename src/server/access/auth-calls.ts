@@ -11,7 +11,6 @@ import type {
   AuthenticateRequest,
   AuthenticateResponse,
   AuthRoleGetRequest,
-  AuthStatusResponse,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
 } from "../../proto/generated/etcdserverpb/auth.js";
@@ -38,7 +37,6 @@ export interface AuthCallsDependencies {
   readonly credentials: Credentials;
   readonly access: Access;
   readonly answers: () => AnswerBehaviour;
-  readonly header: () => ResponseHeader;
   readonly linearizableRead: () => Promise<void>;
   /** Proposes a request and returns its answer. */
   readonly request: (fields: Partial<InternalRaftRequest>, caller?: Caller) => Promise<Answered>;
@@ -94,19 +92,10 @@ export class LoggedAuthCalls implements AuthCalls {
     context?: CallContext,
   ): Promise<AuthRequests[Kind]["response"]> {
     const caller = await this.#d.access.callerOf(context);
-    const { authStatusCaller, showsRootPermission } = this.#d.answers();
-    if (kind === "authStatus" && authStatusCaller === "anyone") return this.#status();
     const logged = await this.#withHash(kind, request, caller);
     const response = await this.#d.request({ [kind]: logged }, caller);
     const isOfRoot = kind === "authRoleGet" && (request as AuthRoleGetRequest).role === ROOT;
-    return isOfRoot && showsRootPermission ? { ...response, perm: [ROOT_PERMISSION] } : response;
-  }
-
-  /** A read, and not a log entry as in etcd: entries are applied by the same rules on all members, and older ones require root. */
-  async #status(): Promise<AuthStatusResponse> {
-    await this.#d.linearizableRead();
-    const { isEnabled, revision } = this.#d.tables();
-    return { header: this.#d.header(), enabled: isEnabled, authRevision: revision };
+    return isOfRoot && this.#d.answers().showsRootPermission ? { ...response, perm: [ROOT_PERMISSION] } : response;
   }
 
   /** The request to propose, with a hash instead of the password. */

@@ -59,9 +59,12 @@ export class KeyReads {
   }
 
   async probe(read: "linearizable" | "serializable"): Promise<void> {
-    this.#d.lifecycle.assertRunning();
-    if (read === "linearizable") await this.#d.reads.wait();
-    await this.#d.current.read(({ store }) => void store.range(ALL_KEYS, { limit: 1 }));
+    const { lifecycle, reads, current, times } = this.#d;
+    await times.whileReading("Range", async () => {
+      lifecycle.assertRunning();
+      if (read === "linearizable") await reads.wait();
+      await current.read(({ store }) => times.whileRanging(() => void store.range(ALL_KEYS, { limit: 1 })));
+    });
   }
 
   // ---- reads in several turns of the event loop --------------------------------------------------------------------

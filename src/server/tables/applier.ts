@@ -31,7 +31,6 @@ import {
   applyTxnInSteps,
   isLongDeleteRange,
   isLongTxn,
-  type RequestRules,
   type Store,
 } from "../../mvcc/index.js";
 import type { Log } from "../../platform/log.js";
@@ -58,7 +57,7 @@ import {
   type Entry,
 } from "../../proto/raft.js";
 import type { V2Request } from "../../proto/v2-request.js";
-import { clusterBehaviour } from "../../versions/index.js";
+import { type AnswerBehaviour, clusterBehaviour } from "../../versions/index.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome } from "./outcome.js";
 import { ATTRIBUTES_PATH } from "../../membership/logged-members.js";
@@ -79,8 +78,8 @@ export interface ApplierDependencies {
   /** The buckets of `db`, in the open transaction. */
   readonly table: BucketTable;
   readonly dbBytes: () => number;
-  /** They change only answers, so members may differ in them. */
-  readonly rules?: () => RequestRules;
+  /** By the server version; default: 3.5. They never change the tables, so members may differ in them. */
+  readonly answers?: () => AnswerBehaviour;
   readonly log: Log;
 }
 
@@ -304,7 +303,7 @@ export class Applier {
     this.#dependencies.auth.checks?.txn(caller, txn);
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
     return this.#unlessOverQuota(
-      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.rules?.()),
+      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.answers?.()),
       fits,
     );
   }
@@ -361,10 +360,11 @@ export class Applier {
   }
 
   #applyRequest(request: InternalRaftRequest, entry: Entry): Outcome {
-    const { auth, applied } = this.#dependencies;
+    const { auth, applied, answers } = this.#dependencies;
     let outcome: Outcome;
     try {
-      auth.checkAdmin(request, callerOf(request));
+      const isPublic = request.authStatus !== undefined && answers?.().authStatusCaller === "anyone";
+      if (!isPublic) auth.checkAdmin(request, callerOf(request));
     } catch (error) {
       return refusalOrThrow(error); // not counted as applied, as in etcd
     }
@@ -404,7 +404,7 @@ export class Applier {
   #mustApplyTxn(txn: TxnRequest, caller: Caller): Outcome {
     this.#dependencies.auth.checks?.txn(caller, txn);
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
-    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.rules?.()), fits);
+    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.answers?.()), fits);
   }
 
   #assertNotCorrupt(): void {

@@ -5,10 +5,10 @@
 import type { Credentials } from "../../auth/index.js";
 import { SNAPSHOT_PAUSES_MS_MAX } from "../../base/limits.js";
 import type { Steps } from "../../base/steps.js";
-import type { RequestRules } from "../../mvcc/index.js";
 import { PausingClock, type Platform } from "../../platform/index.js";
 import { runInSlices } from "../../platform/slices.js";
 import { EMPTY_CONF_STATE, type ConfState, type Entry, type Snapshot } from "../../proto/raft.js";
+import type { AnswerBehaviour } from "../../versions/index.js";
 import type { AppliedRequests } from "./applied-requests.js";
 import { Applier, type ApplierEvents } from "./applier.js";
 import { loadProgress, type Progress } from "./progress.js";
@@ -35,7 +35,7 @@ export interface CurrentTablesDependencies {
   readonly lifecycle: Lifecycle;
   readonly appliedRequests: AppliedRequests;
   readonly applierEvents: ApplierEvents;
-  readonly answers: () => RequestRules;
+  readonly answers: () => AnswerBehaviour;
   readonly watches: () => Pick<WatchStreams, "attach" | "detach">;
   readonly onLeaseRevoked: (id: bigint) => void;
 }
@@ -225,7 +225,7 @@ export class CurrentTables {
         membership: booted.membership,
         table: backend,
         dbBytes: () => backend.sizeBytes,
-        rules: this.#d.answers,
+        answers: this.#d.answers,
         log: platform.log,
       },
       applierEvents,

@@ -96,7 +96,7 @@ for (const flags of [[], ["--metrics=extensive"]]) {
     assertSameShape(theirs, ours);
     for (const [name, { help }] of ours.families) assert.ok(help.length > 0, `${name} has no help`);
     const zeros = [...ours.series].filter(([key]) => key.startsWith("grpc_server_handled_total{"));
-    assert.equal(zeros.length, 748);
+    assert.ok(zeros.length >= 748, `${zeros.length} series by method and status`); // 3.7 has more
     assert.ok(zeros.every(([, value]) => value === 0));
     // The page is sorted by name.
     const keys = [...ours.families.keys()];

@@ -1,0 +1,4 @@
+/** The comparisons of `test/compat/` with etcd 3.7. */
+import { compareWith } from "./answers-compared.js";
+
+compareWith("3.7");

@@ -76,9 +76,9 @@ function flagsPage() {
     "How they differ from those of `etcdctl` is in [The command as a client](../command.md). All commands but `wal` and `db` have these flags:",
     table(
       ["flag", "variable", "default", "meaning"],
-      GLOBAL_FLAGS.map(({ name, short, initial, help }) => [
+      GLOBAL_FLAGS.map(({ name, short, initial, help, variable }) => [
         code(short === undefined ? `--${name}` : `-${short}, --${name}`),
-        code(`ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`),
+        code(variable ?? `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`),
         code(initial),
         help,
       ]),

@@ -10,8 +10,11 @@ export const EMULATE_VARIABLE = "WALNUT_EMULATE";
  *
  * @throws ArgumentError `FLAG_INVALID`
  */
-export function emulatedVersion(flag: string | undefined): EtcdVersion | undefined {
-  const [place, text] = flag ? ["--emulate", flag] : [EMULATE_VARIABLE, process.env[EMULATE_VARIABLE]];
+export function emulatedVersion(
+  flag: string | undefined,
+  env: Readonly<Record<string, string | undefined>> = process.env,
+): EtcdVersion | undefined {
+  const [place, text] = flag ? ["--emulate", flag] : [EMULATE_VARIABLE, env[EMULATE_VARIABLE]];
   if (!text) return undefined;
   if (isEtcdVersion(text)) return text;
   throw new ArgumentError("FLAG_INVALID", `${place}: "${text}" is not one of ${ETCD_VERSIONS.join(", ")}`);

@@ -16,6 +16,7 @@
 import { CodedError, describeError } from "../base/errors.js";
 import { isClientCommand, unknownCommand } from "./commands/argument-order.js";
 import { describeUnknown, resolveCommand } from "./commands/command-names.js";
+import { afterEmulateFlag, commandVersion } from "./commands/command-version.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
 import { isOfflineCommand } from "./offline/is-offline-command.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
@@ -28,15 +29,15 @@ import { clientVersions, serverVersions } from "./versions.js";
 const EXIT_OUTPUT_LOST = { offline: 1, client: 0 } as const;
 
 async function main(args: readonly string[]): Promise<void> {
-  const [first] = args;
+  const [first, ...rest] = afterEmulateFlag(args);
   endOnOutputFailure(isOfflineCommand(first) ? EXIT_OUTPUT_LOST.offline : EXIT_OUTPUT_LOST.client);
   if (first === "help") {
-    await help(args.slice(1));
+    await help(rest);
   } else if (isPlainVersion(args)) {
-    writeOutput(clientVersions());
+    writeOutput(clientVersions(commandVersion(undefined, process.env)));
   } else if (first === "__complete") {
     const { runCompletion } = await import("./commands/index.js");
-    runCompletion(args.slice(1));
+    runCompletion(rest);
   } else if (isOfflineCommand(first)) {
     rejectRawBytes(args);
     const { runOfflineCommand } = await import("./offline/program.js");

@@ -1,13 +1,11 @@
 /** What `walnut version` and `walnut --version` print. */
 import { VERSION } from "../embed/version.js";
-import { SERVED_VERSION } from "../server/contract.js";
-import { NEW_CLUSTER_VERSION, SERVERS } from "../versions/index.js";
+import { NEW_CLUSTER_VERSION, SERVERS, type EtcdVersion } from "../versions/index.js";
 import { emulatedVersion } from "./emulated-version.js";
 
 /** For `version`: etcdctl's two lines, then this command's own. */
-export function clientVersions(): string {
-  const api = SERVED_VERSION.split(".").slice(0, 2).join(".");
-  return `etcdctl version: ${SERVED_VERSION}\nAPI version: ${api}\nwalnut version: ${VERSION}\n`;
+export function clientVersions(version: EtcdVersion): string {
+  return `etcdctl version: ${SERVERS[version].release}\nAPI version: ${version}\nwalnut version: ${VERSION}\n`;
 }
 
 /** For `--version`. Without a setting it is the version of a new cluster. @param flag the value of `--emulate` */

@@ -54,7 +54,8 @@ import {
   type PutResponse,
   type RangeRequest,
   type RangeResponse,
-  SnapshotResponse,
+  type RangeStreamResponse,
+  type SnapshotResponse,
   type StatusResponse,
   type TxnRequest,
   type TxnResponse,
@@ -89,6 +90,12 @@ export interface ClientOptions {
   readonly tls?: ClientTls;
   /** For a cluster with authentication enabled. */
   readonly user?: { readonly name: string; readonly password: string };
+  /** A token that was issued elsewhere, such as a JWT, instead of `user`. It is never renewed. */
+  readonly token?: string;
+  /** Largest request that is sent; 2 MiB when omitted. */
+  readonly requestBytesMax?: number;
+  /** Largest response that is accepted, except in watches and renewals of leases; no limit when omitted. */
+  readonly responseBytesMax?: number;
 }
 
 /** Options of a single call. */
@@ -108,6 +115,9 @@ const CLIENT_OPTIONS = [
   "keepAliveTimeoutMs",
   "tls",
   "user",
+  "token",
+  "requestBytesMax",
+  "responseBytesMax",
 ] as const satisfies readonly (keyof ClientOptions)[];
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const satisfies readonly (keyof CallOptions)[];
 
@@ -176,6 +186,13 @@ export class Client {
   /** Returns the encoded `RangeResponse`: millions of decoded pairs take many times that memory. */
   rangeBytes(request: RangeRequest, options?: CallOptions): Promise<Uint8Array> {
     return this.#read(KVDefinition, { ...KVDefinition.methods.range, responseType: BYTES }, request, options);
+  }
+
+  /** The parts of a range as they arrive; the last one has the header and the count. Needs a server of 3.7. */
+  async *rangeStream(request: RangeRequest): AsyncGenerator<RangeStreamResponse> {
+    const deadline = this.#deadline();
+    const channel = await this.#connectAny(deadline);
+    yield* this.#responses(channel, KVDefinition, KVDefinition.methods.rangeStream, request, deadline);
   }
 
   put(request: PutRequest, options?: CallOptions): Promise<PutResponse> {
@@ -323,12 +340,24 @@ export class Client {
     const channel = this.#channel(this.#parse(endpoint));
     const deadline = timeoutMs === undefined ? Number.POSITIVE_INFINITY : monotonicNow() + timeoutMs;
     await this.#whenReady(endpoint, channel, Math.min(deadline, this.#deadline()));
-    const { path, encode } = wire(MaintenanceDefinition, MaintenanceDefinition.methods.snapshot);
+    yield* this.#responses(channel, MaintenanceDefinition, MaintenanceDefinition.methods.snapshot, {}, deadline);
+  }
+
+  /** A call with one request and a stream of responses. */
+  async *#responses<Request, Response>(
+    channel: Channel,
+    service: Service,
+    method: Method<Request, Response>,
+    request: Request,
+    deadline: number,
+  ): AsyncGenerator<Response> {
+    const { path, encode, decode } = wire(service, method, this.#options);
+    const message = encode(request);
     const stream = channel.stream({ path, metadata: await this.#metadata(), deadline });
-    stream.write(encode({}));
+    stream.write(message);
     stream.end();
     try {
-      for await (const part of stream) yield SnapshotResponse.decode(part);
+      for await (const part of stream) yield decode(part);
     } catch (error) {
       throw asRpcError(error);
     } finally {
@@ -523,12 +552,8 @@ export class Client {
     deadline: number,
     signal?: AbortSignal,
   ): Promise<Response> {
-    const { path, encode, decode } = wire(service, method);
+    const { path, encode, decode } = wire(service, method, this.#options);
     const message = encode(request);
-    if (message.length > REQUEST_BYTES_MAX) {
-      const text = `trying to send message larger than max (${message.length} vs. ${REQUEST_BYTES_MAX})`;
-      throw new RpcError(GrpcStatus.resourceExhausted, text);
-    }
     for (let renewals = 0; ; renewals++) {
       const isLogin = method.name === AuthDefinition.methods.authenticate.name;
       const metadata = isLogin ? metadataWith("") : (this.#knownMetadata ?? (await this.#metadata()));
@@ -586,7 +611,7 @@ export class Client {
   async #metadata(): Promise<Metadata> {
     if (this.#knownMetadata !== undefined) return this.#knownMetadata;
     const user = this.#user;
-    if (user === undefined) return (this.#knownMetadata = metadataWith(""));
+    if (user === undefined) return (this.#knownMetadata = metadataWith(this.#options.token ?? ""));
     this.#login ??= this.#logIn(user).finally(() => (this.#login = undefined));
     return this.#login;
   }
@@ -620,6 +645,7 @@ function isUnavailable(error: RpcError): boolean {
 function wire<Request, Response>(
   service: Service,
   method: Method<Request, Response>,
+  { requestBytesMax = REQUEST_BYTES_MAX, responseBytesMax = Number.POSITIVE_INFINITY }: Partial<ClientOptions> = {},
 ): {
   readonly path: string;
   readonly encode: (message: Request) => Uint8Array;
@@ -627,12 +653,21 @@ function wire<Request, Response>(
 } {
   return {
     path: `/${service.fullName}/${method.name}`,
-    encode: (message) => method.requestType.encode(message).finish(),
-    decode: (bytes) => method.responseType.decode(bytes),
+    encode: (message) => limited(method.requestType.encode(message).finish(), requestBytesMax, "trying to send"),
+    decode: (bytes) => method.responseType.decode(limited(bytes, responseBytesMax, "grpc: received")),
   };
 }
 
+/** @throws RpcError with gRPC's text for a message above the limit */
+function limited(message: Uint8Array, bytesMax: number, action: string): Uint8Array {
+  if (message.length <= bytesMax) return message;
+  const text = `${action} message larger than max (${message.length} vs. ${bytesMax})`;
+  throw new RpcError(GrpcStatus.resourceExhausted, text);
+}
+
 function asRpcError(error: unknown): Error {
+  // A channel wraps what a decoder throws.
+  if (error instanceof GrpcError && error.cause instanceof RpcError) return error.cause;
   if (error instanceof GrpcError) return new RpcError(error.status, error.text, { cause: error.cause ?? error });
   return error instanceof Error ? error : new RpcError(GrpcStatus.unknown, String(error));
 }

@@ -3,6 +3,7 @@ export * from "./backend.js";
 export type * from "./bolt-interface.js";
 export * from "./bolt-engine.js";
 export { visitInSlices } from "./bucket-scan.js";
+export { ClosedStore, type HistoryHash } from "./closed-store.js";
 export {
   readMarks,
   type CompactionMarks,

@@ -1,6 +1,8 @@
-/** Offline operations on snapshots of `db`: the status of one, and a data directory created from one. */
+/** Offline operations on snapshots of `db`: the status and the hash of one, and a data directory created from one. Also those of etcdutl on a data directory. */
 export { newCluster, type ClusterOptions, type NewCluster } from "./cluster.js";
 export { RestoreError, type RestoreErrorCode } from "./errors.js";
+export { migrateStorage, type MigrateOptions, type Migration } from "./migrate.js";
 export { restoreSnapshot, type Restored, type RestoreDependencies, type RestoreOptions } from "./restore.js";
 export type { Digest } from "./snapshot-file.js";
-export { snapshotStatus, type SnapshotStatus } from "./status.js";
+export { snapshotHashKv, snapshotStatus, type SnapshotStatus } from "./status.js";
+export { hasV2Content } from "./v2-content.js";

@@ -223,6 +223,13 @@ export class V2Store {
     return this.#find(memberPath(id)) !== undefined;
   }
 
+  /** Whether there are keys, users or roles of the v2 API. Their folders stay when they are empty. */
+  hasCustomContent(): boolean {
+    const below = (node: Node): Node[] => [...(node.children?.values() ?? [])];
+    const folders = below(this.#root).flatMap((node) => (node.path === "/2" ? below(node) : [node]));
+    return folders.some((node) => node.path !== "/0" && below(node).length > 0);
+  }
+
   // ---- the four operations of the v2 API that are still in use ----
 
   #create(path: string, value: string): void {

@@ -1,2 +1,123 @@
-/** What `etcdctl` and `etcdutl` of each version print differently. */
-export {};
+/** What `etcdctl` and `etcdutl` of each version print differently. Walnut always has the commands and flags of all versions. */
+import type { EtcdVersion } from "./server.js";
+
+/** The version of the commands without `--emulate`. Scripts parse their output, so it does not follow the server. */
+export const DEFAULT_COMMAND_VERSION: EtcdVersion = "3.5";
+
+export interface CommandBehaviour {
+  /** Global flags that `--debug` does not print, because this version of etcdctl does not have them. */
+  readonly flagsOmittedFromDebug: readonly string[];
+  /** Whether `--insecure-skip-tls-verify` alone selects TLS for endpoints without a scheme. */
+  readonly skipVerifySelectsTls: boolean;
+  /** Whether `completion` without a known shell is an error. Otherwise it shows the help. */
+  readonly completionNeedsShell: boolean;
+
+  /** `ascii`: `+--+`, and long cells are wrapped. `box`: `┌──┐`, and cells are never wrapped. */
+  readonly tableStyle: "ascii" | "box";
+  /** Whether `--hex` applies to the IDs of clusters, members and leases in the format `fields`. */
+  readonly fieldsShowHexIds: boolean;
+  /** Whether the format `fields` has the revision of a header without one. */
+  readonly fieldsShowZeroRevision: boolean;
+  /** The commands of `member` whose JSON has hexadecimal IDs with `--hex`. With `all`, empty fields are omitted and learners are marked. */
+  readonly hexMemberJson: "list" | "all";
+  /** The name of the client URLs in the JSON of `member list --hex`. */
+  readonly hexClientUrlsName: "clientURLS" | "clientURLs";
+  /** Whether the JSON of `watch` has the field `CancelReason`, and `null` for a missing header. */
+  readonly watchJsonHasCancelReason: boolean;
+  /** Whether the JSON of `endpoint status`, `hashkv` and `health` is `null` without any response. Otherwise it is `[]`. */
+  readonly noEndpointsAreNull: boolean;
+  /** Whether a line of `alarm list` ends with a space. */
+  readonly alarmEndsWithSpace: boolean;
+
+  /** How long `del KEY END` without `--range` waits, so that the user can interrupt it. With 0 it only announces that 3.6 will. */
+  readonly rangeDeleteDelayMs: number;
+  /** Whether `endpoint status` shows the storage version, the size in use, the quota and the state of a downgrade. */
+  readonly statusShowsStorage: boolean;
+  /** Whether `endpoint hashkv` shows the revision of the hash. */
+  readonly hashShowsRevision: boolean;
+  /** Whether `defrag` shows how long it took. */
+  readonly defragShowsTime: boolean;
+  /** Whether `member add --learner` prints `added as learner`. */
+  readonly memberAddNamesLearner: boolean;
+  /** Whether `role get root` shows that the role has all keys, and a range from the empty key on is not called a prefix. */
+  readonly roleShowsAllKeys: boolean;
+  /** The highest `--rev` with which `make-mirror` copies all keys first. */
+  readonly mirrorCopiesUpToRevision: number;
+
+  /** The error of `snapshot save` without a file name. */
+  readonly snapshotSaveUsage: string;
+  /** Whether `snapshot save` and `snapshot status` show the version of the snapshot. */
+  readonly snapshotShowsVersion: boolean;
+  /** What `snapshot status` counts as keys: the rows of all buckets, or the keys that a client would get. */
+  readonly snapshotCounts: "rows" | "keys";
+  /** Whether `snapshot restore` requires `--data-dir`. Otherwise the default is `NAME.etcd`. */
+  readonly restoreNeedsDataDir: boolean;
+  /** Default of `--timeout` for `defrag --data-dir`: how long it waits for a member to close the file; 0 for no limit. */
+  readonly defragLockTimeoutMs: number;
+  /** The newest storage version that `migrate` converts from and to without `--force`. */
+  readonly newestStorageVersion: string;
+}
+
+const V3_5: CommandBehaviour = {
+  flagsOmittedFromDebug: ["max-request-bytes", "max-recv-bytes", "auth-jwt-token"],
+  skipVerifySelectsTls: false,
+  completionNeedsShell: false,
+  tableStyle: "ascii",
+  fieldsShowHexIds: false,
+  fieldsShowZeroRevision: true,
+  hexMemberJson: "list",
+  hexClientUrlsName: "clientURLS",
+  watchJsonHasCancelReason: false,
+  noEndpointsAreNull: false,
+  alarmEndsWithSpace: true,
+  rangeDeleteDelayMs: 0,
+  statusShowsStorage: false,
+  hashShowsRevision: false,
+  defragShowsTime: false,
+  memberAddNamesLearner: false,
+  roleShowsAllKeys: false,
+  mirrorCopiesUpToRevision: 0,
+  snapshotSaveUsage: "snapshot save expects one argument",
+  snapshotShowsVersion: false,
+  snapshotCounts: "rows",
+  restoreNeedsDataDir: true,
+  defragLockTimeoutMs: 0,
+  // etcdutl 3.5 has no `migrate` that would set a limit.
+  newestStorageVersion: "3.7.0",
+};
+
+const V3_6: CommandBehaviour = {
+  ...V3_5,
+  flagsOmittedFromDebug: ["auth-jwt-token"],
+  skipVerifySelectsTls: true,
+  completionNeedsShell: true,
+  fieldsShowHexIds: true,
+  fieldsShowZeroRevision: false,
+  hexClientUrlsName: "clientURLs",
+  noEndpointsAreNull: true,
+  rangeDeleteDelayMs: 2_000,
+  statusShowsStorage: true,
+  hashShowsRevision: true,
+  defragShowsTime: true,
+  memberAddNamesLearner: true,
+  roleShowsAllKeys: true,
+  mirrorCopiesUpToRevision: 1,
+  snapshotSaveUsage: "snapshot save expects one argument <filename>",
+  snapshotShowsVersion: true,
+  snapshotCounts: "keys",
+  restoreNeedsDataDir: false,
+  newestStorageVersion: "3.6.0",
+};
+
+const V3_7: CommandBehaviour = {
+  ...V3_6,
+  flagsOmittedFromDebug: [],
+  tableStyle: "box",
+  hexMemberJson: "all",
+  watchJsonHasCancelReason: true,
+  alarmEndsWithSpace: false,
+  defragLockTimeoutMs: 10_000,
+  newestStorageVersion: "3.7.0",
+};
+
+export const COMMANDS: Readonly<Record<EtcdVersion, CommandBehaviour>> = { "3.5": V3_5, "3.6": V3_6, "3.7": V3_7 };

@@ -20,11 +20,16 @@ function commandPosition(args: readonly string[], start: number): number {
   while (at < args.length) {
     const word = args[at]!;
     const name = word.split("=", 1)[0]!;
-    if (VALUE_FLAGS.has(word)) at += 2;
-    else if (VALUE_FLAGS.has(name) || SWITCH_FLAGS.has(name) || /^-[wd]./.test(word)) at++;
+    if (takesValue(word)) at += 2;
+    else if (takesValue(name) || SWITCH_FLAGS.has(name) || /^-[wd]./.test(word)) at++;
     else break;
   }
   return at;
+}
+
+/** `--timeout` is a global flag of etcdutl, so it may precede the command, although only the commands for files have it. */
+function takesValue(flag: string): boolean {
+  return VALUE_FLAGS.has(flag) || flag === "--timeout";
 }
 
 /**
@@ -65,7 +70,7 @@ const LOCAL_SWITCHES = new Set(
       "progress-notify",
     ])
     .concat(["no-password", "detail", "keys", "once", "listen", "auto-compact", "auto-defrag", "no-descriptions"])
-    .concat(["no-dest-prefix", "dest-insecure-transport"])
+    .concat(["no-dest-prefix", "dest-insecure-transport", "stream", "force"])
     .map((name) => `--${name}`),
 );
 

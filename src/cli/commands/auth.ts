@@ -213,11 +213,11 @@ const roleDelete: Run<object> = async ({ client, printer }, args) => {
 const roleGet: Run<object> = (context, args) =>
   showRole(context, oneOf(args, "role get command requires role name as its argument"));
 
-async function showRole({ client, printer }: CommandContext, role: string): Promise<void> {
+async function showRole({ globals, client, printer }: CommandContext, role: string): Promise<void> {
   const response = await client.auth(methods.roleGet, { role });
   printer.show({
     ...shownOf(methods.roleGet, response),
-    simple: describeRole(role, response),
+    simple: describeRole(role, response, globals.behaviour.roleShowsAllKeys),
     fields: response.perm.flatMap(({ permType, key, rangeEnd }) => [
       `"PermType" :  ${authpb.permission_TypeToJSON(permType)}`,
       `"Key" : ${quoteBytes(key)}`,
@@ -236,19 +236,23 @@ async function showRole({ client, printer }: CommandContext, role: string): Prom
   });
 }
 
-function describeRole(role: string, { perm }: AuthRoleGetResponse): Uint8Array {
+function describeRole(role: string, { perm }: AuthRoleGetResponse, showsAllKeys: boolean): Uint8Array {
   const { READ, WRITE, READWRITE } = PermissionType;
+  const isImplicit = showsAllKeys && role === "root" && perm.length === 0;
+  const shown = isImplicit ? [{ permType: READWRITE, key: NOTHING, rangeEnd: FROM_KEY }] : perm;
   const ranges = (type: authpb.Permission_Type): Uint8Array[] =>
-    perm.filter(({ permType }) => permType === type || permType === READWRITE).map(describeRange);
+    shown
+      .filter(({ permType }) => permType === type || permType === READWRITE)
+      .map((each) => describeRange(each, showsAllKeys));
   const head = utf8FromText(`Role ${role}\nKV Read:\n`);
   return concatBytes([head, ...ranges(READ), utf8FromText("KV Write:\n"), ...ranges(WRITE)]);
 }
 
-function describeRange({ key, rangeEnd }: authpb.Permission): Uint8Array {
+function describeRange({ key, rangeEnd }: authpb.Permission, showsAllKeys: boolean): Uint8Array {
   if (rangeEnd.length === 0) return concatBytes([TAB, key, LINE_END]);
   const isOpen = equalBytes(rangeEnd, FROM_KEY);
   const end = isOpen ? utf8FromText("<open ended>") : concatBytes([rangeEnd, utf8FromText(")")]);
-  const isPrefix = equalBytes(prefixEnd(key), rangeEnd);
+  const isPrefix = equalBytes(prefixEnd(key), rangeEnd) && !(showsAllKeys && key.length === 0);
   const prefix = isPrefix ? [utf8FromText(" (prefix "), key, utf8FromText(")")] : [];
   return concatBytes([TAB, utf8FromText("["), key, utf8FromText(", "), end, ...prefix, LINE_END]);
 }

@@ -6,10 +6,12 @@
  * too, or `:none`.
  */
 import type { Command, Option } from "commander";
+import { ETCD_VERSIONS } from "../../versions/index.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.js";
 import { arrangeArguments } from "./argument-order.js";
 import type { CommandIo } from "./command-io.js";
 import { commandNames, GROUPS, OFFLINE_GROUPS } from "./command-names.js";
+import { emulateOption } from "./emulate-option.js";
 import { describeCommand, examplesText } from "./descriptions.js";
 import { commandAt } from "./flag-faults.js";
 import { noOption } from "./global-flags.js";
@@ -30,13 +32,15 @@ const COMPLETE = "__complete";
 
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   "--write-out": ["simple", "json", "fields", "table", "protobuf"],
+  "--emulate": ETCD_VERSIONS,
+  "--target-version": ETCD_VERSIONS,
   "--load": ["s", "m", "l", "xl"],
   "--consistency": ["l", "s"],
   "--order": ["ASCEND", "DESCEND"],
   "--sort-by": ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"],
 };
 const FILE_FLAGS = /^--(?:dest-)?(?:cert|key|cacert)$|^--(?:data-dir|wal-dir|config-file|log-outputs)$|-file$/;
-const FILE_COMMANDS = /^(?:snapshot|wal|db) /;
+const FILE_COMMANDS = /^(?:snapshot|wal|db) |^hashkv$/;
 
 /** Finds the candidates. @param words after `walnut`; the last one is being typed, and may be empty */
 export function complete(program: Command, words: readonly string[]): Completion {
@@ -135,6 +139,7 @@ export function registerCompletion(program: Command, group: Command, io: Command
       .copyInheritedSettings(program)
       .usage("[options]")
       .addOption(noOption("--no-descriptions", "omit the descriptions of the candidates"))
+      .addOption(emulateOption())
       .addHelpText("after", () => examplesText(`completion ${shell}`))
       .action(({ noDescriptions }: { noDescriptions?: boolean }) => io.out(script(noDescriptions !== true)));
   }

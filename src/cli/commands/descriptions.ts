@@ -32,7 +32,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "auth enable": ["Enable authentication", "walnut user add root && walnut auth enable"],
   "auth disable": ["Disable authentication", "walnut auth disable --user=root"],
   "auth status": ["Show whether authentication is enabled", "walnut auth status"],
-  check: ["Check the performance and the memory use of the cluster"],
+  check: ["Check the performance and the memory use of the cluster, or a directory for v2 data"],
   "check perf": [
     "Write for a minute and check throughput and latency",
     "walnut check perf",
@@ -41,6 +41,10 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "check datascale": [
     "Write keys and measure the memory that they take on the first endpoint",
     "walnut check datascale --load=s --auto-compact",
+  ],
+  "check v2store": [
+    "Check that a data directory has no data of the v2 API, before an upgrade to etcd 3.6",
+    "walnut check v2store --data-dir=default.etcd",
   ],
   compaction: [
     "Delete the history of keys up to a revision",
@@ -86,6 +90,10 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut diff backup.db default.etcd",
     "walnut diff http://10.0.0.1:2379 http://10.0.0.2:2379 --prefix=/registry/",
   ],
+  downgrade: ["Lower the version of the cluster by one minor version"],
+  "downgrade validate": ["Check whether the cluster can be downgraded to a version", "walnut downgrade validate 3.5"],
+  "downgrade enable": ["Start a downgrade, after which older members may join", "walnut downgrade enable 3.5"],
+  "downgrade cancel": ["Cancel the downgrade that is in progress", "walnut downgrade cancel"],
   elect: [
     "Take part in a leader election, or observe it",
     'walnut elect scheduler "$(hostname)"',
@@ -109,6 +117,11 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut export backup.db > keys.jsonl",
   ],
   get: ["Read a key or a range of keys", "walnut get greeting", "walnut get --prefix app/ --keys-only"],
+  hashkv: [
+    "Show the hash of the key history in a snapshot or a database file; changes nothing",
+    "walnut hashkv backup.db",
+    "walnut hashkv default.etcd/member/snap/db --rev=1000",
+  ],
   help: ["Show the help of a command", "walnut help put"],
   history: ["Show each retained version of a key, and who wrote it", "walnut history default.etcd app/config"],
   lease: ["Grant, renew, revoke or list leases"],
@@ -153,12 +166,17 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut member update 8e9e05c52164694d --peer-urls=http://10.0.0.9:2380",
   ],
   "member promote": ["Promote a learner to a voting member", "walnut member promote 8e9e05c52164694d"],
+  migrate: [
+    "Change the storage version in the data directory of a stopped member",
+    "walnut migrate --data-dir=default.etcd --target-version=3.5",
+  ],
   "move-leader": ["Transfer leadership to another member", "walnut move-leader 8e9e05c52164694d"],
   open: [
     "Browse a data directory or a running server in a local web browser",
     "walnut open default.etcd",
     "walnut open --endpoints=http://127.0.0.1:2379 --browser",
   ],
+  options: ["Show the global flags of the client's commands", "walnut options"],
   put: ["Store a value under a key", "walnut put greeting hello", "walnut put config < config.json"],
   recover: [
     "Write a snapshot of the database as of any point in the log",

@@ -73,6 +73,12 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
   ],
   [/requested lease not found$/, "the lease has expired, was revoked or never existed"],
   [/key not found$/, "--ignore-value and --ignore-lease need an existing key"],
+  [/recv limit .* send limit/, "--max-recv-bytes must be at least --max-request-bytes"],
+  [/unknown method RangeStream/, "--stream needs a member of version 3.7"],
+  [
+    /custom content in v2store$/,
+    "etcd 3.6 does not start on it: copy the v2 keys to v3, then delete them with etcd 3.5",
+  ],
   [/larger than max/, "split the value, or increase the member's --max-request-bytes"],
   [/request is too large$/, "split the value, or increase the member's --max-request-bytes"],
   [/too many operations/, "split the transaction, or increase the member's --max-txn-ops"],

@@ -2,9 +2,11 @@
 export interface GlobalFlag {
   readonly name: string;
   readonly short?: string;
-  readonly kind: "text" | "switch" | "duration";
+  readonly kind: "text" | "switch" | "duration" | "integer";
   readonly initial: string;
   readonly help: string;
+  /** Set for a flag that etcdctl does not have, instead of an `ETCDCTL_*` variable. The flag overrides it. */
+  readonly variable?: string;
 }
 
 /** In the order of the help. */
@@ -32,6 +34,8 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
     initial: "6s",
     help: "time to wait for the answer to a keepalive ping",
   },
+  { name: "max-request-bytes", kind: "integer", initial: "0", help: "maximum size of a request; 0 selects 2 MiB" },
+  { name: "max-recv-bytes", kind: "integer", initial: "0", help: "maximum size of a response; 0 disables the limit" },
   { name: "debug", kind: "switch", initial: "false", help: "print the values of the global flags" },
   {
     name: "insecure-transport",
@@ -56,6 +60,7 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
     help: "user name, or USER:PASSWORD; prompts for the password if it is missing",
   },
   { name: "password", kind: "text", initial: "", help: "password, if it is not in --user" },
+  { name: "auth-jwt-token", kind: "text", initial: "", help: "token to authenticate with, instead of --user" },
   {
     name: "discovery-srv",
     short: "d",
@@ -64,6 +69,13 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
     help: "DNS domain whose SRV records list the endpoints",
   },
   { name: "discovery-srv-name", kind: "text", initial: "", help: "suffix of the service name in the SRV records" },
+  {
+    name: "emulate",
+    kind: "text",
+    initial: "3.5",
+    help: "version of etcdctl and etcdutl to print as: 3.5, 3.6 or 3.7",
+    variable: "WALNUT_EMULATE",
+  },
 ];
 
 /** Flags that need a value. */

@@ -1,12 +1,17 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
 import { type Command, Option } from "commander";
 import { Client, type ClientOptions } from "../../client/index.js";
+import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../versions/index.js";
 import type { CommandIo } from "./command-io.js";
+import { commandVersion } from "./command-version.js";
 import { discoverEndpoints } from "./discovery.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { GLOBAL_FLAGS } from "./global-flag-table.js";
 import { formatGoDuration, parseGoDuration, quoteAscii, quoteText } from "./go-text.js";
+import { clampInteger, goInteger } from "./kv-requests.js";
 import { readTls } from "./tls-files.js";
+
+const ETCDCTL_FLAGS = GLOBAL_FLAGS.filter(({ variable }) => variable === undefined);
 
 /** Adds the global flags to a command. */
 export function addGlobalFlags(command: Command): void {
@@ -28,6 +33,9 @@ export function noOption(flag: string, help: string): Option {
 
 /** The values of the global flags. */
 export interface Globals {
+  /** The version of etcdctl and etcdutl that the command acts as. */
+  readonly version: EtcdVersion;
+  readonly behaviour: CommandBehaviour;
   readonly endpoints: readonly string[];
   readonly writeOut: string;
   readonly hex: boolean;
@@ -41,9 +49,11 @@ export interface Globals {
 
 /** Reads the global flags. @throws CommandFailure for an invalid value, for a flag that is also set in the environment, and where discovery finds nothing */
 export async function resolveGlobals(options: Readonly<Record<string, unknown>>, io: CommandIo): Promise<Globals> {
+  const version = commandVersion(options["emulate"] as string | undefined, io.env);
+  const behaviour = COMMANDS[version];
   const values = new Map<string, string>();
   const given = new Set<string>();
-  for (const flag of GLOBAL_FLAGS) {
+  for (const flag of ETCDCTL_FLAGS) {
     const variable = `ETCDCTL_${flag.name.toUpperCase().replaceAll("-", "_")}`;
     const fromEnvironment = io.env[variable] ?? "";
     // The parser gives text, or true for a switch without a value.
@@ -62,7 +72,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
   const text = (name: string): string => values.get(name)!;
   const toggle = (name: string): boolean => parseSwitch(name, text(name));
   const duration = (name: string): number => parseDuration(name, text(name));
-  if (toggle("debug")) io.err(describeFlags(values));
+  if (toggle("debug")) io.err(describeFlags(values, behaviour));
   for (const name of ["cert", "key", "cacert"]) {
     if (given.has(name) && text(name) === "") {
       throw new CommandFailure(ExitCode.badArguments, `empty string is passed to --${name} option`);
@@ -76,14 +86,18 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
     .split(",")
     .map((endpoint) => endpoint.trim());
   const endpoints = discovered.length > 0 ? discovered : named;
+  const anyServer = toggle("insecure-skip-tls-verify");
   const tls = await readTls({
     files: { cert: text("cert"), key: text("key"), cacert: text("cacert") },
-    isOffByDefault: toggle("insecure-transport"),
-    anyServer: toggle("insecure-skip-tls-verify"),
+    isOffByDefault: toggle("insecure-transport") && !(anyServer && behaviour.skipVerifySelectsTls),
+    anyServer,
     serverName: insecureDiscovery ? "" : domain,
   });
-  const user = parseUser(text("user"), text("password"));
+  const token = text("auth-jwt-token");
+  const user = token === "" ? parseUser(text("user"), text("password")) : undefined;
   return {
+    version,
+    behaviour,
     endpoints,
     writeOut: text("write-out"),
     hex: toggle("hex"),
@@ -97,19 +111,34 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
       keepAliveTimeoutMs: duration("keepalive-timeout"),
       ...(tls === undefined ? {} : { tls }),
       ...(user === undefined ? {} : { user }),
+      ...(token === "" ? {} : { token }),
+      ...messageLimits(text("max-request-bytes"), text("max-recv-bytes")),
     },
-    asksForPassword: text("user") !== "" && text("password") === "" && !text("user").includes(":"),
+    asksForPassword: user !== undefined && text("password") === "" && !text("user").includes(":"),
   };
 }
 
+/** Values up to 0 select the defaults. */
+function messageLimits(request: string, response: string): Pick<ClientOptions, "requestBytesMax" | "responseBytesMax"> {
+  const requestBytesMax = parseCount("max-request-bytes", request);
+  const responseBytesMax = parseCount("max-recv-bytes", response);
+  if (responseBytesMax > 0 && requestBytesMax > responseBytesMax) {
+    const sentence = `gRPC message recv limit (${responseBytesMax} bytes) must be greater than send limit (${requestBytesMax} bytes)`;
+    throw new CommandFailure(ExitCode.badConnection, sentence);
+  }
+  return { ...(requestBytesMax > 0 ? { requestBytesMax } : {}), ...(responseBytesMax > 0 ? { responseBytesMax } : {}) };
+}
+
 /** The output of etcdctl's --debug: sorted, with values in Go's form. */
-function describeFlags(values: ReadonlyMap<string, string>): string {
-  const lines = GLOBAL_FLAGS.map(({ name, kind }) => {
+function describeFlags(values: ReadonlyMap<string, string>, behaviour: CommandBehaviour): string {
+  const flags = ETCDCTL_FLAGS.filter(({ name }) => !behaviour.flagsOmittedFromDebug.includes(name));
+  const lines = flags.map(({ name, kind }) => {
     const value = values.get(name)!;
     const shown = {
       text: name === "endpoints" ? `[${value.split(",").map(csvField).join(",")}]` : value,
       switch: String(parseSwitch(name, kind === "switch" ? value : "false")),
       duration: kind === "duration" ? formatGoDuration(parseDuration(name, value)) : "",
+      integer: kind === "integer" ? String(parseCount(name, value)) : "",
     };
     return `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}=${shown[kind]}\n`;
   });
@@ -133,6 +162,15 @@ export function parseSwitch(name: string, text: string): boolean {
   throw new CommandFailure(
     ExitCode.error,
     `invalid argument ${quoteText(text)} for "--${name}" flag: strconv.ParseBool: parsing ${quoteText(text)}: invalid syntax`,
+  );
+}
+
+function parseCount(name: string, text: string): number {
+  const value = goInteger(text);
+  if (value !== undefined) return clampInteger(value);
+  throw new CommandFailure(
+    ExitCode.error,
+    `invalid argument ${quoteText(text)} for "--${name}" flag: strconv.ParseInt: parsing ${quoteText(text)}: invalid syntax`,
   );
 }
 

@@ -1,15 +1,18 @@
 /**
- * The client's commands, with the syntax, output and exit codes of etcdctl 3.5.
+ * The client's commands, with the syntax, output and exit codes of etcdctl and etcdutl (`versions/commands.ts` has what differs by version).
  *
  * `runClientCommand` runs a command line and returns its exit code. Global flags may precede the command, as in etcdctl.
  */
 import { Command, CommanderError } from "commander";
+import { COMMANDS } from "../../versions/index.js";
 import { hasRawBytes } from "../raw-text.js";
 import { clientVersions } from "../versions.js";
 import { arrangeArguments } from "./argument-order.js";
 import { askSecret, registerAuthCommands } from "./auth.js";
 import { addCheckFlags, checkDatascale, checkPerf } from "./check.js";
 import { complete, describeCompletion, registerCompletion } from "./completion.js";
+import { commandVersion, emulateFlagIn } from "./command-version.js";
+import { downgradeCancel, downgradeEnable, downgradeValidate } from "./downgrade.js";
 import { describeCommand, examplesText, HELP_FORMAT } from "./descriptions.js";
 import type { CommandContext, Run } from "./command-context.js";
 import { CommandFailure, ExitCode, failureLines } from "./failure.js";
@@ -21,7 +24,7 @@ import { addLeaseFlags, leaseGrant, leaseKeepAlive, leaseList, leaseRevoke, leas
 import { addMirrorFlags, makeMirror } from "./mirror.js";
 import { GROUPS, similarCommands } from "./command-names.js";
 import { createPrinter } from "./printer.js";
-import { addDelFlags, addGetFlags, addPutFlags, parseInteger } from "./kv-requests.js";
+import { addDelFlags, addGetFlags, addPutFlags, consistencyOption, parseInteger } from "./kv-requests.js";
 import {
   alarmDisarm,
   alarmList,
@@ -43,7 +46,15 @@ import {
   txn,
 } from "./kv-and-cluster.js";
 import { addWatchFlags, watch } from "./watch.js";
-import { addRestoreFlags, type RestoreFlags } from "../offline/restore-flags.js";
+import {
+  addHashKvFlags,
+  addMigrateFlags,
+  addTimeoutFlag,
+  addV2StoreFlags,
+  NEVER_WAITS,
+  WAITS,
+} from "../offline/file-flags.js";
+import { addRestoreFlags } from "../offline/restore-flags.js";
 import { rawLines } from "./txn-text.js";
 import { processIo, type CommandIo } from "./command-io.js";
 
@@ -58,12 +69,13 @@ export async function runClientCommand(args: readonly string[], io: CommandIo = 
   const cut = words[0] === "watch" ? words.indexOf("--") : -1;
   const execWords = cut < 0 ? undefined : words.slice(cut + 1);
   const [first = "", second = ""] = words;
-  if (first in GROUPS && !GROUPS[first]!.includes(second)) {
-    registerClientCommands(program, io, execWords);
-    return describeGroup(program, first, words[1], io);
-  }
-  registerClientCommands(program, io, execWords, first in GROUPS ? `${first} ${second}` : first);
   try {
+    if (first in GROUPS && !GROUPS[first]!.includes(second)) {
+      if (first === "completion") checkShell(words, io);
+      registerClientCommands(program, io, execWords);
+      return describeGroup(program, first, words[1], io);
+    }
+    registerClientCommands(program, io, execWords, first in GROUPS ? `${first} ${second}` : first);
     await program.parseAsync(cut < 0 ? words : words.slice(0, cut), { from: "user" });
     return 0;
   } catch (error) {
@@ -95,6 +107,15 @@ function clientProgram(io: CommandIo, words: readonly string[] = [], lastWord?: 
         write(`Error: ${fault}\nwalnut: ${flagHint(fault, program, words)}\n`);
       },
     });
+}
+
+/** Rejects `completion` without a known shell, in the versions where the shell is an argument and not a command. */
+function checkShell(words: readonly string[], io: CommandIo): void {
+  const { completionNeedsShell } = COMMANDS[commandVersion(emulateFlagIn(words), io.env)];
+  if (!completionNeedsShell || words.includes("--help") || words.includes("-h")) return;
+  const [, shell = "-"] = words;
+  const invalid = `invalid argument ${quoteText(shell)} for "walnut completion"`;
+  throw new CommandFailure(ExitCode.error, shell.startsWith("-") ? "accepts 1 arg(s), received 0" : invalid);
 }
 
 /** Shows the help of a group that is given without a command or with an unknown one. The exit code is 0, as in etcdctl. */
@@ -160,13 +181,29 @@ export function registerClientCommands(
   add(program, "make-mirror", makeMirror, addMirrorFlags);
   add(program, "status", endpointStatus, withCluster);
   add(program, "defrag", defrag, (command) =>
-    withCluster(command).option("--data-dir <dir>", "defragment the database file of a stopped member instead", ""),
+    addTimeoutFlag(withCluster(command), `with --data-dir: ${WAITS}`).option(
+      "--data-dir <dir>",
+      "defragment the database file of a stopped member instead",
+      "",
+    ),
   );
   const group = (name: string): Command =>
     program.command(name).description(describeCommand(name).summary).copyInheritedSettings(program);
   const check = group("check");
   add(check, "perf", checkPerf, (command) => addCheckFlags(command, "/etcdctl-check-perf/"));
   add(check, "datascale", checkDatascale, (command) => addCheckFlags(command, "/etcdctl-check-datascale/"));
+  add(
+    check,
+    "v2store",
+    loaded(async () => (await import("../offline/migrate.js")).checkV2Store),
+    addV2StoreFlags,
+  );
+  const downgrade = group("downgrade");
+  const withTarget = (command: Command): Command =>
+    command.argument("[arguments...]").usage("<TARGET_VERSION> [options]");
+  add(downgrade, "validate", downgradeValidate, withTarget);
+  add(downgrade, "enable", downgradeEnable, withTarget);
+  add(downgrade, "cancel", downgradeCancel);
   const endpoint = group("endpoint");
   add(endpoint, "health", endpointHealth, withCluster);
   add(endpoint, "status", endpointStatus, withCluster);
@@ -192,7 +229,9 @@ export function registerClientCommands(
   const withId = (command: Command): Command => command.argument("[arguments...]").usage("<memberID> [options]");
   const withUrls = (command: Command): Command =>
     command.option("--peer-urls <urls>", "comma-separated peer URLs of the member");
-  add(member, "list", memberList);
+  add(member, "list", memberList, (command) =>
+    command.argument("[arguments...]").usage("[options]").addOption(consistencyOption()),
+  );
   add(member, "add", memberAdd, (command) =>
     withUrls(command)
       .argument("[arguments...]")
@@ -211,22 +250,52 @@ export function registerClientCommands(
   registerAuthCommands(add, group);
   const snapshot = group("snapshot");
   add(snapshot, "save", snapshotSave, (command) => command.argument("[arguments...]").usage("[options] <filename>"));
-  // These two load the modules that open files.
-  const restore: Run<RestoreFlags> = async (context, words, flags) => {
-    const { snapshotRestore } = await import("../offline/snapshot.js");
-    await snapshotRestore(context, words, flags);
-  };
-  const status: Run<object> = async (context, words, flags) => {
-    const { snapshotStatusOf } = await import("../offline/snapshot.js");
-    await snapshotStatusOf(context, words, flags);
-  };
-  add(snapshot, "restore", restore, addRestoreFlags);
-  add(snapshot, "status", status, (command) => command.argument("[arguments...]").usage("<filename> [options]"));
+  add(
+    snapshot,
+    "restore",
+    loaded(async () => (await import("../offline/snapshot.js")).snapshotRestore),
+    (command) => addTimeoutFlag(addRestoreFlags(command), NEVER_WAITS),
+  );
+  add(
+    snapshot,
+    "status",
+    loaded(async () => (await import("../offline/snapshot.js")).snapshotStatusOf),
+    (command) => addTimeoutFlag(command, NEVER_WAITS).argument("[arguments...]").usage("<filename> [options]"),
+  );
+  add(
+    program,
+    "hashkv",
+    loaded(async () => (await import("../offline/hashkv.js")).hashKv),
+    addHashKvFlags,
+  );
+  add(
+    program,
+    "migrate",
+    loaded(async () => (await import("../offline/migrate.js")).migrate),
+    addMigrateFlags,
+  );
   registerCompletion(program, group("completion"), io);
-  add(program, "version", ({ io: { out } }) => {
-    out(clientVersions());
+  add(program, "options", ({ io: { out } }) => {
+    out(describeGlobalFlags());
     return Promise.resolve();
   });
+  add(program, "version", ({ io: { out }, globals }) => {
+    out(clientVersions(globals.version));
+    return Promise.resolve();
+  });
+}
+
+/** A command that is loaded when it runs, since it needs the modules that open files. */
+function loaded<Options>(load: () => Promise<Run<Options>>): Run<Options> {
+  return async (context, words, options) => (await load())(context, words, options);
+}
+
+/** The output of `options`: the part of a command's help with the global flags. */
+function describeGlobalFlags(): string {
+  const command = new Command().helpOption(false).configureHelp(HELP_FORMAT);
+  addGlobalFlags(command);
+  const flags = command.helpInformation().replace(/^.*?Global Options:\n/s, "");
+  return `The following options can be passed to any command:\n\n${flags}`;
 }
 
 /** The positions at which a command's words are keys or values, which may contain any bytes. */
@@ -280,7 +349,7 @@ async function withContext(
   run: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
   const globals = await withPassword(await resolveGlobals(options, io), io);
-  const printer = createPrinter(globals.writeOut, globals.hex, io);
+  const printer = createPrinter(globals, io);
   const client = openClient(globals);
   try {
     await run({ io, globals, printer, client, execWords });

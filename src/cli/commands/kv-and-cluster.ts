@@ -1,7 +1,9 @@
 /** The commands for keys, members, endpoints and alarms. They run after their flags are parsed. */
+import { setTimeout as pause } from "node:timers/promises";
 import { parsePeerUrls } from "../../base/peer-urls.js";
 import { type Client, RpcError } from "../../client/index.js";
-import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest } from "../../proto/index.js";
+import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest, RangeResponse } from "../../proto/index.js";
+import type { TimeoutFlag } from "../offline/file-flags.js";
 import type { CommandContext, Run } from "./command-context.js";
 import { readAll } from "./command-io.js";
 import { CommandFailure, ExitCode } from "./failure.js";
@@ -14,10 +16,13 @@ import {
   type GetOptions,
   getRequest,
   goInteger,
+  isSerializable,
   type PutOptions,
   putRequest,
+  type WarnOfRange,
 } from "./kv-requests.js";
-import { alarmName, type AtEndpoint, type EndpointHealth } from "./printer.js";
+import { alarmName, type EndpointHealth } from "./printer.js";
+import type { AtEndpoint } from "./rows.js";
 import { saveSnapshot } from "./snapshot-save.js";
 import { rawLines, readTxn } from "./txn-text.js";
 
@@ -29,7 +34,8 @@ export const put: Run<PutOptions> = async ({ io, client, printer }, args, option
 
 /** `get` */
 export const get: Run<GetOptions> = async ({ io, client, printer }, args, options) => {
-  const response = await client.rangeBytes(getRequest(args, options, io.argumentBytes));
+  const request = getRequest(args, options, io.argumentBytes);
+  const response = await (options.stream === true ? streamedRange(client, request) : client.rangeBytes(request));
   if (options.countOnly === true && printer.format !== "fields") {
     throw new CommandFailure(ExitCode.badArguments, "--count-only is only for `--write-out=fields`");
   }
@@ -39,14 +45,42 @@ export const get: Run<GetOptions> = async ({ io, client, printer }, args, option
   printer.getEncoded(response, options.printValueOnly === true);
 };
 
+/** The encoded parts of a range, joined: protobuf reads that as one message with all pairs. */
+async function streamedRange(client: Client, request: RangeRequest): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for await (const { rangeResponse } of client.rangeStream(request)) {
+    if (rangeResponse !== undefined) parts.push(RangeResponse.encode(rangeResponse).finish());
+  }
+  return Buffer.concat(parts);
+}
+
 /** `del` */
-export const del: Run<DelOptions> = async ({ io, client, printer }, args, options) => {
-  const request = delRequest(args, options, io.argumentBytes, io.err);
+export const del: Run<DelOptions> = async (context, args, options) => {
+  const { io, client, printer } = context;
+  const request = await delRequest(args, options, io.argumentBytes, rangeWarning(context));
   printer.del(await client.deleteRange(request));
 };
 
+function rangeWarning({ io, globals }: CommandContext): WarnOfRange {
+  const delayMs = globals.behaviour.rangeDeleteDelayMs;
+  return async (key, end) => {
+    if (delayMs === 0) {
+      io.err(
+        "In etcd v3.6, the operation will be suspended for a few seconds to provide the user time to verify range.\n",
+      );
+      return;
+    }
+    io.err(
+      `Warning: Keys between ${quoteText(key)} and ${quoteText(end)} will be deleted. Please interrupt the command within next ` +
+        `${delayMs / 1000} seconds to cancel. You can provide \`--range\` flag to avoid the delay.\n`,
+    );
+    await pause(delayMs);
+  };
+}
+
 /** `txn` */
-export const txn: Run<{ interactive?: boolean }> = async ({ io, client, printer }, args, { interactive }) => {
+export const txn: Run<{ interactive?: boolean }> = async (context, args, { interactive }) => {
+  const { io, client, printer } = context;
   rejectArguments(args, "txn command does not accept argument");
   const lines = rawLines(io.stdin());
   const request = await readTxn({
@@ -57,7 +91,7 @@ export const txn: Run<{ interactive?: boolean }> = async ({ io, client, printer 
     prompt: (text) => {
       if (interactive === true) io.out(`${text}\n`);
     },
-    warn: io.err,
+    warn: rangeWarning(context),
   });
   printer.txn(await client.txn(request));
 };
@@ -74,8 +108,8 @@ export const compaction: Run<{ physical?: boolean }> = async ({ io, client }, ar
 };
 
 /** `member list` */
-export const memberList: Run<object> = async ({ client, printer }) => {
-  printer.memberList(await client.memberList(true));
+export const memberList: Run<{ consistency: string }> = async ({ client, printer }, _args, { consistency }) => {
+  printer.memberList(await client.memberList(!isSerializable(consistency)));
 };
 
 /** The flags of `member add` and `member update`. */
@@ -184,27 +218,30 @@ export const alarmDisarm: Run<object> = async ({ client, printer }, args) => {
 };
 
 /** The flags of `defrag`. */
-export interface DefragFlags {
+export interface DefragFlags extends TimeoutFlag {
   readonly cluster?: boolean;
   readonly dataDir: string;
 }
 
 /** `defrag` */
-export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDir }) => {
+export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDir, timeout }) => {
   const { io, client } = context;
+  const { defragLockTimeoutMs, defragShowsTime } = context.globals.behaviour;
   if (dataDir !== "") {
     const { defragmentDirectory } = await import("../offline/defrag.js"); // loads the modules that open files
-    await defragmentDirectory(dataDir, io);
+    await defragmentDirectory(dataDir, timeout ?? defragLockTimeoutMs, io);
     return;
   }
   let failed = false;
   for (const endpoint of await endpointsOf(context, cluster)) {
+    const began = io.now();
+    const took = (end: string): string => (defragShowsTime ? `. took ${formatGoDuration(io.now() - began)}${end}` : "");
     try {
       await client.defragment(endpoint);
-      io.out(`Finished defragmenting etcd member[${endpoint}]\n`);
+      io.out(`Finished defragmenting etcd member[${endpoint}]${took("")}\n`);
     } catch (error) {
       failed = true;
-      io.err(`Failed to defragment etcd member[${endpoint}] (${sentence(error)})\n`);
+      io.err(`Failed to defragment etcd member[${endpoint}]${took(".")} (${sentence(error)})\n`);
     }
   }
   if (failed) throw new CommandFailure(ExitCode.error, "a member was not defragmented", { isReported: true });
@@ -289,7 +326,7 @@ async function alarmsOf(client: Client): Promise<string> {
 export const snapshotSave: Run<object> = async ({ io, globals, client }, args) => {
   const [path] = args;
   if (path === undefined || args.length !== 1) {
-    throw new CommandFailure(ExitCode.badArguments, "snapshot save expects one argument");
+    throw new CommandFailure(ExitCode.badArguments, globals.behaviour.snapshotSaveUsage);
   }
   const [endpoint] = globals.endpoints;
   if (endpoint === undefined || globals.endpoints.length > 1) {
@@ -297,8 +334,9 @@ export const snapshotSave: Run<object> = async ({ io, globals, client }, args) =
     throw new CommandFailure(ExitCode.interrupted, sentence);
   }
   const timeoutMs = globals.commandTimeoutGiven ? globals.commandTimeoutMs : undefined;
-  await saveSnapshot(client, endpoint, path, timeoutMs, io);
+  const version = await saveSnapshot(client, endpoint, path, timeoutMs, io);
   io.out(`Snapshot saved at ${path}\n`);
+  if (version !== "" && globals.behaviour.snapshotShowsVersion) io.out(`Server version ${version}\n`);
 };
 
 async function endpointsOf(

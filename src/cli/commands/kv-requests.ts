@@ -1,5 +1,5 @@
 /** Creates the requests of get, put and del, for the commands and for the lines of a transaction. */
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import {
   DeleteRangeRequest,
   type PutRequest,
@@ -50,6 +50,11 @@ export interface GetOptions {
   readonly sortBy: string;
   readonly limit: number;
   readonly rev: number;
+  readonly minCreateRev: number;
+  readonly maxCreateRev: number;
+  readonly minModRev: number;
+  readonly maxModRev: number;
+  readonly stream?: boolean;
   readonly prefix?: boolean;
   readonly fromKey?: boolean;
   readonly keysOnly?: boolean;
@@ -62,11 +67,26 @@ export function addGetFlags(command: Command): Command {
   return command
     .argument("[arguments...]")
     .usage("[options] <key> [range_end]")
-    .option("--consistency <value>", "l (linearizable) or s (serializable, answered by one member alone)", "l")
+    .addOption(consistencyOption())
     .option("--order <value>", "sort order: ASCEND or DESCEND", "")
     .option("--sort-by <value>", "sort by CREATE, KEY, MODIFY, VALUE or VERSION", "")
     .option("--limit <count>", "maximum number of keys; 0 disables the limit", parseInteger, 0)
     .option("--rev <revision>", "read the keys as of this revision; 0 selects the current one", parseInteger, 0)
+    .option("--min-create-rev <revision>", "read only keys created at this revision or later", parseInteger, 0)
+    .option(
+      "--max-create-rev <revision>",
+      "read only keys created up to this revision; 0 disables the limit",
+      parseInteger,
+      0,
+    )
+    .option("--min-mod-rev <revision>", "read only keys last modified at this revision or later", parseInteger, 0)
+    .option(
+      "--max-mod-rev <revision>",
+      "read only keys last modified up to this revision; 0 disables the limit",
+      parseInteger,
+      0,
+    )
+    .option("--stream", "receive the keys in several messages; needs a member of version 3.7")
     .option("--prefix", "read all keys with this prefix")
     .option("--from-key", "read all keys from this key on, in byte order")
     .option("--keys-only", "show only the keys")
@@ -96,14 +116,14 @@ export function getRequest(args: readonly string[], options: GetOptions, toBytes
   }
   onlyOneOf(options.prefix, options.fromKey, "prefix", "from-key");
   onlyOneOf(options.keysOnly, options.countOnly, "keys-only", "count-only");
-  if (options.consistency !== "s" && options.consistency !== "l") {
-    throw new CommandFailure(ExitCode.badFeature, `unknown consistency flag ${quoteText(options.consistency)}`);
-  }
+  const serializable = isSerializable(options.consistency);
   const range = keyRange(args, options, toBytes);
   const sortOrder = SORT_ORDERS.get(options.order.toUpperCase());
   if (sortOrder === undefined) throw new CommandFailure(ExitCode.badFeature, `bad sort order ${options.order}`);
   const sortTarget = SORT_TARGETS.get(options.sortBy.toUpperCase());
   if (sortTarget === undefined) throw new CommandFailure(ExitCode.badFeature, `bad sort target ${options.sortBy}`);
+  const [minCreateRevision, maxCreateRevision] = revisionBounds("Create", options.minCreateRev, options.maxCreateRev);
+  const [minModRevision, maxModRevision] = revisionBounds("Mod", options.minModRev, options.maxModRev);
   return {
     ...RangeRequest.create(),
     ...range,
@@ -112,10 +132,34 @@ export function getRequest(args: readonly string[], options: GetOptions, toBytes
     // The server returns keys in ascending order anyway, and need not sort them then.
     sortOrder: requestedOrder(sortTarget, sortOrder),
     sortTarget,
-    serializable: options.consistency === "s",
+    serializable,
     keysOnly: options.keysOnly === true,
     countOnly: options.countOnly === true,
+    minCreateRevision,
+    maxCreateRevision,
+    minModRevision,
+    maxModRevision,
   };
+}
+
+/** Bounds up to 0 are not set. @param name as in etcdctl's error */
+function revisionBounds(name: string, min: number, max: number): [min: number, max: number] {
+  if (max > 0 && min > max) {
+    throw new CommandFailure(ExitCode.badFeature, `getMin${name}Rev(=${min}) > getMax${name}Rev(=${max})`);
+  }
+  return [Math.max(0, min), Math.max(0, max)];
+}
+
+/** `--consistency`, of `get` and `member list`. */
+export function consistencyOption(): Option {
+  const help = "l (linearizable) or s (serializable, answered by one member alone)";
+  return new Option("--consistency <value>", help).default("l");
+}
+
+/** Parses `--consistency`. */
+export function isSerializable(consistency: string): boolean {
+  if (consistency === "s" || consistency === "l") return consistency === "s";
+  throw new CommandFailure(ExitCode.badFeature, `unknown consistency flag ${quoteText(consistency)}`);
 }
 
 /** Requests no order where it is the default one, as etcd's client does. */
@@ -208,24 +252,25 @@ export function addDelFlags(command: Command): Command {
     .option("--prefix", "delete all keys with this prefix")
     .option("--prev-kv", "show the deleted key-value pairs")
     .option("--from-key", "delete all keys from this key on, in byte order")
-    .option("--range", "confirm that a range of keys is deleted; suppresses a warning");
+    .option("--range", "confirm that a range of keys is deleted; suppresses a warning and its delay");
 }
 
-/** The request of `del`. @param warn receives etcdctl's warning */
-export function delRequest(
+/** Warns that a range is deleted without `--range`. The request is sent when it resolves. */
+export type WarnOfRange = (key: string, end: string) => Promise<void> | void;
+
+/** The request of `del`. */
+export async function delRequest(
   args: readonly string[],
   options: DelOptions,
   toBytes: ToBytes,
-  warn: (text: string) => void,
-): DeleteRangeRequest {
+  warn: WarnOfRange,
+): Promise<DeleteRangeRequest> {
   if (args.length === 0 || args.length > 2) {
     throw badArguments("del command needs one argument as key and an optional argument as range_end");
   }
   onlyOneOf(options.prefix, options.fromKey, "prefix", "from-key");
   const range = keyRange(args, options, toBytes);
-  if (args.length > 1 && options.range !== true) {
-    warn("In etcd v3.6, the operation will be suspended for a few seconds to provide the user time to verify range.\n");
-  }
+  if (args.length > 1 && options.range !== true) await warn(args[0]!, args[1]!);
   return { ...DeleteRangeRequest.create(), ...range, prevKv: options.prevKv === true };
 }
 

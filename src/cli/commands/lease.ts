@@ -10,11 +10,12 @@ import {
 } from "../../proto/index.js";
 import type { Run } from "./command-context.js";
 import { CommandFailure, ExitCode } from "./failure.js";
-import type { GoJson } from "./go-text.js";
+import type { Globals } from "./global-flags.js";
+import { type GoJson, leaseText } from "./go-text.js";
 import { parseInteger64 } from "./kv-requests.js";
 import { headerFields, headerJson } from "./messages-json.js";
 
-export const leaseGrant: Run<object> = async ({ client, printer }, args) => {
+export const leaseGrant: Run<object> = async ({ globals, client, printer }, args) => {
   const [text] = args;
   if (text === undefined || args.length !== 1) throw badArguments("lease grant command needs TTL argument");
   const ttl = parseInteger64(text, 10);
@@ -26,7 +27,7 @@ export const leaseGrant: Run<object> = async ({ client, printer }, args) => {
   printer.show({
     simple: `lease ${leaseText(ID)} granted with TTL(${TTL}s)\n`,
     header,
-    fields: [field("ID", ID), field("TTL", TTL)],
+    fields: [idField(globals, ID), field("TTL", TTL)],
     json: flat(header, [
       ["ID", ID, "always"],
       ["TTL", TTL, "always"],
@@ -50,7 +51,7 @@ export const leaseRevoke: Run<object> = async ({ client, printer }, args) => {
   });
 };
 
-export const leaseTimeToLive: Run<{ keys?: boolean }> = async ({ client, printer }, args, { keys }) => {
+export const leaseTimeToLive: Run<{ keys?: boolean }> = async ({ globals, client, printer }, args, { keys }) => {
   const [text] = args;
   if (text === undefined || args.length !== 1)
     throw badArguments("lease timetolive command needs lease ID as argument");
@@ -60,7 +61,7 @@ export const leaseTimeToLive: Run<{ keys?: boolean }> = async ({ client, printer
     simple: describeTime(response, keys === true),
     header,
     fields: [
-      field("ID", ID),
+      idField(globals, ID),
       field("TTL", TTL),
       field("GrantedTTL", grantedTTL),
       ...response.keys.map((key) => field("Key", quoteBytes(key))),
@@ -83,12 +84,12 @@ function describeTime({ ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse, wi
   return Buffer.concat([times, ", attached keys([", ...parts, "])\n"].map((part) => Buffer.from(part as Uint8Array)));
 }
 
-export const leaseList: Run<object> = async ({ client, printer }) => {
+export const leaseList: Run<object> = async ({ globals, client, printer }) => {
   const { header, leases } = await atServer(client.leaseLeases());
   printer.show({
     simple: [`found ${leases.length} leases`, ...leases.map(({ ID }) => leaseText(ID)), ""].join("\n"),
     header,
-    fields: leases.map(({ ID }) => field("ID", ID)),
+    fields: leases.map(({ ID }) => idField(globals, ID)),
     json: flat(header, [["leases", leases.map(({ ID }) => ({ fields: [["id", ID, "always"]] }) as const), "always"]]),
     protobuf: headerBytes(header),
   });
@@ -99,13 +100,13 @@ export const leaseKeepAlive: Run<{ once?: boolean }> = async (context, args, { o
   if (text === undefined || args.length !== 1)
     throw badArguments("lease keep-alive command needs lease ID as argument");
   const id = leaseOf(text);
-  const { printer, client, io } = context;
+  const { globals, printer, client, io } = context;
   const show = (response: LeaseKeepAliveResponse): void => {
     const { header, ID, TTL } = response;
     printer.show({
       simple: `lease ${leaseText(ID)} keepalived with TTL(${TTL})\n`,
       header,
-      fields: [field("ID", ID), field("TTL", TTL)],
+      fields: [idField(globals, ID), field("TTL", TTL)],
       json: flat(header, [
         ["ID", ID, "always"],
         ["TTL", TTL, "always"],
@@ -136,9 +137,8 @@ function field(name: string, value: string | number | bigint): string {
   return `"${name}" : ${value}`;
 }
 
-/** A lease ID as Go prints a signed number with 16 hexadecimal digits. */
-export function leaseText(id: bigint): string {
-  return id < 0n ? `-${(-id).toString(16).padStart(15, "0")}` : id.toString(16).padStart(16, "0");
+function idField({ hex, behaviour }: Globals, id: bigint): string {
+  return field("ID", hex && behaviour.fieldsShowHexIds ? leaseText(id) : id);
 }
 
 function leaseOf(text: string): bigint {

@@ -15,18 +15,28 @@ import type {
   TxnResponse,
   WatchResponse,
 } from "../../proto/index.js";
+import type { CommandBehaviour } from "../../versions/index.js";
 import type { GoJson } from "./go-text.js";
 
-export function headerJson(header: ResponseHeader | undefined): GoJson {
-  return header === undefined ? undefined : { fields: headerFields(header) };
+/** How IDs of members and clusters are shown. */
+export type IdForm = (id: bigint) => GoJson;
+
+export const asNumber: IdForm = (id) => id;
+export const asHexText: IdForm = (id) => id.toString(16);
+
+export function headerJson(header: ResponseHeader | undefined, idForm = asNumber): GoJson {
+  return header === undefined ? undefined : { fields: headerFields(header, idForm) };
 }
 
 /** The header's fields, for messages that contain them directly. */
-export function headerFields(header: ResponseHeader | undefined): (readonly [name: string, value: GoJson])[] {
+export function headerFields(
+  header: ResponseHeader | undefined,
+  idForm = asNumber,
+): (readonly [name: string, value: GoJson])[] {
   if (header === undefined) return [];
   return [
-    ["cluster_id", header.clusterId],
-    ["member_id", header.memberId],
+    ["cluster_id", idForm(header.clusterId)],
+    ["member_id", idForm(header.memberId)],
     ["revision", header.revision],
     ["raft_term", header.raftTerm],
   ];
@@ -105,29 +115,32 @@ function operationJson({ response }: ResponseOp): GoJson {
 }
 
 /** Also the responses to all calls that change members. */
-export function membersJson({ header, members }: Pick<MemberListResponse, "header" | "members">): GoJson {
+export function membersJson(
+  { header, members }: Pick<MemberListResponse, "header" | "members">,
+  idForm: IdForm,
+): GoJson {
   return {
     fields: [
-      ["header", headerJson(header)],
-      ["members", members.map(memberJson)],
+      ["header", headerJson(header, idForm)],
+      ["members", members.map((each) => memberJson(each, idForm))],
     ],
   };
 }
 
-export function memberAddJson({ header, member, members }: MemberAddResponse): GoJson {
+export function memberAddJson({ header, member, members }: MemberAddResponse, idForm: IdForm): GoJson {
   return {
     fields: [
-      ["header", headerJson(header)],
-      ["member", member === undefined ? undefined : memberJson(member)],
-      ["members", members.map(memberJson)],
+      ["header", headerJson(header, idForm)],
+      ["member", member === undefined ? undefined : memberJson(member, idForm)],
+      ["members", members.map((each) => memberJson(each, idForm))],
     ],
   };
 }
 
-function memberJson(member: Member): GoJson {
+function memberJson(member: Member, idForm: IdForm): GoJson {
   return {
     fields: [
-      ["ID", member.ID],
+      ["ID", idForm(member.ID)],
       ["name", member.name],
       ["peerURLs", member.peerURLs],
       ["clientURLs", member.clientURLs],
@@ -152,7 +165,8 @@ export function alarmJson(response: AlarmResponse): GoJson {
 }
 
 /** etcd's client converts these responses to its own struct, whose fields keep Go's names and are never omitted. */
-export function watchJson({ header, events, compactRevision, canceled, created }: WatchResponse): GoJson {
+export function watchJson(response: WatchResponse, { watchJsonHasCancelReason }: CommandBehaviour): GoJson {
+  const { header, events, compactRevision, canceled, created, cancelReason } = response;
   const shown = events.map(({ type, kv, prevKv }): GoJson => ({
     fields: [
       ["type", type],
@@ -162,16 +176,17 @@ export function watchJson({ header, events, compactRevision, canceled, created }
   }));
   return {
     fields: [
-      ["Header", headerJson(header) ?? { fields: [] }, "always"],
+      ["Header", headerJson(header) ?? (watchJsonHasCancelReason ? undefined : { fields: [] }), "always"],
       ["Events", shown, "always"],
       ["CompactRevision", compactRevision, "always"],
       ["Canceled", canceled, "always"],
       ["Created", created, "always"],
+      ...(watchJsonHasCancelReason ? [["CancelReason", cancelReason, "always"] as const] : []),
     ],
   };
 }
 
-export function statusJson(status: StatusResponse): GoJson {
+export function statusJson(status: StatusResponse, { statusShowsStorage }: CommandBehaviour): GoJson {
   return {
     fields: [
       ["header", headerJson(status.header)],
@@ -184,16 +199,32 @@ export function statusJson(status: StatusResponse): GoJson {
       ["errors", status.errors],
       ["dbSizeInUse", status.dbSizeInUse],
       ["isLearner", status.isLearner],
+      ...(statusShowsStorage ? storageFields(status) : []),
     ],
   };
 }
 
-export function hashKvJson(response: HashKVResponse): GoJson {
+function storageFields({ storageVersion, dbSizeQuota, downgradeInfo }: StatusResponse): (readonly [string, GoJson])[] {
+  const downgrade: GoJson = downgradeInfo && {
+    fields: [
+      ["enabled", downgradeInfo.enabled],
+      ["targetVersion", downgradeInfo.targetVersion],
+    ],
+  };
+  return [
+    ["storageVersion", storageVersion],
+    ["dbSizeQuota", dbSizeQuota],
+    ["downgradeInfo", downgrade],
+  ];
+}
+
+export function hashKvJson(response: HashKVResponse, { hashShowsRevision }: CommandBehaviour): GoJson {
   return {
     fields: [
       ["header", headerJson(response.header)],
       ["hash", response.hash],
       ["compact_revision", response.compactRevision],
+      ["hash_revision", hashShowsRevision ? response.hashRevision : undefined],
     ],
   };
 }

@@ -107,7 +107,7 @@ async function targetOptions({ globals, io }: CommandContext, destination: strin
     anyServer: false,
     serverName: "",
   });
-  const { tls: _source, user: _user, ...same } = globals.client;
+  const { tls: _source, user: _user, token: _token, ...same } = globals.client;
   let user = parseUser(flags.destUser, flags.destPassword);
   if (user !== undefined && flags.destPassword === "" && !flags.destUser.includes(":")) {
     const lines = rawLines(io.stdin());
@@ -129,8 +129,8 @@ async function mirror(context: CommandContext, target: Client, flags: MirrorFlag
     progress.update(copied, copied, { state });
   };
   try {
-    let from = Math.max(0, flags.rev);
-    if (from === 0) {
+    let from = flags.rev;
+    if (from <= context.globals.behaviour.mirrorCopiesUpToRevision) {
       const base = await client.range({ ...RangeRequest.create(), key: prefixRange(prefix).key }, NO_TIMEOUT);
       const revision = base.header?.revision ?? 0;
       from = revision + 1;

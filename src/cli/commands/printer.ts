@@ -1,6 +1,7 @@
-/** The five output formats, each as in etcdctl 3.5. */
+/** The five output formats, each as in the selected version of etcdctl and etcdutl. */
 import { WireReader } from "../../base/bytes.js";
 import { utf8FromText } from "../../base/text.js";
+import type { HistoryHash } from "../../mvcc/index.js";
 import {
   AlarmResponse,
   AlarmType,
@@ -22,14 +23,18 @@ import {
   WatchResponse,
 } from "../../proto/index.js";
 import type { SnapshotStatus } from "../../restore/index.js";
+import type { CommandBehaviour } from "../../versions/index.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { quoteBytes } from "../../base/go-quote.js";
-import { goJson, humanBytes, type GoJson } from "./go-text.js";
+import { goJson, leaseText, type GoJson } from "./go-text.js";
 import {
   alarmJson,
+  asHexText,
+  asNumber,
   deleteJson,
   hashKvJson,
   headerJson,
+  type IdForm,
   memberAddJson,
   membersJson,
   putJson,
@@ -39,6 +44,7 @@ import {
   watchJson,
 } from "./messages-json.js";
 import { PairLines } from "./pair-lines.js";
+import { type AtEndpoint, fileHashRows, hashRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.js";
 import { drawTable } from "./table.js";
 import type { CommandIo } from "./command-io.js";
 
@@ -56,10 +62,11 @@ export interface EndpointHealth {
   readonly error: string;
 }
 
-/** The response of one endpoint. */
-export interface AtEndpoint<Response> {
-  readonly endpoint: string;
-  readonly response: Response;
+/** The global flags that change the output. */
+export interface PrinterOptions {
+  readonly writeOut: string;
+  readonly hex: boolean;
+  readonly behaviour: CommandBehaviour;
 }
 
 /** Prints the responses of all commands in one format. */
@@ -82,6 +89,7 @@ export interface Printer {
   endpointStatus(list: readonly AtEndpoint<StatusResponse>[]): void;
   endpointHashKv(list: readonly AtEndpoint<HashKVResponse>[]): void;
   snapshotStatus(status: SnapshotStatus): void;
+  fileHash(hash: HistoryHash): void;
   watch(response: WatchResponse): void;
   show(message: ShownMessage): void;
 }
@@ -98,18 +106,18 @@ export interface ShownMessage {
 }
 
 /** The printer for a format. @throws CommandFailure for an unknown format */
-export function createPrinter(format: string, hex: boolean, io: CommandIo): Printer {
-  switch (format) {
+export function createPrinter(options: PrinterOptions, io: CommandIo): Printer {
+  switch (options.writeOut) {
     case "simple":
-      return new SimplePrinter(io, hex);
+      return new SimplePrinter(options, io);
     case "fields":
-      return new FieldsPrinter(io);
+      return new FieldsPrinter(options, io);
     case "json":
-      return new JsonPrinter(io, hex);
+      return new JsonPrinter(options, io);
     case "protobuf":
-      return new ProtobufPrinter(io);
+      return new ProtobufPrinter(options, io);
     case "table":
-      return new TablePrinter(io);
+      return new TablePrinter(options, io);
     default:
       throw new CommandFailure(ExitCode.badFeature, "unsupported output format");
   }
@@ -119,9 +127,13 @@ export function createPrinter(format: string, hex: boolean, io: CommandIo): Prin
 abstract class PartialPrinter implements Printer {
   abstract readonly format: string;
   protected readonly io: CommandIo;
+  protected readonly hex: boolean;
+  protected readonly behaviour: CommandBehaviour;
 
-  constructor(io: CommandIo) {
+  constructor({ hex, behaviour }: PrinterOptions, io: CommandIo) {
     this.io = io;
+    this.hex = hex;
+    this.behaviour = behaviour;
   }
 
   #unsupported(): never {
@@ -176,6 +188,9 @@ abstract class PartialPrinter implements Printer {
   snapshotStatus(_status: SnapshotStatus): void {
     this.#unsupported();
   }
+  fileHash(_hash: HistoryHash): void {
+    this.#unsupported();
+  }
   watch(_response: WatchResponse): void {
     this.#unsupported();
   }
@@ -201,15 +216,13 @@ const TAG_RANGE_KVS = 0x12;
 
 class SimplePrinter extends PartialPrinter {
   override readonly format = "simple";
-  readonly #hex: boolean;
 
-  constructor(io: CommandIo, hex: boolean) {
-    super(io);
-    this.#hex = hex;
+  #rows({ cells }: Rows): void {
+    for (const row of cells) this.line(row.join(", "));
   }
 
   #keyValues(kvs: Iterable<KeyValue>, valueOnly = false): void {
-    const lines = new PairLines(this.io.out, this.#hex);
+    const lines = new PairLines(this.io.out, this.hex);
     for (const kv of kvs) lines.add(kv, valueOnly);
     lines.end();
   }
@@ -241,11 +254,12 @@ class SimplePrinter extends PartialPrinter {
   }
 
   override memberList(response: MemberListResponse): void {
-    for (const row of memberRows(response)) this.line(row.join(", "));
+    this.#rows(memberRows(response));
   }
 
   override memberAdd({ header, member }: MemberAddResponse): void {
-    this.line(`Member ${wideId(member?.ID)} added to cluster ${wideId(header?.clusterId)}`);
+    const role = member?.isLearner === true && this.behaviour.memberAddNamesLearner ? " as learner" : "";
+    this.line(`Member ${wideId(member?.ID)} added${role} to cluster ${wideId(header?.clusterId)}`);
   }
 
   override memberRemove(id: bigint, { header }: MemberRemoveResponse): void {
@@ -267,7 +281,8 @@ class SimplePrinter extends PartialPrinter {
   override alarm(response: AlarmResponse): void {
     for (const { memberID, alarm } of response.alarms) {
       const member = memberID === 0n ? "" : `memberID:${memberID} `;
-      this.line(`${member}${alarm === AlarmType.NONE ? "" : `alarm:${alarmName(alarm)} `}`);
+      const text = `${member}${alarm === AlarmType.NONE ? "" : `alarm:${alarmName(alarm)} `}`;
+      this.line(this.behaviour.alarmEndsWithSpace ? text : text.trimEnd());
     }
   }
 
@@ -279,15 +294,19 @@ class SimplePrinter extends PartialPrinter {
   }
 
   override endpointStatus(list: readonly AtEndpoint<StatusResponse>[]): void {
-    for (const status of list) this.line(statusRow(status).join(", "));
+    this.#rows(statusRows(list, this.behaviour));
   }
 
   override endpointHashKv(list: readonly AtEndpoint<HashKVResponse>[]): void {
-    for (const { endpoint, response } of list) this.line(`${endpoint}, ${response.hash}`);
+    this.#rows(hashRows(list, this.behaviour));
   }
 
   override snapshotStatus(status: SnapshotStatus): void {
-    this.line(snapshotRow(status).join(", "));
+    this.#rows(snapshotRows(status, this.behaviour));
+  }
+
+  override fileHash(hash: HistoryHash): void {
+    this.#rows(fileHashRows(hash));
   }
 
   override watch({ events }: WatchResponse): void {
@@ -306,10 +325,19 @@ class SimplePrinter extends PartialPrinter {
 class FieldsPrinter extends PartialPrinter {
   override readonly format = "fields";
 
+  get #hasHexIds(): boolean {
+    return this.hex && this.behaviour.fieldsShowHexIds;
+  }
+
+  #id(id = 0n): string {
+    return id.toString(this.#hasHexIds ? 16 : 10);
+  }
+
   #header(header: ResponseHeader | undefined): void {
-    this.line(`"ClusterID" : ${header?.clusterId ?? 0n}`);
-    this.line(`"MemberID" : ${header?.memberId ?? 0n}`);
-    this.line(`"Revision" : ${header?.revision ?? 0}`);
+    const revision = header?.revision ?? 0;
+    this.line(`"ClusterID" : ${this.#id(header?.clusterId)}`);
+    this.line(`"MemberID" : ${this.#id(header?.memberId)}`);
+    if (revision > 0 || this.behaviour.fieldsShowZeroRevision) this.line(`"Revision" : ${revision}`);
     this.line(`"RaftTerm" : ${header?.raftTerm ?? 0}`);
   }
 
@@ -319,7 +347,7 @@ class FieldsPrinter extends PartialPrinter {
     this.line(`"${prefix}ModRevision" : ${kv.modRevision}`);
     this.line(`"${prefix}Version" : ${kv.version}`);
     this.line(`"${prefix}Value" : ${quoteBytes(kv.value)}`);
-    this.line(`"${prefix}Lease" : ${kv.lease}`);
+    this.line(`"${prefix}Lease" : ${this.#hasHexIds ? leaseText(kv.lease) : kv.lease}`);
   }
 
   override get(response: RangeResponse): void {
@@ -358,7 +386,7 @@ class FieldsPrinter extends PartialPrinter {
   override memberList(response: MemberListResponse): void {
     this.#header(response.header);
     for (const member of response.members) {
-      this.line(`"ID" : ${member.ID}`);
+      this.line(`"ID" : ${this.#id(member.ID)}`);
       this.line(`"Name" : ${quoteText(member.name)}`);
       for (const url of member.peerURLs) this.line(`"PeerURL" : ${quoteText(url)}`);
       for (const url of member.clientURLs) this.line(`"ClientURL" : ${quoteText(url)}`);
@@ -370,7 +398,7 @@ class FieldsPrinter extends PartialPrinter {
   override alarm(response: AlarmResponse): void {
     this.#header(response.header);
     for (const { memberID, alarm } of response.alarms) {
-      this.line(`"MemberID" : ${memberID}`);
+      this.line(`"MemberID" : ${this.#id(memberID)}`);
       this.line(`"AlarmType" : ${alarmName(alarm)}`);
       this.line("");
     }
@@ -387,10 +415,16 @@ class FieldsPrinter extends PartialPrinter {
   }
 
   override endpointStatus(list: readonly AtEndpoint<StatusResponse>[]): void {
+    const { statusShowsStorage } = this.behaviour;
     for (const { endpoint, response } of list) {
       this.#header(response.header);
       this.line(`"Version" : ${quoteText(response.version)}`);
+      if (statusShowsStorage) this.line(`"StorageVersion" : ${quoteText(response.storageVersion)}`);
       this.line(`"DBSize" : ${response.dbSize}`);
+      if (statusShowsStorage) {
+        this.line(`"DBSizeInUse" : ${response.dbSizeInUse}`);
+        this.line(`"DBSizeQuota" : ${response.dbSizeQuota}`);
+      }
       this.line(`"Leader" : ${response.leader}`);
       this.line(`"IsLearner" : ${response.isLearner}`);
       this.line(`"RaftIndex" : ${response.raftIndex}`);
@@ -398,6 +432,10 @@ class FieldsPrinter extends PartialPrinter {
       this.line(`"RaftAppliedIndex" : ${response.raftAppliedIndex}`);
       this.line(`"Errors" : [${response.errors.join(" ")}]`);
       this.line(`"Endpoint" : ${quoteText(endpoint)}`);
+      if (statusShowsStorage) {
+        this.line(`"DowngradeTargetVersion" : ${quoteText(response.downgradeInfo?.targetVersion ?? "")}`);
+        this.line(`"DowngradeEnabled" : ${response.downgradeInfo?.enabled ?? false}`);
+      }
       this.line("");
     }
   }
@@ -407,15 +445,23 @@ class FieldsPrinter extends PartialPrinter {
       this.#header(response.header);
       this.line(`"Endpoint" : ${quoteText(endpoint)}`);
       this.line(`"Hash" : ${response.hash}`);
+      if (this.behaviour.hashShowsRevision) this.line(`"HashRevision" : ${response.hashRevision}`);
       this.line("");
     }
   }
 
-  override snapshotStatus({ hash, revision, totalKeys, totalBytes }: SnapshotStatus): void {
+  override snapshotStatus({ hash, revision, totalKeys, totalBytes, version }: SnapshotStatus): void {
     this.line(`"Hash" : ${hash}`);
     this.line(`"Revision" : ${revision}`);
     this.line(`"Keys" : ${totalKeys}`);
     this.line(`"Size" : ${totalBytes}`);
+    if (this.behaviour.snapshotShowsVersion) this.line(`"Version" : ${version}`);
+  }
+
+  override fileHash({ hash, revision, compactRevision }: HistoryHash): void {
+    this.line(`"Hash" : ${hash}`);
+    this.line(`"Hash revision" : ${revision}`);
+    this.line(`"Compact revision" : ${compactRevision}`);
   }
 
   override show(message: ShownMessage): void {
@@ -427,15 +473,17 @@ class FieldsPrinter extends PartialPrinter {
 
 class JsonPrinter extends PartialPrinter {
   override readonly format = "json";
-  readonly #hex: boolean;
-
-  constructor(io: CommandIo, hex: boolean) {
-    super(io);
-    this.#hex = hex;
-  }
 
   #print(value: GoJson): void {
     this.line(goJson(value));
+  }
+
+  #printEndpoints(list: readonly GoJson[]): void {
+    this.#print(list.length === 0 && this.behaviour.noEndpointsAreNull ? undefined : list);
+  }
+
+  get #memberIds(): IdForm {
+    return this.hex && this.behaviour.hexMemberJson === "all" ? asHexText : asNumber;
   }
 
   override get(response: RangeResponse): void {
@@ -455,24 +503,24 @@ class JsonPrinter extends PartialPrinter {
   }
 
   override memberList(response: MemberListResponse): void {
-    if (this.#hex) this.line(memberListHexJson(response));
-    else this.#print(membersJson(response));
+    if (this.hex && this.behaviour.hexMemberJson === "list") this.line(memberListHexJson(response, this.behaviour));
+    else this.#print(membersJson(response, this.#memberIds));
   }
 
   override memberAdd(response: MemberAddResponse): void {
-    this.#print(memberAddJson(response));
+    this.#print(memberAddJson(response, this.#memberIds));
   }
 
   override memberRemove(_id: bigint, response: MemberRemoveResponse): void {
-    this.#print(membersJson(response));
+    this.#print(membersJson(response, this.#memberIds));
   }
 
   override memberUpdate(_id: bigint, response: MemberUpdateResponse): void {
-    this.#print(membersJson(response));
+    this.#print(membersJson(response, this.#memberIds));
   }
 
   override memberPromote(_id: bigint, response: MemberPromoteResponse): void {
-    this.#print(membersJson(response));
+    this.#print(membersJson(response, this.#memberIds));
   }
 
   override show({ json }: ShownMessage): void {
@@ -488,11 +536,11 @@ class JsonPrinter extends PartialPrinter {
   }
 
   override watch(response: WatchResponse): void {
-    this.#print(watchJson(response));
+    this.#print(watchJson(response, this.behaviour));
   }
 
   override endpointHealth(list: readonly EndpointHealth[]): void {
-    this.#print(
+    this.#printEndpoints(
       list.map(({ endpoint, health, took, error }) => ({
         fields: [
           ["endpoint", endpoint, "always"],
@@ -505,46 +553,57 @@ class JsonPrinter extends PartialPrinter {
   }
 
   override endpointStatus(list: readonly AtEndpoint<StatusResponse>[]): void {
-    this.#print(
+    this.#printEndpoints(
       list.map(({ endpoint, response }) => ({
         fields: [
           ["Endpoint", endpoint, "always"],
-          ["Status", statusJson(response), "always"],
+          ["Status", statusJson(response, this.behaviour), "always"],
         ],
       })),
     );
   }
 
   override endpointHashKv(list: readonly AtEndpoint<HashKVResponse>[]): void {
-    this.#print(
+    this.#printEndpoints(
       list.map(({ endpoint, response }) => ({
         fields: [
           ["Endpoint", endpoint, "always"],
-          ["HashKV", hashKvJson(response), "always"],
+          ["HashKV", hashKvJson(response, this.behaviour), "always"],
         ],
       })),
     );
   }
 
-  override snapshotStatus({ hash, revision, totalKeys, totalBytes }: SnapshotStatus): void {
+  override snapshotStatus({ hash, revision, totalKeys, totalBytes, version }: SnapshotStatus): void {
     this.#print({
       fields: [
         ["hash", hash, "always"],
         ["revision", revision, "always"],
         ["totalKey", totalKeys, "always"],
         ["totalSize", totalBytes, "always"],
+        ...(this.behaviour.snapshotShowsVersion ? [["version", version, "always"] as const] : []),
+      ],
+    });
+  }
+
+  override fileHash({ hash, revision, compactRevision }: HistoryHash): void {
+    this.#print({
+      fields: [
+        ["hash", hash, "always"],
+        ["hashRevision", revision, "always"],
+        ["compactRevision", compactRevision, "always"],
       ],
     });
   }
 }
 
-/** etcdctl does not use its JSON encoder here, so the names differ: `clientURLS`. */
-function memberListHexJson({ header, members }: MemberListResponse): string {
+/** etcdctl before 3.7 does not use its JSON encoder here, so the fields differ. */
+function memberListHexJson({ header, members }: MemberListResponse, { hexClientUrlsName }: CommandBehaviour): string {
   const hex = (id: bigint | undefined): string => (id ?? 0n).toString(16);
   const urls = (list: readonly string[]): string => goJson(list.length === 0 ? undefined : list);
   const list = members.map(
     (member) =>
-      `{"ID":"${hex(member.ID)}","name":"${member.name}","peerURLs":${urls(member.peerURLs)},"clientURLS":${urls(member.clientURLs)}}`,
+      `{"ID":"${hex(member.ID)}","name":"${member.name}","peerURLs":${urls(member.peerURLs)},"${hexClientUrlsName}":${urls(member.clientURLs)}}`,
   );
   const shown = list.length === 0 ? "" : `,"members":[${list.join(",")}]`;
   const head = `{"cluster_id":"${hex(header?.clusterId)}","member_id":"${hex(header?.memberId)}","raft_term":${header?.raftTerm ?? 0}}`;
@@ -611,39 +670,33 @@ class ProtobufPrinter extends PartialPrinter {
 class TablePrinter extends PartialPrinter {
   override readonly format = "table";
 
+  #draw(rows: Rows): void {
+    this.io.out(drawTable(rows, this.behaviour.tableStyle));
+  }
+
   override memberList(response: MemberListResponse): void {
-    const header = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
-    this.io.out(drawTable(header, memberRows(response)));
+    this.#draw(memberRows(response));
   }
 
   override endpointHealth(list: readonly EndpointHealth[]): void {
-    const rows = list.map(({ endpoint, health, took, error }) => [endpoint, String(health), took, error]);
-    this.io.out(drawTable(["endpoint", "health", "took", "error"], rows));
+    const cells = list.map(({ endpoint, health, took, error }) => [endpoint, String(health), took, error]);
+    this.#draw({ titles: ["endpoint", "health", "took", "error"], cells });
   }
 
   override endpointStatus(list: readonly AtEndpoint<StatusResponse>[]): void {
-    const header = [
-      "endpoint",
-      "ID",
-      "version",
-      "db size",
-      "is leader",
-      "is learner",
-      "raft term",
-      "raft index",
-      "raft applied index",
-      "errors",
-    ];
-    this.io.out(drawTable(header, list.map(statusRow)));
+    this.#draw(statusRows(list, this.behaviour));
   }
 
   override endpointHashKv(list: readonly AtEndpoint<HashKVResponse>[]): void {
-    const rows = list.map(({ endpoint, response }) => [endpoint, String(response.hash)]);
-    this.io.out(drawTable(["endpoint", "hash"], rows));
+    this.#draw(hashRows(list, this.behaviour));
   }
 
   override snapshotStatus(status: SnapshotStatus): void {
-    this.io.out(drawTable(["hash", "revision", "total keys", "total size"], [snapshotRow(status)]));
+    this.#draw(snapshotRows(status, this.behaviour));
+  }
+
+  override fileHash(hash: HistoryHash): void {
+    this.#draw(fileHashRows(hash));
   }
 }
 
@@ -665,40 +718,9 @@ function printOperation(printer: Printer, response: TxnResponse["responses"][num
   }
 }
 
-function memberRows({ members }: MemberListResponse): string[][] {
-  return members.map((member) => [
-    member.ID.toString(16),
-    member.name === "" ? "unstarted" : "started",
-    member.name,
-    member.peerURLs.join(","),
-    member.clientURLs.join(","),
-    String(member.isLearner),
-  ]);
-}
-
 /** An ID as Go's `%16x`, padded with spaces. */
 function wideId(id: bigint | undefined): string {
   return (id ?? 0n).toString(16).padStart(16);
-}
-
-function snapshotRow({ hash, revision, totalKeys, totalBytes }: SnapshotStatus): string[] {
-  return [hash.toString(16), String(revision), String(totalKeys), humanBytes(totalBytes)];
-}
-
-function statusRow({ endpoint, response }: AtEndpoint<StatusResponse>): string[] {
-  const memberId = response.header?.memberId ?? 0n;
-  return [
-    endpoint,
-    memberId.toString(16),
-    response.version,
-    humanBytes(response.dbSize),
-    String(response.leader === memberId),
-    String(response.isLearner),
-    String(response.raftTerm),
-    String(response.raftIndex),
-    String(response.raftAppliedIndex),
-    response.errors.join(", "),
-  ];
 }
 
 /** The name of an alarm. */

@@ -17,6 +17,7 @@ const WRITE_BYTES = 1024 * 1024;
 /**
  * Saves a snapshot to `path`: the database file, followed by its SHA-256, as etcdutl expects it. The file gets its name only when it is complete.
  *
+ * @returns the storage version of the snapshot; empty from a member of 3.5
  * @throws CommandFailure where the checksum is missing or does not match
  */
 export async function saveSnapshot(
@@ -25,7 +26,8 @@ export async function saveSnapshot(
   path: string,
   timeoutMs: number | undefined,
   io: CommandIo,
-): Promise<void> {
+): Promise<string> {
+  let version: string | undefined;
   const final = resolve(path);
   const temporary = `${final}.part`;
   const disk = new NodeDisk();
@@ -43,7 +45,9 @@ export async function saveSnapshot(
         gathered = [];
         gatheredBytes = 0;
       };
-      for await (const { blob, remainingBytes } of client.snapshot(endpoint, timeoutMs)) {
+      for await (const part of client.snapshot(endpoint, timeoutMs)) {
+        const { blob, remainingBytes } = part;
+        version ??= part.version;
         // Both the last part of the file and the checksum have no remaining bytes. The checksum is the last message.
         if (digest !== undefined) hash.update(digest);
         digest = undefined;
@@ -61,6 +65,7 @@ export async function saveSnapshot(
       if (!hash.digest().equals(digest))
         throw interrupted("the SHA-256 does not match the received data: run the command again");
     });
+    return version ?? "";
   } catch (error) {
     await disk.removeFile(temporary).catch(() => undefined);
     if (error instanceof CommandFailure) throw error;

@@ -1,25 +1,36 @@
-/** Tables in etcdctl's form: centred headers in capitals, right-aligned cells, long cells wrapped between words. */
+/** Tables in etcdctl's form: centred headers in capitals, right-aligned cells. */
+import type { CommandBehaviour } from "../../versions/index.js";
+import type { Rows } from "./rows.js";
 
-/** Width above which a cell is wrapped. */
+/** Width above which a cell is wrapped between words, in the style `ascii`. */
 const CELL_WIDTH_MAX = 30;
 
+/** The left corner, the line, the crossing and the right corner of each rule. */
+const BORDERS = {
+  ascii: { top: "+-++", middle: "+-++", bottom: "+-++", side: "|" },
+  box: { top: "┌─┬┐", middle: "├─┼┤", bottom: "└─┴┘", side: "│" },
+} as const;
+
 /** The table with its borders. */
-export function drawTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  const titles = header.map((title) => title.toUpperCase().replace(/[_.]/g, " "));
-  const cells = rows.map((row) => row.map(wrap));
+export function drawTable(rows: Rows, style: CommandBehaviour["tableStyle"]): string {
+  const { top, middle, bottom, side } = BORDERS[style];
+  const titles = rows.titles.map((title) => title.toUpperCase());
+  const cells = rows.cells.map((row) => row.map((text) => (style === "ascii" ? wrap(text) : text.trim().split("\n"))));
   const widths = titles.map((title, column) =>
     Math.max(title.length, ...cells.map((row) => Math.max(...row[column]!.map((line) => line.length)))),
   );
-  const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+\n`;
-  const line = (texts: readonly string[]): string => `|${texts.map((text) => ` ${text} `).join("|")}|\n`;
-  let drawn = rule + line(titles.map((title, column) => centred(title, widths[column]!))) + rule;
+  const rule = (parts: string): string =>
+    `${parts[0]!}${widths.map((width) => parts[1]!.repeat(width + 2)).join(parts[2])}${parts[3]!}\n`;
+  const line = (texts: readonly string[]): string => `${side}${texts.map((text) => ` ${text} `).join(side)}${side}\n`;
+  let drawn = rule(top) + line(titles.map((title, column) => centred(title, widths[column]!)));
+  if (cells.length > 0 || style === "ascii") drawn += rule(middle);
   for (const row of cells) {
     const height = Math.max(...row.map((lines) => lines.length));
     for (let at = 0; at < height; at++) {
       drawn += line(row.map((lines, column) => (lines[at] ?? "").padStart(widths[column]!)));
     }
   }
-  return drawn + rule;
+  return drawn + rule(bottom);
 }
 
 function centred(text: string, width: number): string {

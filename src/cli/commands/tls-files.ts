@@ -19,7 +19,7 @@ export interface TlsFlags {
 
 /**
  * The settings for TLS; undefined where no flag sets any. Certificates of https endpoints are verified against the system's CAs then, and
- * `--insecure-skip-tls-verify` alone has no effect, as in etcdctl.
+ * `anyServer` alone has no effect, as in etcdctl.
  *
  * @throws CommandFailure for files that cannot be read or are invalid
  */

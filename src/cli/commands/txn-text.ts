@@ -28,6 +28,7 @@ import {
   parseLease,
   type PutOptions,
   putRequest,
+  type WarnOfRange,
 } from "./kv-requests.js";
 
 /** Where the lines are read from, and messages are written to. */
@@ -35,7 +36,7 @@ export interface TxnTextDependencies {
   /** The next line without its end, or undefined at the end of the input. */
   readonly nextLine: () => Promise<string | undefined>;
   readonly prompt: (text: string) => void;
-  readonly warn: (text: string) => void;
+  readonly warn: WarnOfRange;
 }
 
 /** Reads a whole transaction. @throws CommandFailure for an invalid line */
@@ -124,7 +125,7 @@ export function parseCompare(line: string): Compare {
         targetUnion: { $case: "value", value: bytesFromRaw(value) },
       };
     case "lease":
-      // etcdctl 3.5 crashes here. The value is a lease ID, as in `put --lease`.
+      // etcdctl crashes here. The value is a lease ID, as in `put --lease`.
       return {
         ...base,
         target: Compare_CompareTarget.LEASE,
@@ -150,7 +151,7 @@ export function splitWords(line: string): string[] {
 }
 
 /** Parses a request as on the command line: `put KEY VALUE`, `get KEY --prefix`, `del KEY END`. */
-export async function parseOperation(line: string, warn: (text: string) => void): Promise<RequestOp> {
+export async function parseOperation(line: string, warn: WarnOfRange): Promise<RequestOp> {
   const words = splitWords(line);
   if (words.length < 2) throw invalid(`invalid txn compare request: ${line}`);
   let operation: RequestOp | undefined;
@@ -165,8 +166,9 @@ export async function parseOperation(line: string, warn: (text: string) => void)
     const value = await putRequest(args, options, bytesFromRaw, noValue);
     operation = { request: { $case: "requestPut", value } };
   });
-  addDelFlags(add("del")).action((args: string[], options: DelOptions) => {
-    operation = { request: { $case: "requestDeleteRange", value: delRequest(args, options, bytesFromRaw, warn) } };
+  addDelFlags(add("del")).action(async (args: string[], options: DelOptions) => {
+    const value = await delRequest(args, options, bytesFromRaw, warn);
+    operation = { request: { $case: "requestDeleteRange", value } };
   });
   try {
     await program.parseAsync(words, { from: "user" });

@@ -12,6 +12,7 @@ const CONNECTION_FLAGS: readonly string[] = [
   "cacert",
   "user",
   "password",
+  "auth-jwt-token",
 ];
 
 /** Adds the flags for certificates, users and timeouts. */

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { CommanderError } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
+import { emulateOption } from "../commands/emulate-option.js";
 import { registerArchive } from "./archive.js";
 import { registerDb } from "./db.js";
 import { registerDiff } from "./diff.js";
@@ -52,7 +53,9 @@ export async function runOfflineCommand(args: readonly string[]): Promise<number
 /** The commands, for parsing and for the reference. @param exit receives the exit code */
 export function offlineProgram(exit: (code: number) => void): Command {
   const context = { platform: offlinePlatform(), exit };
-  const program = emptyProgram();
+  const program = emptyProgram().addOption(emulateOption());
+  // The version also decides how a command connects to a running server.
+  program.hook("preAction", (_, command) => void command.setOptionValue("emulate", program.getOptionValue("emulate")));
   for (const register of COMMANDS) register(program, context);
   return program;
 }

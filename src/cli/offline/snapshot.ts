@@ -1,23 +1,24 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { CodedError } from "../../base/errors.js";
 import { memberIdText } from "../../membership/index.js";
 import { nodePlatform } from "../../platform/node/index.js";
-import { RestoreError, restoreSnapshot, snapshotStatus } from "../../restore/index.js";
+import { restoreSnapshot, snapshotStatus } from "../../restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";
+import { withPlainErrors } from "./file-access.js";
+import { requiredFlags } from "./file-flags.js";
 import type { RestoreFlags } from "./restore-flags.js";
 
 /** `snapshot restore` */
-export const snapshotRestore: Run<RestoreFlags> = async ({ io }, args, flags) => {
+export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, flags) => {
   const bumpRevision = parseUnsigned(flags.bumpRevision);
   if (typeof bumpRevision === "string") {
     const quoted = quoteText(flags.bumpRevision);
     throw new CommandFailure(ExitCode.error, `invalid argument ${quoted} for "--bump-revision" flag: ${bumpRevision}`);
   }
-  if (flags.dataDir === undefined) throw new CommandFailure(ExitCode.error, 'required flag(s) "data-dir" not set');
+  if (globals.behaviour.restoreNeedsDataDir) requiredFlags({ "data-dir": flags.dataDir });
   const [snapshot] = args;
   if (snapshot === undefined || args.length !== 1) {
     throw new CommandFailure(ExitCode.badArguments, "snapshot restore requires exactly one argument");
@@ -49,23 +50,13 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io }, args, flags) =>
 };
 
 /** `snapshot status` */
-export const snapshotStatusOf: Run<object> = async ({ printer }, args) => {
+export const snapshotStatusOf: Run<object> = async ({ printer, globals }, args) => {
   const [path] = args;
   if (path === undefined || args.length !== 1) {
     throw new CommandFailure(ExitCode.badArguments, "snapshot status requires exactly one argument");
   }
+  const platform = nodePlatform({ log: { level: "warn" } });
   printer.snapshotStatus(
-    await withPlainErrors(snapshotStatus(nodePlatform({ log: { level: "warn" } }), resolve(path))),
+    await withPlainErrors(snapshotStatus(platform, resolve(path), globals.behaviour.snapshotCounts)),
   );
 };
-
-/** Reports errors in etcdutl's words, without the error code. */
-async function withPlainErrors<Value>(work: Promise<Value>): Promise<Value> {
-  try {
-    return await work;
-  } catch (error) {
-    if (error instanceof RestoreError) throw new CommandFailure(ExitCode.error, error.detail, { cause: error });
-    if (error instanceof CodedError) throw new CommandFailure(ExitCode.error, error.message, { cause: error });
-    throw error;
-  }
-}

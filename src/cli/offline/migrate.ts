@@ -1,0 +1,53 @@
+/** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. Loaded only for them. */
+import { resolve } from "node:path";
+import { nodePlatform } from "../../platform/node/index.js";
+import { hasV2Content, migrateStorage } from "../../restore/index.js";
+import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../versions/index.js";
+import type { Run } from "../commands/command-context.js";
+import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { quoteText } from "../commands/go-text.js";
+import { parseInteger64 } from "../commands/kv-requests.js";
+import { whenUnlocked, withPlainErrors } from "./file-access.js";
+import { type MigrateFlags, requiredFlags, type V2StoreFlags } from "./file-flags.js";
+
+/** `migrate` */
+export const migrate: Run<MigrateFlags> = async ({ io, globals }, _args, flags) => {
+  const given = requiredFlags({ "data-dir": flags.dataDir, "target-version": flags.targetVersion });
+  const options = {
+    dataDir: resolve(given["data-dir"]),
+    target: parseTarget(given["target-version"]),
+    newest: globals.behaviour.newestStorageVersion,
+    force: flags.force === true,
+  };
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const migration = whenUnlocked(() => migrateStorage(platform, options), flags.timeout);
+  const { before, overridden } = await withPlainErrors(migration);
+  if (overridden !== undefined) io.err(`walnut: ignored because of --force: ${overridden}\n`);
+  const change = before === options.target ? "already" : `now, changed from ${minorVersion(before)}`;
+  io.err(`walnut: the storage version of ${options.dataDir} is ${minorVersion(options.target)} ${change}\n`);
+};
+
+/** `3.6.0` for `3.6`. */
+function parseTarget(text: string): string {
+  const invalid = (sentence: string): CommandFailure => new CommandFailure(ExitCode.badArguments, sentence);
+  const parts = text.split(".");
+  if (parts.length !== 2) throw invalid(`wrong target version format, expected "X.Y", got ${quoteText(text)}`);
+  // etcd reads what follows a sign as the suffix of a version.
+  const [core = ""] = text.split(/[+-]/);
+  if (core !== text) throw invalid(`failed to parse target version: ${core} is not in dotted-tri format`);
+  const numbers = parts.map((part) => parseInteger64(part, 10));
+  const fault = numbers.find((number) => typeof number === "string");
+  if (fault !== undefined) throw invalid(`failed to parse target version: ${fault}`);
+  const target = numbers.join(".");
+  if (!isOlderVersion(target, OLDEST_VERSION)) return `${target}.0`;
+  throw invalid(`target version "${target}" not supported. Minimal "${OLDEST_VERSION}"`);
+}
+
+/** `check v2store` */
+export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, walDir }) => {
+  const given = requiredFlags({ "data-dir": dataDir });
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const found = hasV2Content(platform, resolve(given["data-dir"]), walDir ? resolve(walDir) : undefined);
+  if (await withPlainErrors(found)) throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
+  io.out("No custom content found in v2store.\n");
+};

@@ -22,7 +22,7 @@ export interface CommandBehaviour {
   readonly hexMemberJson: "list" | "all";
   /** The name of the client URLs in the JSON of `member list --hex`. */
   readonly hexClientUrlsName: "clientURLS" | "clientURLs";
-  /** Whether the JSON of `watch` has the field `CancelReason`, and `null` for a missing header. */
+  /** Whether the JSON of `watch` has the field `CancelReason`. */
   readonly watchJsonHasCancelReason: boolean;
   /** Whether the JSON of `endpoint status`, `hashkv` and `health` is `null` without any response. Otherwise it is `[]`. */
   readonly noEndpointsAreNull: boolean;

@@ -58,7 +58,7 @@ export async function runInProcess(line: CommandLine): Promise<CommandOutput> {
 
 /** The output without times, sizes and log indexes, and without etcdctl's log and usage text and Walnut's hints. */
 export function normalized({ code, stdout, stderr }: CommandOutput): string {
-  const errors = stderr.split("\n").filter((text) => /^(Error|Failed|In etcd|127\.0\.0\.1)/.test(text));
+  const errors = stderr.split("\n").filter((text) => /^(Error|Failed|In etcd|Warning: Keys|127\.0\.0\.1)/.test(text));
   const text = `exit ${code}\n${stdout}${errors.length === 0 ? "" : `stderr:\n${errors.join("\n")}`}`;
   return (
     text

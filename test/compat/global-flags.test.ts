@@ -59,7 +59,6 @@ const INVALID = [
   "get a --cacert=",
   "gett a",
   "xxxxxxxx",
-  "downgrade validate 3.5",
   "endpoint",
   "endpoint nuts",
   "completion",

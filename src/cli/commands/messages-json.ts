@@ -176,7 +176,7 @@ export function watchJson(response: WatchResponse, { watchJsonHasCancelReason }:
   }));
   return {
     fields: [
-      ["Header", headerJson(header) ?? (watchJsonHasCancelReason ? undefined : { fields: [] }), "always"],
+      ["Header", headerJson(header) ?? { fields: [] }, "always"],
       ["Events", shown, "always"],
       ["CompactRevision", compactRevision, "always"],
       ["Canceled", canceled, "always"],

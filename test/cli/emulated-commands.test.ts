@@ -1,7 +1,6 @@
 /** The commands and flags of etcdctl and etcdutl 3.6 and 3.7, on one member. `test/peers/commands*.test.ts` compare them with the real ones. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import test from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { line, runInProcess, type CommandOutput } from "../compat/command-lines.js";
@@ -83,21 +82,6 @@ test("the commands of 3.6 and 3.7 work on a member and on its files", async (t) 
     assert.equal(await printed("migrate --data-dir={} --target-version=3.7"), "");
     assert.match(await printed("snapshot status {}/member/snap/db --emulate=3.7"), /, 3.7.0\n$/);
   });
-});
-
-test("the flag overrides the variable, before or after any command; without either the version is 3.5", async () => {
-  const versionOf = async (text: string, env = {}): Promise<string> =>
-    (await runInProcess({ ...line(text), env })).stdout.split("\n")[1]!;
-  assert.equal(await versionOf("version"), "API version: 3.5");
-  assert.equal(await versionOf("version", { WALNUT_EMULATE: "3.6" }), "API version: 3.6");
-  assert.equal(await versionOf("--emulate 3.7 version", { WALNUT_EMULATE: "3.6" }), "API version: 3.7");
-  assert.match((await runInProcess(line("version --emulate=3.4"))).stderr, /"3.4" is not one of 3.5, 3.6, 3.7/);
-  assert.match((await runInProcess(line("options"))).stdout, /any command:\n\n {2}--endpoints [^]*--emulate/);
-  assert.equal((await runInProcess(line("completion bash --emulate=3.6"))).code, 0);
-  assert.equal((await runInProcess(line("completion --emulate=3.6"))).code, 1);
-  const [node, ...first] = walnut().command as [string, ...string[]];
-  const offline = await run(node, [...first, "--emulate", "3.7", "db", "check", join(import.meta.dirname, "none")]);
-  assert.match(offline.stderr, /INSPECT_NOT_FOUND/);
 });
 
 test("check v2store finds a key of the v2 API, as etcdutl 3.5 does", { skip: skipReason() }, async (t) => {

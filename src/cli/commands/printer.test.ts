@@ -19,9 +19,17 @@ const header = { clusterId: 0xcdf818194e3a8c32n, memberId: 0x8e9e05c52164694dn, 
 
 test("endpoint status, -w json", () => {
   const response = StatusResponse.create({
-    ...{ header, version: "3.7.1", dbSize: 20480, dbSizeInUse: 16384, leader: header.memberId },
-    ...{ raftIndex: 14, raftTerm: 2, raftAppliedIndex: 14 },
-    ...{ storageVersion: "3.7.0", dbSizeQuota: 100_000, downgradeInfo: {} },
+    header,
+    version: "3.7.1",
+    dbSize: 20480,
+    dbSizeInUse: 16384,
+    leader: header.memberId,
+    raftIndex: 14,
+    raftTerm: 2,
+    raftAppliedIndex: 14,
+    storageVersion: "3.7.0",
+    dbSizeQuota: 100_000,
+    downgradeInfo: {},
   });
   const print = (printer: Printer): void => printer.endpointStatus([{ endpoint, response }]);
   assert.equal(

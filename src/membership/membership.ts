@@ -22,10 +22,11 @@ import {
   type Member,
   type MemberAttributes,
 } from "./member.js";
-import { alignStorageVersion, readClusterVersion } from "./storage-version.js";
-import { clusterBehaviour, minorVersion } from "../versions/index.js";
+import type { PastAddition } from "./learner-additions.js";
+import { alignStorageVersion } from "./storage-version.js";
+import { clusterBehaviour, isDecidedVersion, minorVersion } from "../versions/index.js";
 
-/** Maximum number of learners in a cluster (etcd's limit). */
+/** Default of `--max-learners` (etcd's value). */
 export const LEARNERS_MAX = 1;
 
 /** Why a configuration change is rejected. The API maps each code to etcd's text. */
@@ -62,6 +63,7 @@ export class Membership {
   readonly #removed = new Set<bigint>();
   #clusterVersion: string | undefined;
   #downgrade: Downgrade = NO_DOWNGRADE;
+  #pastAdditions: ReadonlyMap<number, PastAddition> = new Map();
 
   constructor(ids: { readonly clusterId: bigint; readonly localId: bigint }, log: Log, learnersMax = LEARNERS_MAX) {
     this.#learnersMax = learnersMax;
@@ -117,8 +119,17 @@ export class Membership {
     return this.#removed.has(id);
   }
 
-  /** Whether the change may be applied to the current members; the result is the same on every member. */
-  validate(change: ConfChange): MembershipError | undefined {
+  /** Sets what `db` shows about the entries that added learners, by their indexes (`pastLearnerAdditions`). */
+  recoverLearnerAdditions(additions: ReadonlyMap<number, PastAddition>): void {
+    this.#pastAdditions = additions;
+  }
+
+  /**
+   * Whether the change may be applied to the current members; the result is the same on every member.
+   *
+   * @param index of its entry
+   */
+  validate(change: ConfChange, index = 0): MembershipError | undefined {
     const id = memberIdText(change.nodeId);
     if (this.#removed.has(change.nodeId)) {
       return new MembershipError("MEMBER_ID_REMOVED", `member ${id} was permanently removed from the cluster`);
@@ -136,7 +147,7 @@ export class Membership {
         }
         if (present !== undefined)
           return new MembershipError("MEMBER_EXISTS", `member ${id} is already in the cluster`);
-        return this.#validateUrls(member) ?? this.#validateLearners(member);
+        return this.#validateUrls(member) ?? this.#validateLearners(member, index);
       }
       case ConfChangeType.removeNode:
         if (present === undefined) return new MembershipError("MEMBER_NOT_FOUND", `member ${id} is not in the cluster`);
@@ -158,10 +169,13 @@ export class Membership {
     return undefined;
   }
 
-  #validateLearners(candidate: Member): MembershipError | undefined {
+  #validateLearners(candidate: Member, index: number): MembershipError | undefined {
     if (!candidate.isLearner) return undefined;
     const learners = [...this.#members.values()].filter((member) => member.isLearner).length;
-    if (learners < this.#learnersMax) return undefined;
+    // The limit may have changed since the entry was first applied. A first learner counts even if `db` lacks it: etcd 3.4 could lose members there.
+    const past = this.#pastAdditions.get(index);
+    const limit = past === "rejected" ? Math.min(LEARNERS_MAX, this.#learnersMax) : this.#learnersMax;
+    if (past === "accepted" || learners < limit) return undefined;
     return new MembershipError(
       "MEMBER_TOO_MANY_LEARNERS",
       `the cluster has ${learners} learners, the maximum is ${this.#learnersMax} (--max-learners)`,
@@ -240,19 +254,13 @@ export class Membership {
     this.#clusterVersion = version;
     if (table !== undefined) {
       table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
-      alignStorageVersion(table, version);
+      if (isDecidedVersion(version)) alignStorageVersion(table, version);
     }
     if (before === undefined) {
       this.#log.info("set initial cluster version", { "cluster-version": minorVersion(version) });
     } else {
       this.#log.info("updated cluster version", { from: minorVersion(before), to: minorVersion(version) });
     }
-  }
-
-  /** Repairs the storage version if etcd was stopped between changing the cluster version and updating `db`. */
-  alignStorage(table: Pick<BucketTable, "get" | "put" | "delete">): void {
-    const version = readClusterVersion(table);
-    if (version !== undefined) alignStorageVersion(table, version);
   }
 
   get downgrade(): Downgrade {

@@ -9,7 +9,13 @@
 import type { BucketTable } from "../base/bucket-table.js";
 import { latin1FromBytes, utf8FromText } from "../base/text.js";
 import { CLUSTER_BUCKET } from "./buckets.js";
-import { clusterBehaviour, isOlderVersion } from "../versions/index.js";
+import {
+  clusterBehaviour,
+  clusterVersionFor,
+  isDecidedVersion,
+  isOlderVersion,
+  type EtcdVersion,
+} from "../versions/index.js";
 
 const META_BUCKET = "meta";
 const STORAGE_VERSION_KEY = utf8FromText("storageVersion");
@@ -39,16 +45,28 @@ export function readClusterVersion(table: Pick<BucketTable, "get">): string | un
 }
 
 /**
- * Converts the `db` of a snapshot to the format of 3.5, for the first members of a new cluster: members of all versions from 3.5 to 3.7
- * start on it and agree on a version again. A downgrade belonged to the old cluster and is deleted.
+ * The version of the cluster that wrote `db`; undefined if it has never had one. While a cluster is undecided, the storage version stands in for it
+ * (`server/cluster/own-version.ts`).
  */
-export function convertToVersion35(table: Pick<BucketTable, "get" | "put" | "delete">): void {
+export function readWrittenVersion(table: Pick<BucketTable, "get">): string | undefined {
   const clusterVersion = readClusterVersion(table);
-  if (clusterVersion !== undefined && isOlderVersion(BEFORE, clusterVersion)) {
-    table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(BEFORE));
+  if (isDecidedVersion(clusterVersion)) return clusterVersion;
+  return readStorageVersion(table) ?? (clusterVersion === undefined ? undefined : BEFORE);
+}
+
+/**
+ * Prepares the `db` of a snapshot for the first members of a new cluster. It keeps its version, unless that is above `newest`. A downgrade belonged
+ * to the old cluster and is deleted.
+ */
+export function prepareRestoredVersion(table: Pick<BucketTable, "get" | "put" | "delete">, newest?: EtcdVersion): void {
+  let version = readWrittenVersion(table) ?? BEFORE;
+  if (newest !== undefined && isOlderVersion(newest, version)) {
+    version = clusterVersionFor(newest);
+    if (isDecidedVersion(readClusterVersion(table)))
+      table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
   }
   if (table.get(CLUSTER_BUCKET, DOWNGRADE_KEY) !== undefined) table.delete(CLUSTER_BUCKET, DOWNGRADE_KEY);
-  alignStorageVersion(table, BEFORE);
+  alignStorageVersion(table, version);
 }
 
 /** Sets or deletes the storage version as a member of a cluster of this version does. */

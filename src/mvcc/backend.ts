@@ -95,7 +95,7 @@ export interface BackendSnapshot {
 
 /** Fill of pages of the bucket `key`, whose keys are only appended: etcd's value for sequential puts. */
 const SEQUENTIAL_FILL = 0.9;
-const UNHASHED_META_KEYS: readonly string[] = ["consistent_index", "term"];
+const UNHASHED_META_KEYS: readonly string[] = ["consistent_index", "term", "storageVersion"];
 
 export class Backend implements BucketWriter {
   readonly path: string;

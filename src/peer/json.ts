@@ -44,12 +44,13 @@ export function decodeHashKvRequest(text: string): number {
   return revision;
 }
 
-export function encodeHashKv({ header, hash, compactRevision }: HashKVResponse): string {
+export function encodeHashKv({ header, hash, compactRevision, hashRevision }: HashKVResponse): string {
   const revision = header?.revision ?? 0;
   return JSON.stringify({
     header: revision === 0 ? {} : { revision },
     ...(hash === 0 ? {} : { hash }),
     ...(compactRevision === 0 ? {} : { compact_revision: compactRevision }),
+    ...(hashRevision === 0 ? {} : { hash_revision: hashRevision }),
   });
 }
 

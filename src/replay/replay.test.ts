@@ -6,6 +6,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { SimDisk } from "../../sim/index.js";
 import { openFileMemory } from "../platform/node/file-memory.js";
+import { encodeMembershipUpdate } from "../server/log/membership-requests.js";
 import {
   bytesOf,
   DATA_DIR,
@@ -18,6 +19,7 @@ import {
   machineOf,
   type Machine,
 } from "../server/testing/fixture.js";
+import { openWal } from "../wal/index.js";
 import { recover, replay, ReplayError, visitChanges, type RecoverOptions } from "./index.js";
 
 const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
@@ -132,4 +134,22 @@ test("for an entry that only db has applied, the error shows the way by its revi
     undo(1_000),
     ({ message }: Error) => /cannot be reached/.test(message) && !message.includes("walnut history"),
   );
+});
+
+test("a log with more learners than the default limit is replayed to its end", async () => {
+  const running = await startMember(machineOf(new SimDisk()), { learnersMax: 2 });
+  let memberId = 0n;
+  for (const port of [1, 2]) {
+    const adding = running.member.memberAdd({ peerUrls: [`http://127.0.0.1:${port}`], isLearner: true });
+    memberId = (await timePassesUntil(running, adding)).member.id;
+  }
+  await stopMember(running);
+  const { writer, contents } = await openWal(running.platform, SOURCES.walFolder, { index: 0, term: 0 });
+  const attributes = { name: "second", clientUrls: [] };
+  const data = encodeMembershipUpdate(1n, { kind: "attributes", memberId, attributes }, "3.6.0");
+  const entry = { type: 0, term: contents.hardState.term, index: contents.entries.length + 1, data } as const;
+  await timePassesUntil(running, writer.save({ ...contents.hardState, commit: entry.index }, [entry]));
+  await timePassesUntil(running, writer.close());
+  await running.disk.removeFile(`${SOURCES.snapFolder}/db`);
+  assert.equal((await recoverTo(running, { to: undefined, output: `${DATA_DIR}/out.db` })).index, entry.index);
 });

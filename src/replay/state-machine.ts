@@ -5,16 +5,16 @@
  * the leader's revocations are entries, too.
  */
 import type { Tokens } from "../auth/index.js";
-import { latin1FromBytes } from "../base/text.js";
+import type { BucketTable } from "../base/bucket-table.js";
 import { mebibytes } from "../base/units.js";
-import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET, Membership, type MembershipState } from "../membership/membership.js";
-import { decodeMember, parseMemberId } from "../membership/member.js";
-import { readClusterVersion } from "../membership/storage-version.js";
+import { Membership } from "../membership/membership.js";
+import type { MemberAttributes } from "../membership/member.js";
+import { confStateOfMembers, readMembership } from "../membership/stored-members.js";
 import { Backend, makeBoltEngine, OperationCounts } from "../mvcc/index.js";
 import type { FileMemory } from "../platform/file-memory.js";
 import { silentLog, type Clock, type Disk, type Log } from "../platform/index.js";
 import { runInSlices } from "../platform/slices.js";
-import { ConfChangeType, EMPTY_CONF_STATE, type ConfChange, type ConfState, type Entry } from "../proto/raft.js";
+import { ConfChangeType, type ConfChange, type ConfState, type Entry } from "../proto/raft.js";
 import { noMetrics } from "../server/metrics.js";
 import { defaultOptions } from "../server/options.js";
 import { AppliedRequests } from "../server/tables/applied-requests.js";
@@ -74,8 +74,8 @@ export class StateMachine {
     this.tables = tables;
     const { backend, store, leases, alarms, auth } = tables;
     const progress = loadProgress(backend);
-    const membership = new Membership({ clusterId: 0n, localId: 0n }, silentLog); // the IDs are only for its log;
-    membership.recover(membershipIn(backend));
+    const membership = new ReplayedMembership({ clusterId: 0n, localId: 0n }, silentLog); // the IDs are only for its log;
+    membership.recover(readMembership(backend));
     membership.recoverDowngrade(backend);
     const events = {
       onOutcome: (_: unknown, outcome: Outcome): void => void (this.#outcome = outcome),
@@ -104,7 +104,7 @@ export class StateMachine {
       {
         index: progress.consistentIndex,
         term: progress.term,
-        confState: progress.confState ?? votersOf(membership.state()),
+        confState: progress.confState ?? confStateOfMembers(membership.members()), // none before etcd 3.5
         progress,
       },
       { quotaBytes: undefined, keysPerTurnMax: KEYS_PER_TURN_MAX },
@@ -219,19 +219,14 @@ function ignore(): void {
   // Nobody waits for these events.
 }
 
-/** The members in `db`. A server recovers them from its snapshot file, which has the same ones. */
-function membershipIn(backend: Backend): MembershipState {
-  const members: MembershipState["members"][number][] = [];
-  backend.forEach(MEMBERS_BUCKET, undefined, undefined, (_, value) => void members.push(decodeMember(value)));
-  const removed = backend.keys(MEMBERS_REMOVED_BUCKET).map((key) => parseMemberId(latin1FromBytes(key)));
-  return { members, removed, clusterVersion: readClusterVersion(backend) };
-}
-
-/** `db` has no configuration before etcd 3.5. */
-function votersOf({ members }: MembershipState): ConfState {
-  const idsOf = (isLearner: boolean): bigint[] =>
-    members.filter((member) => member.isLearner === isLearner).map(({ id }) => id);
-  return { ...EMPTY_CONF_STATE, voters: idsOf(false), learners: idsOf(true) };
+/**
+ * The log does not have the value of `--max-learners`, so a learner that the cluster accepted may be rejected here. That is no reason to stop: a
+ * restore replaces the members.
+ */
+class ReplayedMembership extends Membership {
+  override publish(id: bigint, attributes: MemberAttributes, table: BucketTable | undefined): void {
+    if (this.member(id) !== undefined) super.publish(id, attributes, table);
+  }
 }
 
 /** raft's configuration after a change of one member, as etcd writes them. */

@@ -127,15 +127,23 @@ test("the members of the new cluster replace the old ones in log, snapshot and d
   assert.deepEqual(cluster, { clusterVersion: "3.5.0" });
 });
 
-test("a snapshot of a newer etcd, even during a downgrade, becomes a data directory of 3.5", async (t) => {
-  const disk = await diskWithSnapshot(t, {
-    meta: { storageVersion: "3.7.0" },
-    cluster: { clusterVersion: "3.7.0", downgrade: '{"target-version":"3.6.0","enabled":true}' },
-  });
-  await restoreOn(disk);
-  const { meta, cluster } = await bucketsOf(disk, `${DATA_DIR}/member/snap/db`);
-  assert.deepEqual(Object.keys(meta!), ["consistent_index", "term"]);
-  assert.deepEqual(cluster, { clusterVersion: "3.5.0" });
+test("a snapshot keeps its version, at most the emulated one, and loses its downgrade", async (t) => {
+  for (const [saved, emulate, restored, storage] of [
+    ["3.7.0", undefined, "3.7.0", "3.7.0"],
+    ["3.6.0", undefined, "3.6.0", "3.6.0"],
+    ["3.5.0", undefined, "3.5.0", undefined],
+    ["3.5.0", "3.7", "3.5.0", undefined],
+    ["3.7.0", "3.6", "3.6.0", "3.6.0"],
+    ["3.7.0", "3.5", "3.5.0", undefined],
+  ] as const) {
+    const disk = await diskWithSnapshot(t, {
+      meta: { storageVersion: "3.7.0" },
+      cluster: { clusterVersion: saved, downgrade: '{"target-version":"3.6.0","enabled":true}' },
+    });
+    await restoreOn(disk, { emulate });
+    const { meta, cluster } = await bucketsOf(disk, `${DATA_DIR}/member/snap/db`);
+    assert.deepEqual([cluster, meta!["storageVersion"]], [{ clusterVersion: restored }, storage]);
+  }
 });
 
 test("a separate WAL directory is created", async (t) => {

@@ -1,8 +1,8 @@
 /**
  * Creates the data directory of a member of a new cluster from a snapshot, as `etcdutl snapshot restore` does:
  *
- * - `member/snap/db`: the keys, with the members of the new cluster instead of the old ones, and the consistent index of the log below; in
- *   the format of 3.5, even if a newer etcd saved the snapshot;
+ * - `member/snap/db`: the keys, with the members of the new cluster instead of the old ones, and the consistent index of the log below. It
+ *   keeps the version of the cluster that saved the snapshot;
  * - `member/wal`: one segment. Its entries 1 to n, of term 1, add the n members; then the snapshot record at n;
  * - `member/snap/0000000000000001-….snap`: the v2 store with the same members, at index n.
  *
@@ -24,7 +24,7 @@ import {
   MEMBERS_BUCKET,
   MEMBERS_REMOVED_BUCKET,
   CLUSTER_BUCKET,
-  convertToVersion35,
+  prepareRestoredVersion,
 } from "../membership/index.js";
 import { BUCKETS, mainOf, revisionBytes } from "../mvcc/index.js";
 import { joinPath, parentPath, type Clock, type Disk, type Log } from "../platform/index.js";
@@ -32,6 +32,7 @@ import { makeFolders } from "../platform/make-folders.js";
 import { ConfChangeType, encodeConfChange, EntryType, type ConfState, type Entry } from "../proto/raft.js";
 import { encodeWalMetadata } from "../proto/wal.js";
 import { SnapshotStore, V2Store } from "../snap/index.js";
+import type { EtcdVersion } from "../versions/index.js";
 import { createWal, type WalDependencies } from "../wal/index.js";
 import { newCluster, type ClusterOptions, type NewCluster } from "./cluster.js";
 import { RestoreError } from "./errors.js";
@@ -56,6 +57,8 @@ export interface RestoreOptions extends ClusterOptions {
    * is marked as compacted, so that watchers are notified that they missed changes.
    */
   readonly bumpRevision: number;
+  /** A snapshot of a newer version is converted to this one. */
+  readonly emulate?: EtcdVersion | undefined;
   /** Size of the log's segment; by default that of a member. */
   readonly segmentBytes?: number;
 }
@@ -145,7 +148,7 @@ async function makeDatabase(
     replaceMembers(transaction, cluster);
     if (options.bumpRevision > 0) raiseRevision(transaction, options.bumpRevision);
     const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
-    convertToVersion35(tableOf(transaction));
+    prepareRestoredVersion(tableOf(transaction), options.emulate);
     meta.put(CONSISTENT_INDEX_KEY, uint64(cluster.members.length));
     meta.put(TERM_KEY, uint64(TERM));
     await transaction.commit();

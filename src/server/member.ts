@@ -223,7 +223,7 @@ export class Member extends FormerNames implements MemberService {
       "cluster-id": memberIdText(this.clusterId),
       "cluster-version": membership.clusterVersion ?? "to_be_decided",
     });
-    membership.alignStorage(current.tables.backend);
+    this.#parts.own.onDatabase(current.tables.backend);
     metrics.set("etcd_server_id", 1, { server_id: memberIdText(this.memberId) });
     metrics.set("etcd_server_quota_backend_bytes", current.quotaBytes ?? 0);
     metrics.beforeScrape(stateMetrics(metrics, () => this.#stateNow()));

@@ -21,7 +21,6 @@ import { checkClusterVersion, checkDowngrade } from "./start/supported-versions.
 import { ClusterRequests } from "./cluster/cluster-requests.js";
 import { ClusterVersionMonitor } from "./cluster/cluster-version.js";
 import { OwnVersion } from "./cluster/own-version.js";
-import { readClusterVersion } from "../membership/storage-version.js";
 import { CorruptionCheck } from "./maintenance/corruption-check.js";
 import { CurrentTables } from "./tables/current-tables.js";
 import { Abstention } from "./start/damaged-end.js";
@@ -114,7 +113,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
   const schedule = (): void => loop.schedule();
 
   const lifecycle = new Lifecycle();
-  const own = new OwnVersion(options.emulate, membership, readClusterVersion(booted.backend));
+  const own = new OwnVersion(options.emulate, membership, booted.version);
   const ids = new RequestIds(
     local.memberId,
     () => clock.wallNow(),
@@ -145,17 +144,18 @@ export function connectParts(d: PartsDependencies): MemberParts {
     changeConfiguration: (change) => node.applyConfChange(change),
     dropConfiguration: () => node.applyConfChange(NO_CHANGE),
     onMembershipChanged: (change) => links.onMembershipChanged(change),
-    onClusterVersion: (version) => {
+    onClusterVersion: (version, isNew) => {
       checkClusterVersion(options.dataDir, version);
+      if (isNew) own.onClusterVersion(version, current.tables.backend);
       // etcd stops when it replays certain entries of another version. A snapshot lets it start after them.
       const before = membership.clusterVersion ?? version;
       const isUpgrade = isOlderVersion(before, version) && clusterBehaviour(version).snapshotsAtUpgrade;
       if (isUpgrade || isOlderVersion(version, before)) snapshotter.requestSnapshot();
       checkDowngrade(options.dataDir, membership.downgrade);
     },
-    onTermBegun: () => {
+    onTermBegun: (term) => {
       confirmations.onTermBegun();
-      versions.check();
+      versions.onTermBegun(term);
     },
     onQuotaExceeded: () => maintenance.raiseNoSpace(),
     onLeaseGranted: (seconds) => {
@@ -181,6 +181,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       applierEvents,
       answers,
       watches: () => watches,
+      onDatabase: (backend) => own.onDatabase(backend),
       onLeaseRevoked,
     },
     d.tables,
@@ -352,6 +353,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       clock,
       log,
       isLeader: () => leadership.isLeader,
+      term: () => node.basicStatus().term,
       members: () => membership.members(),
       serverVersion: () => own.behaviour.release,
       clusterVersion: () => membership.clusterVersion,
@@ -437,6 +439,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     options,
     current.appliedIndex,
   );
+  if (booted.lacksSnapshotFile) snapshotter.requestSnapshot();
   const maybeSnapshot = (): void => {
     if (lifecycle.hasFailed || current.readsAllowed !== undefined) return;
     snapshotter.maybeSnapshot(

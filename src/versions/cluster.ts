@@ -16,6 +16,10 @@ export interface ClusterBehaviour {
   readonly fallsAtDowngrade: boolean;
   /** Whether a learner is still listed as one after a change of its URLs. In 3.5 it is listed as a voter, although it has no vote. */
   readonly updateKeepsLearner: boolean;
+  /** Whether checkpoints of leases are always stored in `db`. Otherwise a flag decides. */
+  readonly storesLeaseCheckpoints: boolean;
+  /** Whether a member starts without a `.snap` file, with the members in `db`. */
+  readonly startsWithoutSnapshotFile: boolean;
 }
 
 const V3_5: ClusterBehaviour = {
@@ -26,6 +30,8 @@ const V3_5: ClusterBehaviour = {
   snapshotsAtUpgrade: false,
   fallsAtDowngrade: false,
   updateKeepsLearner: false,
+  storesLeaseCheckpoints: false,
+  startsWithoutSnapshotFile: false,
 };
 
 const V3_4: ClusterBehaviour = { ...V3_5, writesV2Requests: true };
@@ -38,9 +44,10 @@ const V3_6: ClusterBehaviour = {
   snapshotsAtUpgrade: true,
   fallsAtDowngrade: true,
   updateKeepsLearner: true,
+  storesLeaseCheckpoints: true,
 };
 
-const V3_7: ClusterBehaviour = { ...V3_6 };
+const V3_7: ClusterBehaviour = { ...V3_6, startsWithoutSnapshotFile: true };
 
 /** @param clusterVersion as `3.5.0`; undefined until the cluster has decided, when members of any version are possible */
 export function clusterBehaviour(clusterVersion: string | undefined): ClusterBehaviour {

@@ -23,6 +23,12 @@ export interface ServerBehaviour {
   readonly shortensDowngradeVersion: boolean;
   /** Whether it is an error to cancel a downgrade while none is in progress. */
   readonly rejectsNeedlessCancel: boolean;
+  /** Whether a restored member takes the cluster version from `db`. Otherwise it has none until the leader writes one to the log. */
+  readonly keepsRestoredVersion: boolean;
+  /** Whether a member refuses to start in a cluster with more learners than `--max-learners`. */
+  readonly checksLearnersAtStart: boolean;
+  /** Whether the answer to another member's request for a hash has the field `hash_revision`. */
+  readonly reportsHashRevisionToPeers: boolean;
 }
 
 const V3_5: ServerBehaviour = {
@@ -31,6 +37,9 @@ const V3_5: ServerBehaviour = {
   reportsStorageVersion: false,
   shortensDowngradeVersion: false,
   rejectsNeedlessCancel: true,
+  keepsRestoredVersion: false,
+  checksLearnersAtStart: false,
+  reportsHashRevisionToPeers: false,
 };
 
 const V3_6: ServerBehaviour = {
@@ -39,6 +48,9 @@ const V3_6: ServerBehaviour = {
   reportsStorageVersion: true,
   shortensDowngradeVersion: true,
   rejectsNeedlessCancel: false,
+  keepsRestoredVersion: true,
+  checksLearnersAtStart: true,
+  reportsHashRevisionToPeers: true,
 };
 
 const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1" };
@@ -47,6 +59,16 @@ export const SERVERS: Readonly<Record<EtcdVersion, ServerBehaviour>> = { "3.5": 
 
 export function isEtcdVersion(text: string): text is EtcdVersion {
   return (ETCD_VERSIONS as readonly string[]).includes(text);
+}
+
+/** Whether the members have agreed on this cluster version. */
+export function isDecidedVersion(clusterVersion: string | undefined): boolean {
+  return clusterVersion !== undefined && clusterVersion !== UNDECIDED_CLUSTER_VERSION;
+}
+
+/** The version of a cluster whose members all have this one: `3.6.0` for `3.6`. */
+export function clusterVersionFor(version: EtcdVersion): string {
+  return `${version}.0`;
 }
 
 /**

@@ -9,6 +9,7 @@ import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";
 import { withPlainErrors } from "./file-access.js";
 import { requiredFlags } from "./file-flags.js";
+import { emulatedVersion } from "../emulated-version.js";
 import type { RestoreFlags } from "./restore-flags.js";
 
 /** `snapshot restore` */
@@ -40,6 +41,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
         initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls.split(","),
         skipHashCheck: flags.skipHashCheck === true,
         bumpRevision,
+        emulate: emulatedVersion(undefined),
       },
     ),
   );

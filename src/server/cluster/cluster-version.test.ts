@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SimClock, settle } from "../../../sim/index.js";
 import type { Downgrade } from "../../membership/downgrade.js";
-import { decideClusterVersion, isDowngraded, nextClusterVersion } from "./cluster-version.js";
+import { silentLog } from "../../platform/index.js";
+import { ClusterVersionMonitor, decideClusterVersion, isDowngraded, nextClusterVersion } from "./cluster-version.js";
 
 test("the cluster version is the lowest minor version, and undecided while a member does not answer", () => {
   assert.equal(decideClusterVersion(["3.5.30", "3.5.16"]), "3.5.0");
@@ -54,4 +56,33 @@ test("a downgrade is complete when the cluster has the target version and no mem
   assert.equal(isDowngraded(downgrade, "3.5.0", ["3.5.30", undefined]), false);
   assert.equal(isDowngraded(downgrade, "3.6.0", ["3.5.30"]), false);
   assert.equal(isDowngraded(NONE, "3.5.0", ["3.5.30"]), false);
+});
+
+test("a new leader proposes no version before it has applied the entries of earlier terms", async () => {
+  const clock = new SimClock();
+  const proposed: string[] = [];
+  const monitor = new ClusterVersionMonitor(
+    {
+      local: { memberId: 1n, clusterId: 1n },
+      transport: undefined,
+      clock,
+      log: silentLog,
+      isLeader: () => true,
+      term: () => 3,
+      members: () => [{ id: 1n, name: "a", peerUrls: [], clientUrls: [], isLearner: false }],
+      serverVersion: () => "3.6.14",
+      clusterVersion: () => proposed.at(-1),
+      downgrade: () => NONE,
+      propose: (version) => Promise.resolve(proposed.push(version)),
+      cancelDowngrade: () => Promise.resolve(),
+    },
+    0,
+  );
+  monitor.onTermBegun(2);
+  await clock.run(6_000);
+  assert.deepEqual(proposed, []);
+  monitor.onTermBegun(3);
+  await settle();
+  assert.deepEqual(proposed, ["3.6.0"]);
+  monitor.stop();
 });

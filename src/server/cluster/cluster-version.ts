@@ -31,6 +31,7 @@ export interface ClusterVersionDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly isLeader: () => boolean;
+  readonly term: () => number;
   readonly members: () => readonly Member[];
   /** This member's version, such as `3.5.30`. */
   readonly serverVersion: () => string;
@@ -44,6 +45,8 @@ export interface ClusterVersionDependencies {
 export class ClusterVersionMonitor {
   readonly #d: ClusterVersionDependencies;
   readonly #timers: readonly Timer[];
+  /** All entries of terms before this one are applied. */
+  #appliedTerm = 0;
   #checking = false;
   #stopped = false;
 
@@ -51,13 +54,18 @@ export class ClusterVersionMonitor {
   constructor(d: ClusterVersionDependencies, downgradeCheckMs: number) {
     this.#d = d;
     this.#timers = [
-      d.clock.every(CHECK_INTERVAL_MS, () => this.check()),
+      d.clock.every(CHECK_INTERVAL_MS, () => this.#startCheck()),
       ...(downgradeCheckMs > 0 ? [d.clock.every(downgradeCheckMs, () => this.#checkDowngrade())] : []),
     ];
   }
 
-  /** Checks the versions now: when this member becomes the leader, and every 5 seconds. Does nothing while a check is running. */
-  check(): void {
+  /** Call when the first entry of a term is applied. */
+  onTermBegun(term: number): void {
+    this.#appliedTerm = term;
+    this.#startCheck();
+  }
+
+  #startCheck(): void {
     if (this.#checking || !this.#isLeader()) return;
     this.#checking = true;
     this.#check()
@@ -70,8 +78,9 @@ export class ClusterVersionMonitor {
     for (const timer of this.#timers) timer.cancel();
   }
 
+  /** A new leader waits until it has applied its log, which may have a cluster version that it does not know yet. */
   #isLeader(): boolean {
-    return !this.#stopped && this.#d.isLeader();
+    return !this.#stopped && this.#d.isLeader() && this.#d.term() === this.#appliedTerm;
   }
 
   #warn(text: string, error: unknown): void {
@@ -81,9 +90,10 @@ export class ClusterVersionMonitor {
   async #check(): Promise<void> {
     for (;;) {
       // Asked again after each change, because members without --emulate follow the cluster version.
+      const current = this.#d.clusterVersion();
       const decided = decideClusterVersion(await this.#memberVersions());
       if (!this.#isLeader()) return;
-      const current = this.#d.clusterVersion();
+      if (current !== this.#d.clusterVersion()) continue;
       const next = nextClusterVersion(current, decided, this.#d.downgrade(), this.#d.serverVersion());
       if (next === undefined) return;
       this.#d.log.info(

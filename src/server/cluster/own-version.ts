@@ -1,38 +1,54 @@
-/** The version that this member acts as at the moment. Without `--emulate` it follows the cluster version. */
+/**
+ * The version that this member acts as at the moment. Without `--emulate` it follows the cluster version in `db`. Entries that are only applied again
+ * after a start do not change it, because the leader decides with what the members report.
+ *
+ * While the cluster is undecided, the member keeps its version, and stores it as the storage version for the next start.
+ */
+import type { BucketTable } from "../../base/bucket-table.js";
 import type { Membership } from "../../membership/membership.js";
 import type { PeerVersions } from "../../membership/peer-transport.js";
-import { storageVersionIn } from "../../membership/storage-version.js";
-import { SERVERS, serverVersionOf, type EtcdVersion, type ServerBehaviour } from "../../versions/index.js";
+import { alignStorageVersion, readClusterVersion, storageVersionIn } from "../../membership/storage-version.js";
+import {
+  clusterVersionFor,
+  isDecidedVersion,
+  SERVERS,
+  serverVersionOf,
+  type EtcdVersion,
+  type ServerBehaviour,
+} from "../../versions/index.js";
+
+type Table = Pick<BucketTable, "get" | "put" | "delete">;
 
 export class OwnVersion {
   readonly #setting: EtcdVersion | undefined;
   readonly #membership: Pick<Membership, "clusterVersion">;
-  #known: string | undefined;
   #version: EtcdVersion;
 
-  /** @param stored the cluster version in `db`, which counts until the log is replayed */
-  constructor(
-    setting: EtcdVersion | undefined,
-    membership: Pick<Membership, "clusterVersion">,
-    stored: string | undefined,
-  ) {
+  constructor(setting: EtcdVersion | undefined, membership: Pick<Membership, "clusterVersion">, atStart: EtcdVersion) {
     this.#setting = setting;
     this.#membership = membership;
-    this.#version = serverVersionOf(setting, stored);
+    this.#version = atStart;
   }
 
-  /** Cheap enough for every call. */
   get version(): EtcdVersion {
-    const { clusterVersion } = this.#membership;
-    if (clusterVersion !== this.#known) {
-      this.#known = clusterVersion;
-      this.#version = serverVersionOf(this.#setting, clusterVersion);
-    }
     return this.#version;
   }
 
   get behaviour(): ServerBehaviour {
-    return SERVERS[this.version];
+    return SERVERS[this.#version];
+  }
+
+  /** Call when `db` gets this cluster version. */
+  onClusterVersion(clusterVersion: string, table: Table): void {
+    const isDecided = isDecidedVersion(clusterVersion);
+    if (isDecided) this.#version = serverVersionOf(this.#setting, clusterVersion);
+    alignStorageVersion(table, isDecided ? clusterVersion : clusterVersionFor(this.#version));
+  }
+
+  /** Call for each `db` that is opened. It also repairs the storage version, which etcd changes some time after the cluster version. */
+  onDatabase(table: Table): void {
+    const clusterVersion = readClusterVersion(table);
+    if (clusterVersion !== undefined) this.onClusterVersion(clusterVersion, table);
   }
 
   /** The answer to `/version`. */

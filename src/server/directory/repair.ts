@@ -7,7 +7,8 @@
  */
 import { equalBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
-import { computeClusterId, parseMemberId, type Member } from "../../membership/member.js";
+import { computeClusterId, parseMemberId } from "../../membership/member.js";
+import { confStateOfMembers } from "../../membership/stored-members.js";
 import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../../platform/index.js";
 import type { ConfState, Entry, HardState, Snapshot } from "../../proto/raft.js";
 import { encodeWalMetadata } from "../../proto/wal.js";
@@ -17,6 +18,7 @@ import { createWal, listSegments, scanWal, walExists, type WalWriter } from "../
 import { MemberError } from "../errors.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
 import { writeDamagedEnd } from "../start/damaged-end.js";
+import { memberIds } from "../start/force-new-cluster.js";
 import type { Layout } from "../start/layout.js";
 import { historyOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
@@ -139,7 +141,7 @@ async function moveAside(disk: Disk, path: string): Promise<string> {
 }
 
 function receivedName(facts: DirectoryFacts): string {
-  const newest = facts.start?.snapshots[0]?.index ?? 0;
+  const newest = facts.start?.received?.snapshotIndex ?? 0;
   return `${newest.toString(16).padStart(16, "0")}.snap.db`;
 }
 
@@ -249,9 +251,10 @@ async function makeSnapshot(
   return { metadata: { index, term: termOf(facts, index, content), confState: confStateOf(content) }, data };
 }
 
+/** A restored `db` has the configuration of the old cluster until the members change. */
 function confStateOf({ confState, members }: DatabaseContent): ConfState {
-  if (confState !== undefined && confState.voters.length > 0) return confState;
-  const ids = (isLearner: boolean): bigint[] =>
-    members.filter((member: Member) => member.isLearner === isLearner).map(({ id }) => id);
-  return { voters: ids(false), learners: ids(true), votersOutgoing: [], learnersNext: [], autoLeave: false };
+  const ofMembers = confStateOfMembers(members);
+  if (confState === undefined || confState.voters.length === 0) return ofMembers;
+  const ids = memberIds(confState, []);
+  return members.length === 0 || members.some(({ id }) => ids.includes(id)) ? confState : ofMembers;
 }

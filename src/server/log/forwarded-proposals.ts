@@ -59,7 +59,8 @@ export function isSupportedRequest(request: InternalRaftRequest): boolean {
     isAuthRequest(request) ||
     request.clusterVersionSet !== undefined ||
     request.clusterMemberAttrSet !== undefined ||
-    request.downgradeInfoSet !== undefined
+    request.downgradeInfoSet !== undefined ||
+    request.downgradeVersionTest !== undefined
   );
 }
 

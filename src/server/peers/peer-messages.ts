@@ -101,8 +101,9 @@ export class PeerMessages implements PeerReceiver {
     return this.#d.own.report();
   }
 
-  hashKv(revision: number): ReturnType<PeerReceiver["hashKv"]> {
-    return this.#d.maintenance.hashKv({ revision });
+  async hashKv(revision: number): ReturnType<PeerReceiver["hashKv"]> {
+    const answer = await this.#d.maintenance.hashKv({ revision });
+    return this.#d.own.behaviour.reportsHashRevisionToPeers ? answer : { ...answer, hashRevision: 0 };
   }
 
   isDowngrading(): Promise<boolean> {

@@ -67,7 +67,8 @@ export class Snapshotter {
   maybeSnapshot(applied: AppliedState, onFailure: (error: unknown) => void): void {
     const snapshotCount = this.#dependencies.snapshotCount();
     const isDue = applied.index - this.#index > snapshotCount;
-    if (this.#running !== undefined || !(isDue || this.#isRequested)) return;
+    const isRequested = this.#isRequested && applied.index > this.#index;
+    if (this.#running !== undefined || !(isDue || isRequested)) return;
     this.#isRequested = false;
     this.#dependencies.log.info("triggering snapshot", {
       "local-member-applied-index": applied.index,

@@ -20,13 +20,15 @@ import {
   memberIdText,
   type Member,
 } from "../../membership/member.js";
-import { Membership } from "../../membership/membership.js";
+import { pastLearnerAdditions } from "../../membership/learner-additions.js";
+import { Membership, type MembershipState } from "../../membership/membership.js";
 import { joinPath, parentPath, DiskError, type Disk, type Platform } from "../../platform/index.js";
 import { EMPTY_HARD_STATE, equalHardStates, type Snapshot } from "../../proto/raft.js";
-import { decodeWalMetadata, encodeWalMetadata } from "../../proto/wal.js";
+import { decodeWalMetadata, encodeWalMetadata, type WalSnapshot } from "../../proto/wal.js";
 import { MemoryStorage, RawNode } from "../../raft/index.js";
 import { SnapshotStore } from "../../snap/index.js";
-import { readHistory } from "../../wal/history.js";
+import { SERVERS, serverVersionOf, type EtcdVersion } from "../../versions/index.js";
+import { readHistory, type LogHistory } from "../../wal/history.js";
 import { createWal, openWal, walExists, type WalContents, type WalWriter } from "../../wal/index.js";
 import { loadProgress, type Progress } from "../tables/progress.js";
 import { MemberError } from "../errors.js";
@@ -39,7 +41,9 @@ import { resolvePeerUrls, type Resolved } from "../cluster/peer-addresses.js";
 import type { PeerTransport } from "../../membership/peer-transport.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
 import { gatherStartFacts, snapshotIndexes } from "./start-facts.js";
-import { checkUnused, databaseFacts, planStart } from "./start-plan.js";
+import { checkUnused, databaseFacts, planStart, type StartPlan } from "./start-plan.js";
+import { checkLearners, versionAtRestart } from "./start-version.js";
+import { stateFromDatabase, type StartState } from "./state-from-database.js";
 import { raftLogger } from "./raft-logger.js";
 import type { StorageTimings } from "./storage-timings.js";
 
@@ -75,6 +79,10 @@ export interface Booted {
   readonly joined: readonly Member[];
   /** Set while this member must not vote, because the end of its log was damaged. */
   readonly damagedEnd: DamagedEnd | undefined;
+  /** The version that the member acts as, until the cluster version changes. */
+  readonly version: EtcdVersion;
+  /** Whether `snapshot` was made from `db`, and is in no file. */
+  readonly lacksSnapshotFile: boolean;
 }
 
 export interface BootHooks {
@@ -116,6 +124,7 @@ interface Identity {
   readonly founders: readonly Member[];
   /** Members of the cluster to join. */
   readonly joined: readonly Member[];
+  readonly version: EtcdVersion;
 }
 
 async function identify(
@@ -128,12 +137,24 @@ async function identify(
   if (options.initialClusterState === "existing" || options.initialCluster.size > 1)
     mustHaveTransport(transport, options);
   if (options.initialClusterState === "existing") {
-    const { memberId, clusterId, members } = await findCluster(mustHaveTransport(transport, options), options, resolve);
-    return { memberId, clusterId, founders: [], joined: members };
+    const { memberId, clusterId, members, clusterVersion } = await findCluster(
+      mustHaveTransport(transport, options),
+      options,
+      resolve,
+    );
+    const version = serverVersionOf(options.emulate, clusterVersion);
+    checkLearners(options, version, members);
+    return { memberId, clusterId, founders: [], joined: members, version };
   }
   const { members, self, clusterId } = initialCluster(options);
   if (transport !== undefined) await checkNotBootstrapped(transport, options, self.id);
-  return { memberId: self.id, clusterId, founders: members, joined: [] };
+  return {
+    memberId: self.id,
+    clusterId,
+    founders: members,
+    joined: [],
+    version: serverVersionOf(options.emulate, undefined),
+  };
 }
 
 function mustHaveTransport(transport: PeerTransport | undefined, options: MemberOptions): PeerTransport {
@@ -150,7 +171,7 @@ async function startMember(
   layout: Layout,
   hooks: BootHooks,
   opened: { close(): Promise<void> }[],
-  { memberId, clusterId, founders, joined }: Identity,
+  { memberId, clusterId, founders, joined, version }: Identity,
 ): Promise<Booted> {
   const { disk, log } = platform;
   checkUnused(layout, 0, await snapshotIndexes(disk, layout));
@@ -192,6 +213,8 @@ async function startMember(
     snapshot: undefined,
     joined,
     damagedEnd: undefined,
+    version,
+    lacksSnapshotFile: false,
   };
 }
 
@@ -262,8 +285,13 @@ async function restartMember(
   let zerosFrom = db.backend === undefined ? undefined : history.end; // only the lock keeps others from writing meanwhile
   const gathered = await gatherStartFacts(platform, layout, history, stored);
   const plan = planStart(gathered.facts);
-  const snapshot = gathered.snapshots.find(({ metadata }) => metadata.index === plan.snapshot?.index);
-  if (snapshot === undefined) log.info("No snapshot found. Recovering WAL from scratch!");
+  const version = versionAtRestart(options.emulate, gathered.facts, plan);
+  checkLearners(options, version, plan.db?.membership?.members ?? []);
+  const file = gathered.snapshots.find(({ metadata }) => metadata.index === plan.snapshot?.index);
+  const at = plan.snapshot ?? plan.record;
+  if (at === undefined) log.info("No snapshot found. Recovering WAL from scratch!");
+  else if (file === undefined)
+    log.info("no usable snapshot file: reading the members from db", { "snapshot-index": at.index });
   if (plan.rebuilds) {
     log.warn("db is missing or older than the newest snapshot: applying the log again", {
       "consistent-index": stored?.consistentIndex ?? 0,
@@ -278,7 +306,7 @@ async function restartMember(
   if (plan.database === "received") {
     await db.close();
     zerosFrom = undefined;
-    await adoptDatabase(disk, layout, snapshots.databasePath(gathered.snapshots[0]!.metadata.index));
+    await adoptDatabase(disk, layout, snapshots.databasePath(gathered.facts.received!.snapshotIndex));
   }
   await makeFolderWithParents(disk, layout.snapDir); // it may be missing together with db
   const backend = db.backend ?? (await db.open());
@@ -289,16 +317,16 @@ async function restartMember(
     "consistent-index": progress.consistentIndex,
   });
 
-  const at = { index: snapshot?.metadata.index ?? 0, term: snapshot?.metadata.term ?? 0 };
+  const from = { index: at?.index ?? 0, term: at?.term ?? 0 };
   let damagedEnd = await readDamagedEnd(disk, layout);
-  const { writer: wal, contents } = await openWal(platform, layout.walDir, at, {
+  const { writer: wal, contents } = await openWal(platform, layout.walDir, from, {
     segmentBytes,
     zerosFrom,
     onSync: hooks.timings.onSync,
     onEncoded: hooks.timings.onEncoded,
     onProgress: ({ bytesRead, bytesTotal }) => hooks.onProgress?.({ phase: "log", done: bytesRead, total: bytesTotal }),
     beforeChange: async (found) => {
-      if (isUnused(snapshot, found) && options.initialClusterState === "new") {
+      if (isUnused(at, found) && options.initialClusterState === "new") {
         await checkInitialCluster(options, (urls) => resolvePeerUrls(platform, urls));
         checkMadeFor(options, layout, found);
       }
@@ -310,14 +338,17 @@ async function restartMember(
   opened.push(wal);
   await snapshots.clean(); // removes partial files left by a crash
   const { nodeId, clusterId } = decodeWalMetadata(contents.metadata);
-  const membership = new Membership({ clusterId, localId: nodeId }, log, options.learnersMax);
+  const state: StartState =
+    plan.record === undefined
+      ? { snapshot: file, entries: contents.entries, hardState: contents.hardState }
+      : stateFromDatabase(plan.db!.membership!, progress, contents);
+  const { snapshot } = state;
   const snapshotData = new SnapshotData(snapshot?.data);
-  if (snapshot !== undefined) membership.recover(snapshotData.state());
+  const membership = new Membership({ clusterId, localId: nodeId }, log, options.learnersMax);
+  recoverMembership(membership, snapshotData.state(), history, plan, version);
   membership.recoverDowngrade(backend);
 
-  const forced = options.forceNewCluster
-    ? await forceAlone(wal, nodeId, snapshot, contents, progress, log)
-    : { entries: contents.entries, hardState: contents.hardState };
+  const forced = options.forceNewCluster ? await forceAlone(wal, nodeId, state, progress, log) : state;
   log.info(options.forceNewCluster ? "forcing restart member" : "restarting local member", {
     "cluster-id": memberIdText(clusterId),
     "local-member-id": memberIdText(nodeId),
@@ -329,7 +360,7 @@ async function restartMember(
   storage.append(forced.entries);
   const node = makeNode(platform, options, nodeId, storage);
   // A member that joins a cluster starts with an empty log, which the leader fills.
-  if (isUnused(snapshot, contents) && options.initialClusterState === "new") {
+  if (isUnused(at, contents) && options.initialClusterState === "new") {
     // The interrupted first start did not write the first entries. In etcd a member in this state waits for a leader indefinitely.
     bootstrap(node, initialCluster(options).members);
   }
@@ -349,11 +380,30 @@ async function restartMember(
     snapshot,
     joined: [],
     damagedEnd: options.forceNewCluster ? undefined : damagedEnd,
+    version,
+    lacksSnapshotFile: plan.record !== undefined,
   };
 }
 
+/** @param state that of the snapshot; empty without one */
+function recoverMembership(
+  membership: Membership,
+  state: MembershipState,
+  { restoredAt, changes }: LogHistory,
+  { db, snapshot }: StartPlan,
+  version: EtcdVersion,
+): void {
+  // A restore leaves the cluster version only in `db`, and a leader of 3.6 or 3.7 never writes it to the log.
+  const mayBeRestored = restoredAt > 0 || snapshot !== undefined;
+  const restored = mayBeRestored && SERVERS[version].keepsRestoredVersion ? db?.membership?.clusterVersion : undefined;
+  membership.recover({ ...state, clusterVersion: state.clusterVersion ?? restored });
+  if (db === undefined) return;
+  const known = [...db.members, ...db.removedMembers];
+  membership.recoverLearnerAdditions(pastLearnerAdditions(changes, db.consistentIndex, known));
+}
+
 /** Whether a power loss interrupted the first start after the log was created but before its first entries. No other member can know this one yet. */
-function isUnused(snapshot: Snapshot | undefined, { entries, hardState }: WalContents): boolean {
+function isUnused(snapshot: WalSnapshot | undefined, { entries, hardState }: WalContents): boolean {
   return snapshot === undefined && entries.length === 0 && equalHardStates(hardState, EMPTY_HARD_STATE);
 }
 
@@ -377,16 +427,15 @@ function bootstrap(node: RawNode, members: readonly Member[]): void {
 async function forceAlone(
   wal: WalWriter,
   localId: bigint,
-  snapshot: Snapshot | undefined,
-  contents: WalContents,
+  { snapshot, entries, hardState }: StartState,
   progress: Progress,
   log: Platform["log"],
 ): Promise<Pick<WalContents, "entries" | "hardState">> {
   const { confState } = snapshot?.metadata ?? {};
-  const forced = forceNewCluster(localId, confState, contents.entries, contents.hardState, progress.consistentIndex);
+  const forced = forceNewCluster(localId, confState, entries, hardState, progress.consistentIndex);
   if (forced.discarded > 0) {
     log.info("discarding uncommitted WAL entries", {
-      "commit-index-from-wal": contents.hardState.commit,
+      "commit-index-from-wal": hardState.commit,
       "number-of-discarded-entries": forced.discarded,
     });
   }

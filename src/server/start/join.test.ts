@@ -49,7 +49,7 @@ const versions = { server: "3.5.16", cluster: "3.5.0" };
 
 test("a joining member gets its ID from the cluster, by its peer URLs", async () => {
   const joined = await findCluster(transport({ clusterId: CLUSTER, members }, versions), options("c"), resolve);
-  assert.deepEqual(joined, { clusterId: CLUSTER, memberId: 3n, members });
+  assert.deepEqual(joined, { clusterId: CLUSTER, memberId: 3n, members, clusterVersion: "3.5.0" });
   assert.deepEqual(otherPeerUrls(options("c")), [URLS["a"], URLS["b"]]);
 });
 
@@ -90,10 +90,21 @@ test("a cluster that does not answer, or has no version yet, cannot be joined", 
   );
 });
 
-test("a cluster of another version cannot be joined", async () => {
-  for (const cluster of ["3.6.0", "4.0.0", "2.3.0"]) {
+test("a cluster of an unknown version, or above the emulated one, cannot be joined", async () => {
+  for (const [cluster, emulate] of [["3.6.0", "3.5"], ["3.7.0", "3.6"], ["3.8.0"], ["4.0.0"], ["2.3.0"]] as const) {
     const found = transport({ clusterId: CLUSTER, members }, { server: cluster, cluster });
-    await assert.rejects(findCluster(found, options("c"), resolve), { code: "CLUSTER_MISMATCH" }, cluster);
+    await assert.rejects(
+      findCluster(found, { ...options("c"), emulate }, resolve),
+      { code: "CLUSTER_MISMATCH" },
+      cluster,
+    );
+  }
+});
+
+test("without --emulate, a member joins a cluster of 3.5 to 3.7 and learns its version", async () => {
+  for (const cluster of ["3.5.0", "3.6.0", "3.7.0"]) {
+    const found = transport({ clusterId: CLUSTER, members }, { server: "3.7.1", cluster });
+    assert.equal((await findCluster(found, options("c"), resolve)).clusterVersion, cluster);
   }
 });
 

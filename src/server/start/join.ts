@@ -54,7 +54,7 @@ export async function findCluster(
   transport: PeerTransport,
   options: MemberOptions,
   resolve: (urls: readonly string[]) => Promise<Resolved>,
-): Promise<Joined> {
+): Promise<Joined & { readonly clusterVersion: string }> {
   const urls = otherPeerUrls(options);
   const answers = await Promise.all(urls.map((url) => transport.fetchCluster([url])));
   const remotes = answers.filter((remote) => remote !== undefined);
@@ -66,8 +66,8 @@ export async function findCluster(
     );
   }
   const joined = await chooseByAddress(options, remotes, resolve);
-  await checkVersions(transport, joined.members, joined.memberId, options.emulate ?? NEWEST_VERSION);
-  return joined;
+  const newest = options.emulate ?? NEWEST_VERSION;
+  return { ...joined, clusterVersion: await checkVersions(transport, joined.members, joined.memberId, newest) };
 }
 
 async function chooseByAddress(
@@ -165,18 +165,19 @@ export function matchMembers(
   return own ?? refuse(`none of them has the peer URLs of "${options.name}"`);
 }
 
+/** Returns the oldest cluster version that a member reports. */
 async function checkVersions(
   transport: PeerTransport,
   members: readonly Member[],
   ownId: bigint,
   newest: EtcdVersion,
-): Promise<void> {
-  let answers = 0;
+): Promise<string> {
+  let oldest: string | undefined;
   for (const { id, peerUrls } of members) {
     if (id === ownId) continue;
     const cluster = (await transport.fetchVersions(peerUrls))?.cluster;
     if (cluster === undefined || !/^\d+\.\d+/.test(cluster)) continue;
-    answers++;
+    if (oldest === undefined || isOlderVersion(cluster, oldest)) oldest = cluster;
     if (!isOlderVersion(cluster, VERSION_MIN) && !isOlderVersion(newest, cluster)) continue;
     throw new MemberError(
       "CLUSTER_MISMATCH",
@@ -184,7 +185,7 @@ async function checkVersions(
         `supports ${VERSION_MIN} to ${newest}; start a server of that version (--emulate)`,
     );
   }
-  if (answers > 0) return;
+  if (oldest !== undefined) return oldest;
   throw new MemberError(
     "CLUSTER_UNREACHABLE",
     "incompatible with current running cluster: no member reports a cluster version; wait until the cluster has decided on one, then start again",

@@ -12,6 +12,7 @@ import {
   compareMembers,
   databaseFacts,
   isRecorded,
+  replacesSnapshotFile,
   type DatabaseFacts,
   type ReadableTable,
   type SnapshotFacts,
@@ -65,9 +66,15 @@ export async function gatherStartFacts(
       damaged.push({ name, error });
     }
   }
-  const isBehind = newest !== undefined && consistentIndex < newest;
-  const path = isBehind ? await store.findDatabase(newest!) : undefined;
-  const received = path === undefined ? undefined : await readReceived(platform, path);
+  const readIfNewer = async (snapshotIndex: number): Promise<StartFacts["received"]> => {
+    const path = consistentIndex < snapshotIndex ? await store.findDatabase(snapshotIndex) : undefined;
+    const found = path === undefined ? undefined : await readReceived(platform, path);
+    return found && { ...found, snapshotIndex };
+  };
+  const recorded = log.snapshots.at(-1)?.index ?? 0;
+  const withoutFile = recorded > (newest ?? 0) ? await readIfNewer(recorded) : undefined;
+  const received =
+    withoutFile !== undefined && replacesSnapshotFile(withoutFile) ? withoutFile : await readIfNewer(newest ?? 0);
   const facts = {
     layout,
     log,

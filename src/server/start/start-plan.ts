@@ -7,16 +7,20 @@
  * - A log that begins at entry 1 needs neither snapshot nor database: everything can be applied again. A log that `snapshot restore` made is
  *   an exception, because the restored keys are only in `db`.
  * - So a `db` that is missing, empty or older than the newest snapshot is no reason to refuse while the log has the entries.
+ * - In a cluster of 3.7 the record of a snapshot in the log is enough. Without its file, the members are those of the database.
  */
 import { BUCKETS } from "../../mvcc/index.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { BucketTable } from "../../base/bucket-table.js";
 import { readDowngrade, type Downgrade } from "../../membership/downgrade.js";
-import { memberIdText, type Member } from "../../membership/member.js";
-import { readStorageVersion } from "../../membership/storage-version.js";
+import { memberIdText, MembershipFormatError, type Member } from "../../membership/member.js";
+import type { MembershipState } from "../../membership/membership.js";
+import { readStorageVersion, readWrittenVersion } from "../../membership/storage-version.js";
+import { readMembership } from "../../membership/stored-members.js";
 import type { ConfState, SnapshotMetadata } from "../../proto/raft.js";
-import { decodeWalMetadata } from "../../proto/wal.js";
+import { decodeWalMetadata, type WalSnapshot } from "../../proto/wal.js";
 import { SnapshotError } from "../../snap/index.js";
+import { clusterBehaviour } from "../../versions/index.js";
 import { reachFrom, type LogHistory } from "../../wal/history.js";
 import { judgeLogEnd, WalError, type EndVerdict } from "../../wal/index.js";
 import { segmentsFrom } from "../../wal/segment-names.js";
@@ -35,7 +39,11 @@ export interface DatabaseFacts {
   /** IDs in hexadecimal. */
   readonly members: readonly string[];
   readonly removedMembers: readonly string[];
+  /** Undefined if a member is malformed. */
+  readonly membership: MembershipState | undefined;
   readonly storageVersion: string | undefined;
+  /** See `readWrittenVersion`. */
+  readonly writtenVersion: string | undefined;
   readonly downgrade: Downgrade;
   /** Whether it has no keys, and no entry was applied: etcd leaves such a file when it fails to start without `db`. */
   readonly isBlank: boolean;
@@ -64,10 +72,28 @@ export function databaseFacts(table: ReadableTable): DatabaseFacts {
     term,
     members: table.keys(BUCKETS.members).map((key) => latin1FromBytes(key)),
     removedMembers: table.keys(BUCKETS.membersRemoved).map((key) => latin1FromBytes(key)),
+    membership: maybeMembership(table),
     storageVersion: readStorageVersion(table),
+    writtenVersion: readWrittenVersion(table),
     downgrade: readDowngrade(table),
     isBlank: consistentIndex === 0 && !hasKeys,
   };
+}
+
+/** Most starts do not need the members in `db`, so a malformed one is no reason to refuse. */
+function maybeMembership(table: ReadableTable): MembershipState | undefined {
+  try {
+    return readMembership(table);
+  } catch (error) {
+    if (error instanceof MembershipFormatError) return undefined;
+    throw error;
+  }
+}
+
+/** Whether a start may take the members from this database. */
+export function replacesSnapshotFile({ membership }: DatabaseFacts): boolean {
+  if (membership === undefined || membership.members.length === 0) return false;
+  return clusterBehaviour(membership.clusterVersion).startsWithoutSnapshotFile;
 }
 
 /** A readable `.snap` file. */
@@ -95,13 +121,17 @@ export interface StartFacts {
   /** Undefined for a missing or empty file. */
   readonly db: DatabaseFacts | undefined;
   /** The database that a leader sent with the newest snapshot, if it was not installed yet. */
-  readonly received: DatabaseFacts | undefined;
+  readonly received: (DatabaseFacts & { readonly snapshotIndex: number }) | undefined;
 }
 
 /** How a member starts. */
 export interface StartPlan {
-  /** The log is read from this snapshot on; undefined for its beginning. */
+  /** The log is read from this snapshot on; undefined for its beginning, or for `record`. */
   readonly snapshot: SnapshotFacts | undefined;
+  /** Set when no `.snap` file is usable: the log is read from this record on, and the members are those of the database. */
+  readonly record: WalSnapshot | undefined;
+  /** The database that the member starts with. */
+  readonly db: DatabaseFacts | undefined;
   /** `received`: the database that was received for the newest snapshot replaces `db`. `create`: there is none to begin with. */
   readonly database: "keep" | "create" | "received";
   /** Whether `db` is made from the log, or brought up to date with entries that a snapshot already covers. */
@@ -117,19 +147,21 @@ export function planStart(facts: StartFacts): StartPlan {
   const { log, layout } = facts;
   const usable = facts.snapshots.filter((snapshot) => isRecorded(log, snapshot)).sort((a, b) => b.index - a.index);
   const [newest] = usable;
-  const isBehind = facts.db === undefined || facts.db.consistentIndex < (newest?.index ?? 0);
+  const isBehind = (facts.db?.consistentIndex ?? 0) < (facts.received?.snapshotIndex ?? 0);
   const received = isBehind ? facts.received : undefined;
   const db = received ?? facts.db;
   const consistentIndex = db?.consistentIndex ?? 0;
   const snapshot = usable.find(({ index }) => index <= consistentIndex && hasAllAfter(log, index));
-  if (snapshot === undefined && !mayBeginAtFirst(log, db)) throw missingBase(facts, db, newest);
+  const hasBase = snapshot !== undefined || mayBeginAtFirst(log, db);
+  const record = hasBase ? undefined : findRecord(log, db);
+  if (!hasBase && record === undefined) throw missingBase(facts, db, newest);
   if (db !== undefined) {
     const { storageVersion } = db;
     if (storageVersion !== undefined) {
       checkKnownVersion(storageVersion, `${layout.dbPath} was written by etcd ${storageVersion}`);
     }
     checkDowngrade(layout.dataDir, db.downgrade);
-    checkSameMember(layout, log, db, snapshot);
+    checkSameMember(layout, log, db, snapshot ?? record);
     if (snapshot !== newest) checkSameHistory(layout, log, db);
   }
   if ((db === undefined || db.isBlank) && isLogOfAnother(facts)) {
@@ -138,11 +170,13 @@ export function planStart(facts: StartFacts): StartPlan {
       `the log in ${layout.walDir} belongs to a member that is not in the snapshots in ${layout.snapDir}. Use the log and the snapshots of the same member`,
     );
   }
-  checkClusterVersion(layout.dataDir, snapshot?.clusterVersion);
+  checkClusterVersion(layout.dataDir, (record === undefined ? snapshot : db?.membership)?.clusterVersion);
   return {
     snapshot,
+    record,
+    db,
     database: received !== undefined ? "received" : db === undefined ? "create" : "keep",
-    rebuilds: snapshot !== newest || (db === undefined && log.lastIndex > 0),
+    rebuilds: (record === undefined && snapshot !== newest) || (db === undefined && log.lastIndex > 0),
     ...judgeEnd(facts, consistentIndex, db?.members.length || memberCountOf(log)),
   };
 }
@@ -209,6 +243,18 @@ function mayBeginAtFirst(log: LogHistory, db: DatabaseFacts | undefined): boolea
   return db === undefined || db.consistentIndex > 0 || db.isBlank;
 }
 
+/** The newest snapshot record from which the log continues a database that needs no `.snap` file. */
+function findRecord(log: LogHistory, db: DatabaseFacts | undefined): WalSnapshot | undefined {
+  if (db === undefined || !replacesSnapshotFile(db)) return undefined;
+  const { consistentIndex, term } = db;
+  const record = log.snapshots.findLast(
+    ({ index }) => index > 0 && index <= consistentIndex && hasAllAfter(log, index),
+  );
+  // The log must have the last entry of the database, because the member appends to it.
+  const loggedTerm = record?.index === consistentIndex ? record.term : log.termAt(consistentIndex);
+  return loggedTerm === term ? record : undefined;
+}
+
 function missingBase(
   { layout, log }: StartFacts,
   db: DatabaseFacts | undefined,
@@ -245,7 +291,7 @@ function missingBase(
 export function isDatabaseOfAnother(
   { metadata, changes }: LogHistory,
   { members, removedMembers, consistentIndex }: DatabaseFacts,
-  snapshot: SnapshotFacts | undefined,
+  snapshot: WalSnapshot | undefined,
 ): boolean {
   const { nodeId } = decodeWalMetadata(metadata);
   const from = snapshot?.index ?? 0;
@@ -255,12 +301,7 @@ export function isDatabaseOfAnother(
   return known.length > 0 && !known.includes(memberIdText(nodeId));
 }
 
-function checkSameMember(
-  layout: Layout,
-  log: LogHistory,
-  db: DatabaseFacts,
-  snapshot: SnapshotFacts | undefined,
-): void {
+function checkSameMember(layout: Layout, log: LogHistory, db: DatabaseFacts, snapshot: WalSnapshot | undefined): void {
   if (!isDatabaseOfAnother(log, db, snapshot)) return;
   const { nodeId, clusterId } = decodeWalMetadata(log.metadata);
   const known = [...db.members, ...db.removedMembers];

@@ -91,8 +91,8 @@ export interface ApplierEvents {
   /** Passes a rejected change to raft without effect, so that raft accepts the next one. */
   dropConfiguration(): void;
   onMembershipChanged(change: ConfChange): void;
-  /** The cluster version was set. Throws if this member does not support it. */
-  onClusterVersion(version: string): void;
+  /** The cluster version is about to be set; `isNew` unless `db` already has the entry. Throws if this member does not support the version. */
+  onClusterVersion(version: string, isNew: boolean): void;
   /** The first entry of a new leader's term was applied, so all entries of earlier terms are settled. */
   onTermBegun(term: number): void;
   /** An applied request put `db` over its quota. */
@@ -202,7 +202,7 @@ export class Applier {
     }
     const { membership, log } = this.#dependencies;
     const change = decodeConfChange(entry.data);
-    const refusal = membership.validate(change);
+    const refusal = membership.validate(change, entry.index);
     if (refusal !== undefined) {
       log.error("Validation on configuration change failed", { shouldApplyV3: fresh, error: refusal.message });
       this.#events.dropConfiguration();
@@ -319,7 +319,7 @@ export class Applier {
       const id = parseMemberId(attributes[1]!);
       this.#publish(id, decodeAttributes(request.val), table);
     } else if (request.method === "PUT" && request.path === CLUSTER_VERSION_PATH) {
-      this.#events.onClusterVersion(request.val);
+      this.#events.onClusterVersion(request.val, fresh);
       membership.setClusterVersion(request.val, table);
     } else {
       // etcd 3.6 removed the v2 API, and 3.5 disables it by default.
@@ -343,7 +343,7 @@ export class Applier {
     const table = fresh ? this.#dependencies.table : undefined;
     const id = request.header?.ID ?? 0n;
     if (request.clusterVersionSet !== undefined) {
-      this.#events.onClusterVersion(request.clusterVersionSet.ver);
+      this.#events.onClusterVersion(request.clusterVersionSet.ver, fresh);
       membership.setClusterVersion(request.clusterVersionSet.ver, table);
     } else if (request.clusterMemberAttrSet !== undefined) {
       const { memberID, memberAttributes } = request.clusterMemberAttrSet;
@@ -352,6 +352,8 @@ export class Applier {
     } else if (request.downgradeInfoSet !== undefined) {
       const { enabled, ver } = request.downgradeInfoSet;
       membership.setDowngrade(enabled ? { enabled, targetVersion: ver } : NO_DOWNGRADE, table);
+    } else if (request.downgradeVersionTest !== undefined) {
+      // Only the tests of etcd write it, and it has no effect.
     } else {
       return false;
     }

@@ -38,6 +38,8 @@ export interface CurrentTablesDependencies {
   readonly answers: () => AnswerBehaviour;
   readonly watches: () => Pick<WatchStreams, "attach" | "detach">;
   readonly onLeaseRevoked: (id: bigint) => void;
+  /** Called with the `db` of a received snapshot, before it is used. */
+  readonly onDatabase: (backend: Tables["backend"]) => void;
 }
 
 export class CurrentTables {
@@ -196,7 +198,7 @@ export class CurrentTables {
       );
       clock.endPauses(); // the tables keep using this clock
       this.#tables = tables;
-      membership.alignStorage(backend);
+      this.#d.onDatabase(backend);
       this.#applier = this.#makeApplier(tables, { ...snapshot.metadata, progress });
       watches().attach(tables.store);
     } catch (error) {

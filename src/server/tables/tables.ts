@@ -6,6 +6,7 @@ import { ALARM_BUCKET, Alarms } from "../../alarm/alarms.js";
 import { AUTH_BUCKET, AUTH_ROLES_BUCKET, AUTH_USERS_BUCKET, AuthTables, type Tokens } from "../../auth/index.js";
 import { LEASE_BUCKET, Leases } from "../../lease/leases.js";
 import { CLUSTER_BUCKET, MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "../../membership/membership.js";
+import { readClusterVersion } from "../../membership/storage-version.js";
 import {
   Store,
   visitInSlices,
@@ -16,6 +17,7 @@ import {
   type StoreOptions,
 } from "../../mvcc/index.js";
 import type { Platform } from "../../platform/index.js";
+import { clusterBehaviour } from "../../versions/index.js";
 import type { MemberOptions } from "../options.js";
 
 /** Buckets that etcd creates when it opens `db`, even if they stay empty. */
@@ -60,7 +62,9 @@ export async function openTables(
   // Leases before keys: the store attaches each restored key to its lease.
   const leases = new Leases(backend, {
     minimumSeconds: minimumLeaseSeconds(options),
-    keepsCheckpoints: options.leaseCheckpointPersist,
+    get keepsCheckpoints(): boolean {
+      return options.leaseCheckpointPersist || clusterBehaviour(readClusterVersion(backend)).storesLeaseCheckpoints;
+    },
     now: () => platform.clock.now(),
     onRevoked: onLeaseRevoked,
   });

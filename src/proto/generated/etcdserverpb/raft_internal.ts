@@ -74,6 +74,12 @@ export interface InternalRaftRequest {
   clusterVersionSet: ClusterVersionSetRequest | undefined;
   clusterMemberAttrSet: ClusterMemberAttrSetRequest | undefined;
   downgradeInfoSet: DowngradeInfoSetRequest | undefined;
+  downgradeVersionTest: DowngradeVersionTestRequest | undefined;
+}
+
+/** Has no effect. Since 3.6, the tests of etcd use it to mark a log with a version. */
+export interface DowngradeVersionTestRequest {
+  ver: string;
 }
 
 export interface EmptyResponse {
@@ -201,6 +207,7 @@ function createBaseInternalRaftRequest(): InternalRaftRequest {
     clusterVersionSet: undefined,
     clusterMemberAttrSet: undefined,
     downgradeInfoSet: undefined,
+    downgradeVersionTest: undefined,
   };
 }
 
@@ -301,6 +308,9 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     }
     if (message.downgradeInfoSet !== undefined) {
       DowngradeInfoSetRequest.encode(message.downgradeInfoSet, writer.uint32(10418).fork()).join();
+    }
+    if (message.downgradeVersionTest !== undefined) {
+      DowngradeVersionTestRequest.encode(message.downgradeVersionTest, writer.uint32(79202).fork()).join();
     }
     return writer;
   },
@@ -472,6 +482,11 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
           message.downgradeInfoSet = DowngradeInfoSetRequest.decode(reader, reader.uint32());
           continue;
         }
+        case 9900: {
+          if (tag !== 79202) reader.wrongWireType(tag);
+          message.downgradeVersionTest = DowngradeVersionTestRequest.decode(reader, reader.uint32());
+          continue;
+        }
       }
       reader.skip(tag);
     }
@@ -534,6 +549,9 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
         : undefined,
       downgradeInfoSet: isSet(object.downgrade_info_set)
         ? DowngradeInfoSetRequest.fromJSON(object.downgrade_info_set)
+        : undefined,
+      downgradeVersionTest: isSet(object.downgrade_version_test)
+        ? DowngradeVersionTestRequest.fromJSON(object.downgrade_version_test)
         : undefined,
     };
   },
@@ -636,6 +654,9 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     if (message.downgradeInfoSet !== undefined) {
       obj.downgrade_info_set = DowngradeInfoSetRequest.toJSON(message.downgradeInfoSet);
     }
+    if (message.downgradeVersionTest !== undefined) {
+      obj.downgrade_version_test = DowngradeVersionTestRequest.toJSON(message.downgradeVersionTest);
+    }
     return obj;
   },
 
@@ -735,6 +756,62 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     message.downgradeInfoSet = (object.downgradeInfoSet !== undefined && object.downgradeInfoSet !== null)
       ? DowngradeInfoSetRequest.fromPartial(object.downgradeInfoSet)
       : undefined;
+    message.downgradeVersionTest = (object.downgradeVersionTest !== undefined && object.downgradeVersionTest !== null)
+      ? DowngradeVersionTestRequest.fromPartial(object.downgradeVersionTest)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDowngradeVersionTestRequest(): DowngradeVersionTestRequest {
+  return { ver: "" };
+}
+
+export const DowngradeVersionTestRequest: MessageFns<DowngradeVersionTestRequest> = {
+  encode(message: DowngradeVersionTestRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ver !== "") {
+      writer.uint32(10).string(message.ver);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DowngradeVersionTestRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const end = reader.begin(length);
+    const message = createBaseDowngradeVersionTestRequest();
+    while (reader.pos < end) {
+      const tag = reader.uint32();
+      switch (tag >>> 3) {
+        case 1: {
+          if (tag !== 10) reader.wrongWireType(tag);
+          message.ver = reader.string();
+          continue;
+        }
+      }
+      reader.skip(tag);
+    }
+    reader.end(end);
+    return message;
+  },
+
+  fromJSON(object: any): DowngradeVersionTestRequest {
+    return { ver: isSet(object.ver) ? globalThis.String(object.ver) : "" };
+  },
+
+  toJSON(message: DowngradeVersionTestRequest): unknown {
+    const obj: any = {};
+    if (message.ver !== "") {
+      obj.ver = message.ver;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<DowngradeVersionTestRequest>): DowngradeVersionTestRequest {
+    return DowngradeVersionTestRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DowngradeVersionTestRequest>): DowngradeVersionTestRequest {
+    const message = createBaseDowngradeVersionTestRequest();
+    message.ver = object.ver ?? "";
     return message;
   },
 };

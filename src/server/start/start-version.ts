@@ -1,0 +1,35 @@
+/** The version that a member acts as when it starts, and what depends on it before the member runs. */
+import type { Member } from "../../membership/member.js";
+import {
+  clusterVersionFor,
+  isDecidedVersion,
+  OLDEST_VERSION,
+  SERVERS,
+  serverVersionOf,
+  type EtcdVersion,
+} from "../../versions/index.js";
+import { MemberError } from "../errors.js";
+import type { MemberOptions } from "../options.js";
+import type { StartFacts, StartPlan } from "./start-plan.js";
+
+/** The version of a member that has a log. Only a directory that has never had a cluster version counts as new. */
+export function versionAtRestart(setting: EtcdVersion | undefined, { log }: StartFacts, plan: StartPlan): EtcdVersion {
+  const known = [plan.db?.writtenVersion, plan.snapshot?.clusterVersion].find(isDecidedVersion);
+  // The oldest version cannot upgrade the cluster before the log shows its version.
+  const isUsed = log.restoredAt > 0 || plan.rebuilds;
+  return serverVersionOf(setting, known ?? (isUsed ? clusterVersionFor(OLDEST_VERSION) : undefined));
+}
+
+/** @throws MemberError `OPTIONS_INVALID` if the cluster has more learners than this member would accept */
+export function checkLearners(
+  { learnersMax }: Pick<MemberOptions, "learnersMax">,
+  version: EtcdVersion,
+  members: readonly Member[],
+): void {
+  const learners = members.filter(({ isLearner }) => isLearner).length;
+  if (learners <= learnersMax || !SERVERS[version].checksLearnersAtStart) return;
+  throw new MemberError(
+    "OPTIONS_INVALID",
+    `too many learner members in cluster: it has ${learners}, but --max-learners is ${learnersMax}. Use the same value on all members`,
+  );
+}

@@ -1,0 +1,252 @@
+/** What the version of a data directory means for a start: which version the member acts as, and which files it needs. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../sim/index.js";
+import type { BucketTable } from "../base/bucket-table.js";
+import { EMPTY_BYTES } from "../base/bytes.js";
+import { LEASE_BUCKET } from "../lease/leases.js";
+import { readClusterVersion, readStorageVersion } from "../membership/storage-version.js";
+import { Backend, boltEngine } from "../mvcc/index.js";
+import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_internal.js";
+import { Lease } from "../proto/generated/leasepb/lease.js";
+import { ETCD_VERSIONS, type EtcdVersion } from "../versions/index.js";
+import { readHistory } from "../wal/history.js";
+import { openWal } from "../wal/index.js";
+import { judge } from "./directory/judge.js";
+import { readDirectory } from "./directory/read-directory.js";
+import { encodeMembershipUpdate } from "./log/membership-requests.js";
+import type { MemberOptions } from "./options.js";
+import {
+  contentOf,
+  DATA_DIR,
+  machineOf,
+  putRequest,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  tinyOptions,
+  type RunningMember,
+} from "./testing/fixture.js";
+
+const SNAP = `${DATA_DIR}/member/snap`;
+const WAL = `${DATA_DIR}/member/wal`;
+const DB = `${SNAP}/db`;
+/** Longer than the interval at which the leader checks the versions. */
+const VERSION_CHECK_MS = 6_000;
+
+/** Starts a member without `--emulate`, unless the options have it. */
+function start(disk: SimDisk, options: Partial<MemberOptions> = {}): Promise<RunningMember> {
+  return startMember(machineOf(disk), { emulate: undefined, ...options });
+}
+
+async function putKeys(running: RunningMember, count: number): Promise<void> {
+  for (let i = 0; i < count; i++)
+    await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
+}
+
+async function directoryOf(emulate: EtcdVersion, keys = 1): Promise<SimDisk> {
+  const running = await start(new SimDisk(), { emulate });
+  await putKeys(running, keys);
+  await stopMember(running);
+  return running.disk;
+}
+
+async function onDb<Result>(disk: SimDisk, use: (table: BucketTable) => Result): Promise<Result> {
+  const machine = machineOf(disk);
+  const backend = await Backend.open(machine.platform, DB, { engine: boltEngine });
+  const result = use(backend);
+  await timePassesUntil(machine, backend.close());
+  return result;
+}
+
+/** Appends an entry to the log of a stopped member. It is committed by the next leader. */
+async function append(disk: SimDisk, data: Uint8Array): Promise<void> {
+  const machine = machineOf(disk);
+  const { snapshots, lastIndex, hardState } = await readHistory(machine.platform, WAL);
+  const { writer } = await openWal(machine.platform, WAL, snapshots.at(-1)!, {
+    segmentBytes: tinyOptions.segmentBytes,
+  });
+  await timePassesUntil(
+    machine,
+    writer.save(hardState, [{ type: 0, term: hardState.term, index: lastIndex + 1, data }]),
+  );
+  await timePassesUntil(machine, writer.close());
+}
+
+const versionEntry = (version: string): Uint8Array => encodeMembershipUpdate(1n, { kind: "version", version }, version);
+
+function requestEntry(fields: Partial<InternalRaftRequest>): Uint8Array {
+  return InternalRaftRequest.encode({ ...InternalRaftRequest.decode(EMPTY_BYTES), ID: 1n, ...fields }).finish();
+}
+
+/** Runs a member for some time, and checks its version, that of the cluster, and those in `db`. */
+async function assertRunsAs(version: EtcdVersion, disk: SimDisk, options: Partial<MemberOptions> = {}): Promise<void> {
+  const running = await start(disk, options);
+  await running.clock.run(VERSION_CHECK_MS);
+  assert.deepEqual([running.member.serverVersion(), running.member.clusterVersion()], [version, `${version}.0`]);
+  await stopMember(running);
+  const stored = await onDb(disk, (table) => [readClusterVersion(table), readStorageVersion(table)]);
+  assert.deepEqual(stored, [`${version}.0`, version === "3.5" ? undefined : `${version}.0`]);
+}
+
+async function namesIn(disk: SimDisk, folder: string, suffix: string): Promise<string[]> {
+  return (await disk.list(folder)).filter(({ name }) => name.endsWith(suffix)).map(({ name }) => `${folder}/${name}`);
+}
+
+test("a new cluster has version 3.6", async () => {
+  await assertRunsAs("3.6", new SimDisk());
+});
+
+for (const version of ETCD_VERSIONS) {
+  test(`a directory of ${version} keeps its version: after a restart, with --force-new-cluster, and without db`, async () => {
+    const disk = await directoryOf(version);
+    await assertRunsAs(version, disk);
+    await assertRunsAs(version, disk, { forceNewCluster: true });
+    await disk.removeFile(DB);
+    await assertRunsAs(version, disk);
+  });
+
+  test(`a cluster of ${version} that becomes undecided returns to its version`, async () => {
+    const disk = await directoryOf(version);
+    await append(disk, versionEntry("3.0.0"));
+    await assertRunsAs(version, disk);
+  });
+}
+
+test("a member has the version in db from its start on, although its log begins with another one", async () => {
+  const disk = await directoryOf("3.5");
+  await assertRunsAs("3.7", disk, { emulate: "3.7" });
+  for (const path of await namesIn(disk, SNAP, ".snap")) await disk.removeFile(path);
+  const running = await start(disk);
+  await stopMember(running);
+  const started = running.log.lines.find(({ message }) => message === "starting etcd server");
+  assert.equal(started?.fields["local-server-version"], "3.7.1");
+  await assertRunsAs("3.7", disk);
+});
+
+test("a snapshot is written when the version rises and when it falls, but not for a new cluster", async () => {
+  const disk = await directoryOf("3.5");
+  const counts = [(await namesIn(disk, SNAP, ".snap")).length];
+  for (const emulate of ["3.6", "3.7", "3.6"] as const) {
+    await assertRunsAs(emulate, disk, { emulate });
+    counts.push((await namesIn(disk, SNAP, ".snap")).length);
+  }
+  assert.deepEqual(counts, [0, 1, 2, 3]);
+});
+
+test("a downgrade of a member without --emulate completes without a restart, and lasts", async () => {
+  const disk = await directoryOf("3.7");
+  const running = await start(disk);
+  await timePassesUntil(running, running.member.downgrade({ action: 1, version: "3.6" }));
+  await running.clock.run(2 * VERSION_CHECK_MS);
+  assert.equal(running.member.status().downgradeInfo?.enabled, false);
+  await stopMember(running);
+  await assertRunsAs("3.6", disk);
+});
+
+/** A directory without its `.snap` files, and without the beginning of its log. */
+async function withoutSnapshots(version: EtcdVersion): Promise<SimDisk> {
+  const disk = await directoryOf(version, 60);
+  for (const path of await namesIn(disk, SNAP, ".snap")) await disk.removeFile(path);
+  await disk.removeFile((await namesIn(disk, WAL, ".wal"))[0]!);
+  return disk;
+}
+
+async function verdictOn(disk: SimDisk): Promise<readonly [code: string | undefined, kind: string]> {
+  const { segmentBytes } = tinyOptions;
+  const { refusal, kind } = judge(await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes }));
+  return [refusal?.code, kind];
+}
+
+test("a member of 3.7 starts without a .snap file, and writes a new one", async () => {
+  const original = await withoutSnapshots("3.7");
+  await append(original, requestEntry({ put: putRequest("only in the log", "v") }));
+  assert.deepEqual(await verdictOn(original), [undefined, "healthy"]);
+  for (const forceNewCluster of [false, true]) {
+    const disk = original.copy();
+    const running = await start(disk, { forceNewCluster });
+    assert.equal((await contentOf(running.member)).size, forceNewCluster ? 60 : 61);
+    const { members } = await timePassesUntil(running, running.member.memberList(true));
+    assert.deepEqual(
+      members.map(({ id }) => id),
+      [running.member.memberId],
+    );
+    await stopMember(running);
+    assert.equal((await namesIn(disk, SNAP, ".snap")).length, 1);
+    await assertRunsAs("3.7", disk);
+  }
+});
+
+test("a member of 3.7 installs the database of a snapshot that has no .snap file", async () => {
+  const disk = await withoutSnapshots("3.7");
+  const { index } = (await readHistory(machineOf(disk).platform, WAL)).snapshots.at(-1)!;
+  await disk.rename(DB, `${SNAP}/${index.toString(16).padStart(16, "0")}.snap.db`);
+  assert.deepEqual(await verdictOn(disk), [undefined, "repairable"]);
+  const running = await start(disk);
+  assert.equal((await contentOf(running.member)).size, 60);
+  await stopMember(running);
+});
+
+test("a start without a .snap file is refused in a cluster of 3.6, and with the db of another cluster", async () => {
+  const foreign = await withoutSnapshots("3.7");
+  const other = await start(new SimDisk(), { emulate: "3.7", initialClusterToken: "another" });
+  await putKeys(other, 60);
+  await stopMember(other);
+  foreign.writeAll(DB, other.disk.readAll(DB));
+  for (const [disk, code] of [
+    [await withoutSnapshots("3.6"), "WAL_NOT_FOUND"],
+    [foreign, "CLUSTER_MISMATCH"],
+  ] as const) {
+    const before = disk.tree();
+    assert.equal((await verdictOn(disk))[0], code);
+    await assert.rejects(start(disk), { code });
+    assert.deepEqual(disk.tree(), before);
+  }
+});
+
+async function addLearner(running: RunningMember, port: number): Promise<bigint> {
+  const request = { peerUrls: [`http://127.0.0.1:${port}`], isLearner: true };
+  return (await timePassesUntil(running, running.member.memberAdd(request))).member.id;
+}
+
+async function learnersOf(running: RunningMember): Promise<bigint[]> {
+  return (await running.member.memberList(false)).members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
+}
+
+test("another --max-learners does not change the outcome of earlier entries", async () => {
+  const disk = new SimDisk();
+  const first = await start(disk, { learnersMax: 2 });
+  const [removed, kept] = [await addLearner(first, 1), await addLearner(first, 2)];
+  await assert.rejects(addLearner(first, 3), { code: "MEMBER_TOO_MANY_LEARNERS" });
+  await stopMember(first);
+  await assert.rejects(start(disk), { code: "OPTIONS_INVALID", message: /it has 2, but --max-learners is 1/ });
+
+  const raised = await start(disk, { learnersMax: 3 });
+  assert.deepEqual(new Set(await learnersOf(raised)), new Set([removed, kept]));
+  await timePassesUntil(raised, raised.member.memberRemove(removed));
+  await stopMember(raised);
+
+  const lowered = await start(disk);
+  assert.deepEqual(await learnersOf(lowered), [kept]);
+  await stopMember(lowered);
+});
+
+test("checkpoints of leases are stored in db from 3.6 on", async () => {
+  const stored: number[] = [];
+  for (const version of ETCD_VERSIONS) {
+    const disk = await directoryOf(version);
+    await append(disk, requestEntry({ leaseGrant: { ID: 7n, TTL: 600 } }));
+    await append(disk, requestEntry({ leaseCheckpoint: { checkpoints: [{ ID: 7n, remainingTTL: 300 }] } }));
+    await stopMember(await start(disk));
+    stored.push(
+      await onDb(disk, (table) => Lease.decode(table.get(LEASE_BUCKET, table.keys(LEASE_BUCKET)[0]!)!).RemainingTTL),
+    );
+  }
+  assert.deepEqual(stored, [0, 300, 300]);
+});
+
+test("the entry downgrade_version_test has no effect", async () => {
+  const disk = await directoryOf("3.6");
+  await append(disk, requestEntry({ downgradeVersionTest: { ver: "3.7.0" } }));
+  await assertRunsAs("3.6", disk);
+});

@@ -1,11 +1,14 @@
 /** The options of members in memory, with their defaults for tests. */
-import type { WalnutOptions } from "../embed/index.js";
+import type { EtcdVersion, WalnutOptions } from "../embed/index.js";
 
 /** Options of `startEtcd`: those of `Walnut.start` that make sense for a member in memory. All are optional. */
 export type StartEtcdOptions = Pick<
   WalnutOptions,
   "listenClientUrls" | "clientLimits" | "auth" | "http" | "member" | "log"
->;
+> & {
+  /** The version of etcd to act as; 3.6 by default. */
+  readonly emulate?: EtcdVersion;
+};
 
 const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
   listenClientUrls: true,
@@ -14,6 +17,7 @@ const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
   http: true,
   member: true,
   log: true,
+  emulate: true,
 };
 
 /** Only a name: nothing is written to the real disk. */
@@ -24,11 +28,11 @@ const SEGMENT_BYTES = 64 * 1024;
 const BCRYPT_COST = 4;
 
 /** The options with these defaults. */
-export function withTestDefaults(options: StartEtcdOptions): StartEtcdOptions {
+export function withTestDefaults({ emulate, ...options }: StartEtcdOptions): Omit<StartEtcdOptions, "emulate"> {
   return {
     ...options,
     auth: { bcryptCost: BCRYPT_COST, ...options.auth },
-    member: { segmentBytes: SEGMENT_BYTES, ...options.member },
+    member: { segmentBytes: SEGMENT_BYTES, ...options.member, emulate: emulate ?? options.member?.emulate },
   };
 }
 

@@ -94,3 +94,11 @@ test("watches are cut and continue, or learn that they have missed changes", asy
   await etcd.freeDatabase();
   await client.put("a", "2");
 });
+
+test("a server acts as etcd 3.6, or as the version in `emulate`, also after a reset", async () => {
+  await using usual = await startEtcd();
+  assert.equal((await usual.client.client.status(usual.url)).version, "3.6.14");
+  await using older = await startEtcd({ emulate: "3.5" });
+  await older.reset();
+  assert.equal((await older.client.client.status(older.url)).version, "3.5.30");
+});

@@ -5,7 +5,10 @@ import { SimDisk } from "../../sim/index.js";
 import type { BucketTable } from "../base/bucket-table.js";
 import { EMPTY_BYTES } from "../base/bytes.js";
 import { LEASE_BUCKET } from "../lease/leases.js";
+import { encodeMember, type Member } from "../membership/member.js";
+import { memberKey, MEMBERS_BUCKET } from "../membership/membership.js";
 import { readClusterVersion, readStorageVersion } from "../membership/storage-version.js";
+import { readMembership } from "../membership/stored-members.js";
 import { Backend, boltEngine } from "../mvcc/index.js";
 import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_internal.js";
 import { Lease } from "../proto/generated/leasepb/lease.js";
@@ -229,6 +232,39 @@ test("another --max-learners does not change the outcome of earlier entries", as
   const lowered = await start(disk);
   assert.deepEqual(await learnersOf(lowered), [kept]);
   await stopMember(lowered);
+});
+
+test("a voter that etcd 3.5 left as a learner in db does not count as one, and is corrected", async () => {
+  const disk = await directoryOf("3.5");
+  const membersIn = (table: BucketTable): readonly Member[] => readMembership(table).members;
+  await onDb(disk, (table) => {
+    const [member] = membersIn(table) as [Member];
+    table.put(MEMBERS_BUCKET, memberKey(member.id), encodeMember({ ...member, isLearner: true }));
+  });
+  await assertRunsAs("3.6", disk, { emulate: "3.6", learnersMax: 0 });
+  assert.equal((await onDb(disk, membersIn))[0]!.isLearner, false);
+});
+
+test("--force-new-cluster removes a learner that is only in a snapshot", async () => {
+  const first = await start(new SimDisk());
+  await addLearner(first, 1);
+  await putKeys(first, 25);
+  await stopMember(first);
+  const forced = await start(first.disk, { forceNewCluster: true });
+  assert.deepEqual(await learnersOf(forced), []);
+  await stopMember(forced);
+});
+
+test("from 3.6 on, a learner is still one after a change of its URLs", async () => {
+  const counts: number[] = [];
+  for (const version of ETCD_VERSIONS) {
+    const running = await start(await directoryOf(version));
+    const id = await addLearner(running, 1);
+    await timePassesUntil(running, running.member.memberUpdate(id, ["http://127.0.0.1:2"]));
+    counts.push((await learnersOf(running)).length);
+    await stopMember(running);
+  }
+  assert.deepEqual(counts, [0, 1, 1]);
 });
 
 test("checkpoints of leases are stored in db from 3.6 on", async () => {

@@ -42,7 +42,7 @@ import type { PeerTransport } from "../../membership/peer-transport.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
 import { gatherStartFacts, snapshotIndexes } from "./start-facts.js";
 import { checkUnused, databaseFacts, planStart, type StartPlan } from "./start-plan.js";
-import { checkLearners, versionAtRestart } from "./start-version.js";
+import { checkLearners, storedLearners, versionAtRestart } from "./start-version.js";
 import { stateFromDatabase, type StartState } from "./state-from-database.js";
 import { raftLogger } from "./raft-logger.js";
 import type { StorageTimings } from "./storage-timings.js";
@@ -286,7 +286,7 @@ async function restartMember(
   const gathered = await gatherStartFacts(platform, layout, history, stored);
   const plan = planStart(gathered.facts);
   const version = versionAtRestart(options.emulate, gathered.facts, plan);
-  checkLearners(options, version, plan.db?.membership?.members ?? []);
+  checkLearners(options, version, storedLearners(gathered.facts, plan));
   const file = gathered.snapshots.find(({ metadata }) => metadata.index === plan.snapshot?.index);
   const at = plan.snapshot ?? plan.record;
   if (at === undefined) log.info("No snapshot found. Recovering WAL from scratch!");

@@ -1,5 +1,6 @@
 /** The version that a member acts as when it starts, and what depends on it before the member runs. */
 import type { Member } from "../../membership/member.js";
+import { ConfChangeType, decodeConfChange, EntryType } from "../../proto/raft.js";
 import {
   clusterVersionFor,
   isDecidedVersion,
@@ -18,6 +19,16 @@ export function versionAtRestart(setting: EtcdVersion | undefined, { log }: Star
   // The oldest version cannot upgrade the cluster before the log shows its version.
   const isUsed = log.restoredAt > 0 || plan.rebuilds;
   return serverVersionOf(setting, known ?? (isUsed ? clusterVersionFor(OLDEST_VERSION) : undefined));
+}
+
+/** The learners in `db`, without those that the log shows as voters: etcd before 3.5.20 did not write promotions to `db`. */
+export function storedLearners({ log }: StartFacts, { db, snapshot }: StartPlan): Member[] {
+  const changes = log.changes
+    .filter(({ type }) => type === EntryType.confChange)
+    .map(({ data }) => decodeConfChange(data));
+  const promoted = changes.filter(({ type }) => type === ConfChangeType.addNode).map(({ nodeId }) => nodeId);
+  const voters = new Set([...(snapshot?.confState.voters ?? []), ...promoted]);
+  return (db?.membership?.members ?? []).filter(({ id, isLearner }) => isLearner && !voters.has(id));
 }
 
 /** @throws MemberError `OPTIONS_INVALID` if the cluster has more learners than this member would accept */

@@ -1,5 +1,5 @@
 /**
- * Walnut serves data directories and snapshots of etcd 3.6 and 3.7 completely, and so does etcd 3.5 afterwards.
+ * Walnut serves data directories and snapshots of etcd 3.6 and 3.7 completely, in their version. After it has run as 3.5, so does etcd 3.5.
  *
  * The samples are outside the project, in `../shared/etcd/samples`. Revisions, counts and hashes were reported by their own servers.
  */
@@ -7,9 +7,12 @@ import assert from "node:assert/strict";
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
+import { SERVERS, type EtcdVersion } from "../../src/versions/index.js";
+import { walnutAs } from "../peers/programs.js";
+import { restoreFlags, versionsOf } from "../peers/members.js";
 import { etcd, PROJECT, skipReason, underTest } from "../support/binaries.js";
 import type { Message } from "../support/messages.js";
-import { peerUrl, TestServers, type MemberConfig, type Server } from "../support/servers.js";
+import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { run, skipWithout } from "../support/tools.js";
 import { runInProcess } from "./command-lines.js";
 
@@ -24,14 +27,14 @@ interface Figures {
 
 const FROM_3_6: Figures = { revision: 318, keys: 297, hash: 595610480, lease: 0x6950a28f5eea6440n };
 const FROM_3_7: Figures = { revision: 318, keys: 297, hash: 4114666576, lease: 0x6950a28f5f904940n };
-const DIRECTORIES: readonly (readonly [string, Figures])[] = [
-  ["3.6-cluster", FROM_3_6],
-  ["3.7-fresh", FROM_3_7],
-  ["3.7-downgraded-to-3.5", { revision: 319, keys: 298, hash: 815860255, lease: 0x6950a28f601d0740n }],
+const DIRECTORIES: readonly (readonly [string, EtcdVersion, Figures])[] = [
+  ["3.6-cluster", "3.6", FROM_3_6],
+  ["3.7-fresh", "3.7", FROM_3_7],
+  ["3.7-downgraded-to-3.5", "3.5", { revision: 319, keys: 298, hash: 815860255, lease: 0x6950a28f601d0740n }],
 ];
-const SNAPSHOTS: readonly (readonly [string, Figures])[] = [
-  ["3.6.14.db", FROM_3_6],
-  ["3.7.1.db", FROM_3_7],
+const SNAPSHOTS: readonly (readonly [string, EtcdVersion, Figures])[] = [
+  ["3.6.14.db", "3.6", FROM_3_6],
+  ["3.7.1.db", "3.7", FROM_3_7],
 ];
 
 const skip =
@@ -59,7 +62,26 @@ async function figuresOf({ client }: Server): Promise<Figures> {
   return { revision, keys: Number(all["count"]), hash, lease: BigInt(leases[0]!["ID"] as number | bigint) };
 }
 
-/** Walnut, etcd 3.5 and again Walnut serve the directory, one after the other; each writes a key. */
+/** Without `--emulate`, Walnut serves the directory in the version that it has. */
+async function serveAs(
+  version: EtcdVersion,
+  testServers: TestServers,
+  memberConfig: MemberConfig,
+  expected: Figures,
+): Promise<void> {
+  const server = await testServers.start(walnutAs(undefined), memberConfig);
+  assert.deepEqual(await figuresOf(server), expected);
+  const cluster = `${version}.0`;
+  const storage = SERVERS[version].reportsStorageVersion ? { storage: cluster } : {};
+  assert.deepEqual(await versionsOf(server), {
+    etcdserver: SERVERS[version].release,
+    etcdcluster: cluster,
+    ...storage,
+  });
+  await server.stop();
+}
+
+/** Walnut as 3.5, etcd 3.5 and again Walnut serve the directory, one after the other; each writes a key. */
 async function serveInTurn(
   t: TestContext,
   testServers: TestServers,
@@ -80,36 +102,30 @@ async function serveInTurn(
   }
 }
 
-for (const [name, expected] of DIRECTORIES) {
-  test(
-    `the directory ${name} is served completely by Walnut, then by etcd 3.5, then by Walnut`,
-    { skip },
-    async (t) => {
-      const testServers = TestServers.for(t);
-      const memberConfig = await testServers.memberConfig("sample");
-      renameSync(await unpack(testServers, name), memberConfig.dataDir);
-      await serveInTurn(t, testServers, memberConfig, expected);
-    },
-  );
-}
-
-for (const [file, expected] of SNAPSHOTS) {
-  test(`the snapshot ${file} is restored into a directory that Walnut and etcd 3.5 serve`, { skip }, async (t) => {
+for (const [name, version, expected] of DIRECTORIES) {
+  test(`the directory ${name} is served as ${version}; after Walnut as 3.5, also by etcd 3.5`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
     const memberConfig = await testServers.memberConfig("sample");
-    const snapshot = join(await unpack(testServers, "snapshots"), file);
-    const { code, stderr } = await runInProcess({
-      args: [
-        "snapshot",
-        "restore",
-        snapshot,
-        `--data-dir=${memberConfig.dataDir}`,
-        `--name=${memberConfig.name}`,
-        `--initial-cluster=${memberConfig.name}=${peerUrl(memberConfig)}`,
-        `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`,
-      ],
-    });
-    assert.equal(code, 0, stderr);
+    renameSync(await unpack(testServers, name), memberConfig.dataDir);
+    await serveAs(version, testServers, memberConfig, expected);
     await serveInTurn(t, testServers, memberConfig, expected);
+  });
+}
+
+for (const [file, version, expected] of SNAPSHOTS) {
+  test(`the snapshot ${file} is restored as ${version}; by Walnut as 3.5, also for etcd 3.5`, { skip }, async (t) => {
+    const testServers = TestServers.for(t);
+    const snapshot = join(await unpack(testServers, "snapshots"), file);
+
+    const kept = await testServers.memberConfig("sample");
+    const [command, ...args] = [...walnutAs(undefined).command, "snapshot", "restore", snapshot, ...restoreFlags(kept)];
+    const first = await run(command!, args);
+    assert.equal(first.code, 0, first.stderr);
+    await serveAs(version, testServers, kept, expected);
+
+    const converted = await testServers.memberConfig("sample");
+    const second = await runInProcess({ args: ["snapshot", "restore", snapshot, ...restoreFlags(converted)] });
+    assert.equal(second.code, 0, second.stderr);
+    await serveInTurn(t, testServers, converted, expected);
   });
 }

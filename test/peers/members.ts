@@ -1,0 +1,47 @@
+/** Helpers for members of any version. */
+import { eventually } from "../support/cluster.js";
+import type { ServerBinary } from "../support/binaries.js";
+import { peerUrl, type MemberConfig } from "../support/servers.js";
+
+const VERSION_WITHIN_MS = 60_000;
+
+/** The answer to `/version`. */
+export interface Versions {
+  readonly etcdserver: string;
+  readonly etcdcluster: string;
+  readonly storage?: string;
+}
+
+export async function versionsOf({ address }: { readonly address: string }): Promise<Versions> {
+  return (await (await fetch(`http://${address}/version`)).json()) as Versions;
+}
+
+/** Waits until all members report this cluster version, and the same for `db` if they report that. */
+export async function versionReached(members: readonly { readonly address: string }[], version: string): Promise<void> {
+  for (const member of members) {
+    await eventually(`${member.address} to have version ${version}`, VERSION_WITHIN_MS, async () => {
+      const found = await versionsOf(member);
+      const isReached = [found.etcdcluster, found.storage ?? found.etcdcluster].every(
+        (each) => each === `${version}.0`,
+      );
+      return isReached ? true : JSON.stringify(found);
+    });
+  }
+}
+
+/** The flags of `snapshot restore` for one member of a cluster. */
+export function restoreFlags(member: MemberConfig, cluster: readonly MemberConfig[] = [member]): string[] {
+  return [
+    `--data-dir=${member.dataDir}`,
+    `--name=${member.name}`,
+    `--initial-cluster=${cluster.map((each) => `${each.name}=${peerUrl(each)}`).join(",")}`,
+    `--initial-advertise-peer-urls=${peerUrl(member)}`,
+  ];
+}
+
+/** The program with a log so short that a member needs a snapshot when it has missed twice this number of entries. */
+export function withShortLog(binary: ServerBinary, entries: number): ServerBinary {
+  const prefix = binary.name.startsWith("etcd-3.7") ? "" : "experimental-";
+  const flags = [`--snapshot-count=${entries}`, `--${prefix}snapshot-catchup-entries=${entries}`];
+  return { ...binary, command: [...binary.command, ...flags] };
+}

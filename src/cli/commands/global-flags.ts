@@ -36,6 +36,8 @@ export interface Globals {
   /** The version of etcdctl and etcdutl that the command acts as. */
   readonly version: EtcdVersion;
   readonly behaviour: CommandBehaviour;
+  /** The value of `--emulate`, for commands that treat a missing one differently from 3.5. */
+  readonly emulateFlag: string | undefined;
   readonly endpoints: readonly string[];
   readonly writeOut: string;
   readonly hex: boolean;
@@ -49,7 +51,8 @@ export interface Globals {
 
 /** Reads the global flags. @throws CommandFailure for an invalid value, for a flag that is also set in the environment, and where discovery finds nothing */
 export async function resolveGlobals(options: Readonly<Record<string, unknown>>, io: CommandIo): Promise<Globals> {
-  const version = commandVersion(options["emulate"] as string | undefined, io.env);
+  const emulateFlag = options["emulate"] as string | undefined;
+  const version = commandVersion(emulateFlag, io.env);
   const behaviour = COMMANDS[version];
   const values = new Map<string, string>();
   const given = new Set<string>();
@@ -98,6 +101,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
   return {
     version,
     behaviour,
+    emulateFlag,
     endpoints,
     writeOut: text("write-out"),
     hex: toggle("hex"),

@@ -41,7 +41,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
         initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls.split(","),
         skipHashCheck: flags.skipHashCheck === true,
         bumpRevision,
-        emulate: emulatedVersion(undefined),
+        emulate: emulatedVersion(globals.emulateFlag, io.env),
       },
     ),
   );

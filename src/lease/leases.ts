@@ -167,12 +167,12 @@ export class Leases implements LeaseAttacher {
     this.#options.onRevoked?.(id);
   }
 
-  /** Stores the remaining time of a lease, which a later primary will use. Ignores a missing lease. @param mustKeep overrides `keepsCheckpoints` */
-  checkpoint(id: bigint, remainingSeconds: number, mustKeep = false): void {
+  /** Stores the remaining time of a lease, which a later primary will use. Ignores a missing lease. */
+  checkpoint(id: bigint, remainingSeconds: number): void {
     const row = this.#rows.find(id);
     if (row === NONE) return;
     this.#rows.setRemaining(row, remainingSeconds);
-    if (mustKeep || this.#options.keepsCheckpoints) this.#store(row);
+    if (this.#options.keepsCheckpoints) this.#store(row);
   }
 
   // ---- expiry, on the primary ---------------------------------------------------------------------------------------

@@ -4,8 +4,6 @@ import { isOlderVersion } from "./compare.js";
 export interface ClusterBehaviour {
   /** Whether the puts of nested transactions count for the quota, and are rejected during the alarm NOSPACE. */
   readonly chargesNestedTxns: boolean;
-  /** Whether checkpoints of leases are stored in `db` without the flag for it. */
-  readonly storesLeaseCheckpoints: boolean;
   /** Whether entries about members also have the form of a v2 request, the only one that 3.4 reads. */
   readonly writesV2Requests: boolean;
   /** Whether `db` has the key `storageVersion`. */
@@ -24,7 +22,6 @@ export interface ClusterBehaviour {
 
 const V3_5: ClusterBehaviour = {
   chargesNestedTxns: false,
-  storesLeaseCheckpoints: false,
   writesV2Requests: false,
   storesStorageVersion: false,
   snapshotsAtUpgrade: false,
@@ -39,7 +36,6 @@ const V3_4: ClusterBehaviour = { ...V3_5, writesV2Requests: true };
 const V3_6: ClusterBehaviour = {
   ...V3_5,
   chargesNestedTxns: true,
-  storesLeaseCheckpoints: true,
   storesStorageVersion: true,
   snapshotsAtUpgrade: true,
   fallsAtDowngrade: true,

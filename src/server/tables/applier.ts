@@ -57,7 +57,7 @@ import {
   type Entry,
 } from "../../proto/raft.js";
 import type { V2Request } from "../../proto/v2-request.js";
-import { type AnswerBehaviour, clusterBehaviour } from "../../versions/index.js";
+import type { AnswerBehaviour } from "../../versions/index.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome } from "./outcome.js";
 import { ATTRIBUTES_PATH } from "../../membership/logged-members.js";
@@ -456,9 +456,7 @@ export class Applier {
       return { kind: "answer", response: { header: headerOf(store.revision) } };
     }
     if (request.leaseCheckpoint !== undefined) {
-      const mustKeep = clusterBehaviour(this.#dependencies.membership.clusterVersion).storesLeaseCheckpoints;
-      for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints)
-        leases.checkpoint(ID, remainingTTL, mustKeep);
+      for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints) leases.checkpoint(ID, remainingTTL);
       return { kind: "answer", response: { header: headerOf(0) } };
     }
     return undefined;

@@ -101,9 +101,9 @@ const MEMBER = {
   "max-concurrent-streams": {
     kind: "number",
     max: 4_294_967_295,
-    default: "4294967295",
+    default: "1000",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. Walnut treats 0 and 4294967295 (etcd's default, unlimited there) as 1000.",
+    help: "Maximum number of concurrent calls on a connection. 0 and 4294967295, which mean no limit in etcd, select the default.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {

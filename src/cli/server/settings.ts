@@ -194,7 +194,7 @@ const PEER_TIMEOUT_MS_MIN = 5_000;
 
 /** 0 selects the default, as in etcd. */
 function streamsOf(limit: string): number | undefined {
-  return [flagDescription("max-concurrent-streams").default, "0"].includes(limit) ? undefined : Number(limit);
+  return [flagDescription("max-concurrent-streams").default, "0", "4294967295"].includes(limit) ? undefined : Number(limit);
 }
 
 type Text = (name: FlagName) => string;

@@ -13,10 +13,10 @@ import { fork, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { Client, credentials } from "@grpc/grpc-js";
+import { Client as GrpcClient, credentials } from "@grpc/grpc-js";
+import { Client, LeaseGrantRequest, PutRequest } from "../../src/client/index.js";
 import { underTest } from "../support/binaries.js";
 import { answerOf } from "../support/child-answer.js";
-import { EtcdClient } from "../support/client.js";
 import { encode, type Message } from "../support/messages.js";
 import { TestServers, type Server } from "../support/servers.js";
 
@@ -28,18 +28,25 @@ const LOOK_MS = 250;
 const PUT_P99_MS_MAX = 50;
 const RENEW_MS = 3_000;
 const GRANTS_AT_ONCE = 100;
+const TIMEOUTS = { dialTimeoutMs: 10_000, callTimeoutMs: 10_000 };
 
 /** Number of warm-up puts, because node has not compiled the client's code yet. */
 const WARM_UP_PUTS = 1_000;
 
-/** Puts at a constant rate, whatever the latency is, until stopped. Returns all latencies in milliseconds, in ascending order. */
+/**
+ * Puts at a constant rate, whatever the latency is, until stopped. Returns all latencies in milliseconds, in ascending order.
+ * It uses Walnut's client: grpc-js needs most of a core for this rate, and its own queue would be measured.
+ */
 async function putSteadily(address: string, perSecond: number, stopped: Promise<unknown>): Promise<number[]> {
-  const client = new EtcdClient(address);
-  for (let i = 0; i < WARM_UP_PUTS; i++) await client.put(`key/${i}`, "value");
+  const client = new Client({ endpoints: [address], ...TIMEOUTS });
+  const value = Buffer.from("value");
+  const send = (number: number): Promise<unknown> =>
+    client.put(PutRequest.create({ key: Buffer.from(`key/${number % 1_000}`), value }));
+  for (let i = 0; i < WARM_UP_PUTS; i++) await send(i);
   const tookMs: number[] = [];
   const put = async (number: number): Promise<void> => {
     const began = performance.now();
-    await client.put(`key/${number % 1_000}`, "value");
+    await send(number);
     tookMs.push(performance.now() - began);
   };
   let over = false;
@@ -73,7 +80,7 @@ class SteadyPuts {
 
 /** Renews leases on one stream until it is closed. */
 function keepAlive(server: Server, ids: readonly number[]): { end(): void } {
-  const client = new Client(server.address, credentials.createInsecure());
+  const client = new GrpcClient(server.address, credentials.createInsecure());
   const same = (bytes: Buffer): Buffer => bytes;
   const stream = client.makeBidiStreamRequest("/etcdserverpb.Lease/LeaseKeepAlive", same, same);
   stream.on("data", () => undefined);
@@ -118,11 +125,12 @@ async function main(): Promise<boolean> {
     /** Times at which the leases that are not kept alive must expire. */
     const due: number[] = [];
     let next = 1;
+    const granter = new Client({ endpoints: [server.address], ...TIMEOUTS });
     const grant = async (): Promise<void> => {
       while (next <= count) {
         const ID = next++;
         const TTL = TTL_MIN_SECONDS + (ID % TTL_CHOICES);
-        await server.client.call("LeaseGrant", { ID, TTL });
+        await granter.leaseGrant(LeaseGrantRequest.create({ ID: BigInt(ID), TTL }));
         if (ID > kept) due.push(performance.now() + TTL * 1000);
       }
     };
@@ -132,6 +140,7 @@ async function main(): Promise<boolean> {
     );
     const began = performance.now();
     await Promise.all(Array.from({ length: GRANTS_AT_ONCE }, grant));
+    granter.close();
     console.log(`${count} leases granted in ${((performance.now() - began) / 1000).toFixed(1)} s`);
     due.sort((a, b) => a - b);
     const puts = new SteadyPuts(server, Number(values.puts));

@@ -40,6 +40,14 @@ class Process {
   get descriptors(): number {
     return readdirSync(`/proc/${this.#pid}/fd`).length;
   }
+  /** The result of `work`, and the largest increase of the memory until then. */
+  async growthDuring<T>(work: Promise<T>): Promise<{ result: T; growth: number }> {
+    const start = this.memory;
+    let peak = start;
+    const watch = setInterval(() => (peak = Math.max(peak, this.memory)), 20);
+    const result = await work.finally(() => clearInterval(watch));
+    return { result, growth: Math.max(peak, this.memory) - start };
+  }
 }
 
 const inMib = (bytes: number): string => (bytes / MIB).toFixed(1);
@@ -154,11 +162,9 @@ async function main(): Promise<void> {
       // A script that only waits needs to run only once.
       if (silent.has(script.name)) continue;
       const share = Math.ceil((total - frames) / scripts.length / 4);
-      const start = server.memory;
-      let peak = start;
-      const watch = setInterval(() => (peak = Math.max(peak, server.memory)), 20);
       for (let sent = 0; sent < Math.min(share, CONNECTION_FRAMES * 4) && frames < total;) {
-        const result = await attack(port, script, CONNECTION_FRAMES, SILENCE_MS);
+        const { result, growth } = await server.growthDuring(attack(port, script, CONNECTION_FRAMES, SILENCE_MS));
+        if (growth > growthMax) [growthMax, growthBy] = [growth, script.name];
         sent += result.frames;
         frames += result.frames;
         connections++;
@@ -168,11 +174,8 @@ async function main(): Promise<void> {
         }
         if (silent.has(script.name)) break;
       }
-      peak = Math.max(peak, server.memory);
-      clearInterval(watch);
       const delay = await loopDelay();
       if (delay > delayMax) [delayMax, delayBy] = [delay, script.name];
-      if (peak - start > growthMax) [growthMax, growthBy] = [peak - start, script.name];
     }
     const seconds = Math.round((performance.now() - began) / 1000);
     console.log(
@@ -190,7 +193,7 @@ async function main(): Promise<void> {
   console.log(
     `${frames} hostile frames of ${scripts.length} scripts on ${connections} connections: in use ${inMib(before.used)} MiB before, ` +
       `${inMib(after.used)} after; resident ${Math.round(before.memory / MIB)} MiB before, ` +
-      `${Math.round(after.memory / MIB)} after, at most ${Math.round(growthMax / MIB)} more under a script (${growthBy}); descriptors ` +
+      `${Math.round(after.memory / MIB)} after, at most ${Math.round(growthMax / MIB)} more during a connection (${growthBy}); descriptors ` +
       `${before.descriptors} before, ${after.descriptors} after; regular client: ${times.length} calls, ${failures} failed, p50 ` +
       `${p50.toFixed(2)} ms, p99 ${percentile(times, 0.99).toFixed(1)} ms, longest ${percentile(times, 1).toFixed(0)} ms`,
   );

@@ -1,7 +1,7 @@
 /** A member's metrics under etcd's names, and those of its gRPC calls, for Prometheus. */
 import type { CallObserver, HandlerKind, HandlerTable, MessageCounters, Traffic } from "../grpc/handler.js";
 import { type MetricDescription, METRICS, type Metrics, type Observations, type Tally } from "../server/metrics.js";
-import { type AnswerBehaviour, ANSWERS, type EtcdVersion } from "../versions/index.js";
+import { ANSWERS, type EtcdVersion } from "../versions/index.js";
 import { CallMetrics } from "./metrics/call-metrics.js";
 import { featureFamily, type FeatureOptions } from "./metrics/feature-metrics.js";
 import { ProcessMetrics } from "./metrics/process-metrics.js";
@@ -109,7 +109,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   async exposition(version: EtcdVersion): Promise<{ contentType: string; text: string }> {
     this.#scrapes.inFlight.add(1);
     try {
-      const page = await this.#page(ANSWERS[version]);
+      const page = await this.#page(version);
       this.#scrapes.succeeded.add(1);
       return page;
     } catch (error) {
@@ -120,12 +120,13 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     }
   }
 
-  async #page(answers: AnswerBehaviour): Promise<{ contentType: string; text: string }> {
+  async #page(version: EtcdVersion): Promise<{ contentType: string; text: string }> {
+    const answers = ANSWERS[version];
     const ofProcess = (await this.#process?.read())?.families ?? [];
     for (const refresh of this.#refreshes) refresh();
     this.#calls.beforeScrape(answers);
     const own = this.#registry.families.filter(({ name }) => !answers.absentMetrics.includes(name));
-    const families = inOrder([...own, featureFamily(answers.features, this.#features), ...ofProcess]);
+    const families = inOrder([...own, featureFamily(version, this.#features), ...ofProcess]);
     return { contentType: TEXT_CONTENT_TYPE, text: families.map(familyText).join("") };
   }
 }

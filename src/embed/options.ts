@@ -30,6 +30,8 @@ export interface WalnutOptions {
   readonly peerTls?: PeerTls | undefined;
   /** Timeouts of connections between members. */
   readonly peerTimeouts?: PeerTimeouts;
+  /** Connect to other members from the first advertised IP address that is not a loopback address (etcd's feature gate `SetMemberLocalAddr`). */
+  readonly dialFromAdvertisedAddress?: boolean;
   /** Tokens and password hashes: etcd's `--auth-token`, `--auth-token-ttl` and `--bcrypt-cost`, with its defaults. */
   readonly auth?: Partial<CredentialsOptions>;
   /** The JSON gateway and the access rules for HTTP: etcd's `--enable-grpc-gateway`, `--cors` and `--host-whitelist`, with its defaults. */

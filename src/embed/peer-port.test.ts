@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkPeerPort } from "./peer-port.js";
+import { silentLog } from "../platform/index.js";
+import { checkPeerPort, chooseLocalAddress } from "./peer-port.js";
 import type { PeerTls } from "./tls.js";
 
 const check = (url: string, peerTls?: PeerTls) => (): void => checkPeerPort({ listenPeerUrls: [url], peerTls });
@@ -31,4 +32,16 @@ test("certificates without their keys and conflicting rules are rejected; the er
     ],
   ];
   for (const [run, sentence] of rejected) assert.throws(run, sentence);
+});
+
+test("the source address is the first advertised IP address that other hosts can reach", () => {
+  const chosen = (...hosts: string[]): string | undefined =>
+    chooseLocalAddress(
+      hosts.map((host) => `http://${host}:2380`),
+      silentLog,
+    );
+  const unusable = ["etcd-1", "127.0.0.2", "0.0.0.0", "[::1]", "[::]"];
+  assert.equal(chosen(...unusable), undefined);
+  assert.equal(chosen(...unusable, "192.0.2.1", "192.0.2.2"), "192.0.2.1");
+  assert.equal(chosen("[2001:db8::1]"), "2001:db8::1");
 });

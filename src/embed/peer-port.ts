@@ -1,8 +1,9 @@
 /**
  * The peer port of a member in this process: its URLs, certificates and timeouts. All options are checked before anything is opened.
  */
+import { isIP } from "node:net";
 import { HttpPeers, isPeerUrl, type PeerMetrics, peerAddress } from "../peer/index.js";
-import type { Platform } from "../platform/index.js";
+import type { Log, Platform } from "../platform/index.js";
 import type { PeerTransport } from "../server/index.js";
 import { loadClientTls, loadTls, type TlsSettings } from "../tls/index.js";
 import {
@@ -38,7 +39,11 @@ export interface OpenPeerPort {
 
 /** Binds the peer port; undefined where there are no URLs. @throws PeerError, TlsError, DiskError */
 export async function openPeerPort(
-  options: PeerPortOptions & { readonly peerTimeouts?: PeerTimeouts | undefined; readonly dataDir: string },
+  options: PeerPortOptions & {
+    readonly peerTimeouts?: PeerTimeouts | undefined;
+    readonly dialFromAdvertisedAddress?: boolean | undefined;
+    readonly dataDir: string;
+  },
   advertiseUrls: readonly string[] | undefined,
   dependencies: Platform & { readonly metrics: PeerMetrics },
 ): Promise<OpenPeerPort | undefined> {
@@ -50,16 +55,31 @@ export async function openPeerPort(
     settings === undefined
       ? { client: loadClientTls(peerTrustSettings(options.peerTls), log) }
       : loadTls(settings, log);
+  const localAddress =
+    options.dialFromAdvertisedAddress === true ? chooseLocalAddress(advertiseUrls ?? listenPeerUrls, log) : undefined;
   const peers = await HttpPeers.open(
     {
       listenUrls: listenPeerUrls,
       ...(advertiseUrls === undefined ? {} : { advertiseUrls }),
       tls,
+      localAddress,
       ...(peerTimeouts === undefined ? {} : { timeouts: { connectionMs: peerTimeouts.readMs } }),
     },
     dependencies,
   );
   return { peers, urls: peers.listenUrls };
+}
+
+/** The first IP address in these URLs that other hosts can reach; undefined leaves the choice to the system. */
+export function chooseLocalAddress(urls: readonly string[], log: Log): string | undefined {
+  const hosts = urls.map((url) => peerAddress(url).host);
+  const address = hosts.find((host) => isIP(host) !== 0 && !/^(127\.|0\.0\.0\.0$|::1?$)/.test(host));
+  if (address !== undefined) log.info("setting member local address", { LocalAddr: address });
+  else
+    log.warn("SetMemberLocalAddr is ignored: no advertised peer URL has an IP address other than loopback", {
+      "advertise-peer-urls": urls.join(","),
+    });
+  return address;
 }
 
 /** The settings for TLS; undefined where no URL uses it. Certificates are not read then, as in etcd. */

@@ -61,7 +61,13 @@ export class Surroundings {
    * @throws MemberError, PortError, PeerError, TlsError, DiskError; nothing is left open then
    */
   static async open(options: WalnutOptions, platform: Platform): Promise<Surroundings> {
-    const { listenPeerUrls = [], peerTls, peerTimeouts } = options;
+    const {
+      listenPeerUrls = [],
+      peerTls,
+      peerTimeouts,
+      dialFromAdvertisedAddress,
+      stopServiceOnDefragmentation,
+    } = options;
     const clientOptions = {
       listenClientUrls: options.listenClientUrls ?? ["http://127.0.0.1:0"],
       listenClientHttpUrls: options.listenClientHttpUrls ?? [],
@@ -75,14 +81,14 @@ export class Surroundings {
     checkPeerPort({ listenPeerUrls, peerTls });
     const dataDir = resolve(options.dataDir);
     const metrics = new PrometheusMetrics({
-      features: { ...options.member, stopServiceOnDefragmentation: options.stopServiceOnDefragmentation },
+      features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },
       processFigures: options.processMetrics ?? false,
       extensive: options.extensiveMetrics ?? false,
       figures: { ...METRICS, ...PEER_METRICS },
     });
     const credentials = await credentialsOf(options, platform);
     const peerPort = await openPeerPort(
-      { listenPeerUrls, peerTls, peerTimeouts, dataDir },
+      { listenPeerUrls, peerTls, peerTimeouts, dialFromAdvertisedAddress, dataDir },
       options.member?.initialAdvertisePeerUrls,
       { ...platform, metrics },
     );

@@ -31,6 +31,8 @@ export interface DialerDependencies {
   readonly tls: ClientTls;
   /** Whether this member has a certificate; without one, `unixs` URLs are dialed as `unix`. */
   readonly hasCertificate: boolean;
+  /** Source IP address of TCP connections. */
+  readonly localAddress?: string | undefined;
 }
 
 /** Connections of requests to other members. Each agent is made for its first request: a member without peers needs none. */
@@ -77,6 +79,7 @@ export class Dialer {
   readonly #dialTimeoutMs: number;
   readonly #tls: ClientTls;
   readonly #hasCertificate: boolean;
+  readonly #source: { readonly localAddress?: string };
   readonly #requests = new Set<http.ClientRequest>();
   readonly #sockets = new Set<Socket>();
   readonly #single = ConnectionPool.single();
@@ -84,11 +87,12 @@ export class Dialer {
   #closed = false;
   #onEmpty: (() => void) | undefined;
 
-  constructor({ clock, dialTimeoutMs, tls, hasCertificate }: DialerDependencies) {
+  constructor({ clock, dialTimeoutMs, tls, hasCertificate, localAddress }: DialerDependencies) {
     this.#clock = clock;
     this.#dialTimeoutMs = dialTimeoutMs;
     this.#tls = tls;
     this.#hasCertificate = hasCertificate;
+    this.#source = localAddress === undefined ? {} : { localAddress };
     this.#refused = new RefusedHosts(clock);
   }
 
@@ -124,7 +128,7 @@ export class Dialer {
   /** Starts a connection to one address of a host. */
   #open(host: string, port: number): Socket {
     const options = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_MS };
-    return this.#keep(connect(options));
+    return this.#keep(connect({ ...options, ...this.#source }));
   }
 
   /** Tracks a socket until it is closed. */

@@ -60,6 +60,8 @@ export interface HttpPeersOptions {
   readonly advertiseUrls?: readonly string[];
   /** Without `client`, the certificates of other members are verified with the system's authorities. */
   readonly tls?: { readonly server?: ServerTls; readonly client?: ClientTls };
+  /** Source IP address of the connections to other members; by default the system chooses it. */
+  readonly localAddress?: string | undefined;
   readonly timeouts?: Partial<PeerTimeouts>;
   /** Largest accepted raft message; must be larger than the largest request. */
   readonly messageBytesMax?: number;
@@ -107,6 +109,7 @@ export class HttpPeers implements PeerTransport {
       dialTimeoutMs: timeouts.dialMs,
       tls,
       hasCertificate: options.tls?.server !== undefined,
+      localAddress: options.localAddress,
     });
     this.#client = new PeerClient({ dialer: this.#dialer, clock, log, timeouts });
     this.#context = {

@@ -73,6 +73,8 @@ export interface MemberOptions {
   readonly txnOperationsMax: number;
   /** Proposals that may be committed but not applied before new ones are rejected. */
   readonly applyBacklogMax: number;
+  /** Accept revocations of leases up to twice that backlog (etcd's feature gate `PriorityRequest`). */
+  readonly prioritizeRevocations: boolean;
   /** Keys that an entry may delete, read or compare in one turn of the event loop. Larger entries are applied in steps of at most this many. */
   readonly appliedKeysPerTurnMax: number;
   /** Writes to `db` are committed after this time, or after this number of writes. */
@@ -155,6 +157,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     requestBytesMax: REQUEST_BYTES_MAX,
     txnOperationsMax: TXN_OPERATIONS_MAX,
     applyBacklogMax: APPLY_BACKLOG_MAX,
+    prioritizeRevocations: false,
     appliedKeysPerTurnMax: APPLIED_KEYS_PER_TURN_MAX,
     batchIntervalMs: BATCH_INTERVAL_MS,
     batchWritesMax: BATCH_WRITES_MAX,

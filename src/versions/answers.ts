@@ -1,14 +1,6 @@
 /** What the server version changes in the answers to clients. Nothing here changes the log or `db`. */
 import type { EtcdVersion } from "./server.js";
 
-/** A feature gate as the metric `etcd_server_feature_enabled` shows it. */
-export interface ShownFeature {
-  readonly name: string;
-  readonly stage: "ALPHA" | "BETA";
-  /** Whether it is enabled by default. */
-  readonly isEnabled: boolean;
-}
-
 export interface AnswerBehaviour {
   // ---- permissions and tokens
   /** Who may call Status while authentication is enabled. */
@@ -61,8 +53,6 @@ export interface AnswerBehaviour {
   readonly listsRangeStream: boolean;
   /** Whether a unary call that fails counts in `grpc_server_msg_sent_total`. */
   readonly countsErrorsAsSent: boolean;
-  /** The feature gates. */
-  readonly features: readonly ShownFeature[];
 }
 
 const METRICS_SINCE_3_6 = [
@@ -78,9 +68,6 @@ const METRICS_SINCE_3_7 = [
   "etcd_debugging_server_watch_send_loop_progress_duration_seconds",
 ];
 const METRICS_UNTIL_3_5 = ["etcd_debugging_mvcc_range_total"];
-
-const alpha = (name: string): ShownFeature => ({ name, stage: "ALPHA", isEnabled: false });
-const beta = (name: string): ShownFeature => ({ name, stage: "BETA", isEnabled: true });
 
 const V3_5: AnswerBehaviour = {
   statusCaller: "root",
@@ -104,7 +91,6 @@ const V3_5: AnswerBehaviour = {
   timesRequests: false,
   listsRangeStream: false,
   countsErrorsAsSent: false,
-  features: [],
 };
 
 const V3_6: AnswerBehaviour = {
@@ -123,17 +109,6 @@ const V3_6: AnswerBehaviour = {
   snapshotHasVersion: true,
   absentMetrics: [...METRICS_UNTIL_3_5, ...METRICS_SINCE_3_7],
   countsErrorsAsSent: true,
-  features: [
-    alpha("AllAlpha"),
-    { ...beta("AllBeta"), isEnabled: false },
-    alpha("CompactHashCheck"),
-    alpha("InitialCorruptCheck"),
-    alpha("LeaseCheckpoint"),
-    alpha("LeaseCheckpointPersist"),
-    alpha("SetMemberLocalAddr"),
-    alpha("StopGRPCServiceOnDefrag"),
-    beta("TxnModeWriteWithSharedBuffer"),
-  ],
 };
 
 const V3_7: AnswerBehaviour = {
@@ -146,7 +121,6 @@ const V3_7: AnswerBehaviour = {
   absentMetrics: METRICS_UNTIL_3_5,
   timesRequests: true,
   listsRangeStream: true,
-  features: [...V3_6.features, beta("FastLeaseKeepAlive"), alpha("PriorityRequest")],
 };
 
 export const ANSWERS: Readonly<Record<EtcdVersion, AnswerBehaviour>> = { "3.5": V3_5, "3.6": V3_6, "3.7": V3_7 };

@@ -20,6 +20,8 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   watch: ["at the interval of the flag"],
   auth: ["a simple token expires", "moves from etcd to Walnut", "any range is permitted", "does not start with"],
   gateway: ["unlike in etcd"],
+  "lock-command": ["a killed command loses", "unreachable for longer", "survives a restart"],
+  "check-command": [],
   metrics: ["members of a cluster"],
   maintenance: ["downgrade", "compacted automatically", "--auto-compaction-mode"],
 };
@@ -30,7 +32,7 @@ export function compareWith(version: EtcdVersion): void {
     test(`compat/${file} passes with etcd ${version}`, async (t) => {
       const environment = environmentFor(version, TestServers.for(t).folder);
       // A test also runs if the name of its parent matches.
-      const pattern = `--test-name-pattern=^(?!<root>|.*(?:${leftOut.join("|")}))`;
+      const pattern = `--test-name-pattern=^(?!${["<root>", ...leftOut.map((part) => `.*${part}`)].join("|")})`;
       const path = join(import.meta.dirname, "..", "compat", `${file}.test.js`);
       const child = spawn(process.execPath, [pattern, "--test-reporter=tap", path], {
         env: environment,

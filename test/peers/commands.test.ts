@@ -112,7 +112,14 @@ const ALARM_LINES: readonly CommandLine[] = [
   line("alarm list --hex -w fields"),
   ...["simple", "json", "fields"].map((format) => line(`endpoint status -w ${format}`)),
   ...inAllFormats("endpoint health"),
-  line("alarm disarm"),
+  ...["user add root:secret", "user add user:secret", "auth enable"].map((words) => line(words)),
+  // `user` has no permissions.
+  ...["root", "user"].flatMap((name) =>
+    ["put a 1", "get a", "del a", "lease grant 9", "alarm list"]
+      .concat(["status", "hashkv", "health"].map((command) => `endpoint ${command} --cluster -w json`))
+      .map((words) => line(`${words} --user=${name}:secret`)),
+  ),
+  line("alarm disarm --user=root:secret"),
 ];
 
 async function raiseAlarm({ client }: Server): Promise<void> {

@@ -1,5 +1,6 @@
 /** `etcd_server_feature_enabled`: the feature gates of the server version, and whether each is enabled. */
-import type { ShownFeature } from "../../versions/index.js";
+import { ALL_OF_STAGE, FEATURE_GATES, gatesOf, isOnByDefault } from "../../versions/index.js";
+import type { EtcdVersion, GateName } from "../../versions/index.js";
 import { Family, Sample } from "./registry.js";
 
 /** The options that feature gates set. All other gates are shown with their default. */
@@ -8,16 +9,20 @@ export interface FeatureOptions {
   readonly initialCorruptCheck?: boolean | undefined;
   readonly leaseCheckpoint?: boolean | undefined;
   readonly leaseCheckpointPersist?: boolean | undefined;
+  readonly prioritizeRevocations?: boolean | undefined;
+  readonly dialFromAdvertisedAddress?: boolean | undefined;
   readonly stopServiceOnDefragmentation?: boolean | undefined;
 }
 
 /** Made for each scrape, because the gates change with the version. */
-export function featureFamily(features: readonly ShownFeature[], options: FeatureOptions): Family {
-  const settings: Readonly<Record<string, boolean | undefined>> = {
+export function featureFamily(version: EtcdVersion, options: FeatureOptions): Family {
+  const settings: Readonly<Partial<Record<GateName, boolean | undefined>>> = {
     CompactHashCheck: (options.compactHashCheckMs ?? 0) > 0,
     InitialCorruptCheck: options.initialCorruptCheck,
     LeaseCheckpoint: options.leaseCheckpoint,
     LeaseCheckpointPersist: options.leaseCheckpointPersist,
+    PriorityRequest: options.prioritizeRevocations,
+    SetMemberLocalAddr: options.dialFromAdvertisedAddress,
     StopGRPCServiceOnDefrag: options.stopServiceOnDefragmentation,
   };
   const family = new Family(
@@ -29,8 +34,10 @@ export function featureFamily(features: readonly ShownFeature[], options: Featur
     },
     () => new Sample(),
   );
-  for (const { name, stage, isEnabled } of features) {
-    family.with({ name, stage }).value = Number(settings[name] ?? isEnabled);
+  for (const name of gatesOf(version)) {
+    const { stage } = FEATURE_GATES[name];
+    family.with({ name: ALL_OF_STAGE[stage], stage: stage.toUpperCase() }).value = 0;
+    family.with({ name, stage: stage.toUpperCase() }).value = Number(settings[name] ?? isOnByDefault(name));
   }
   return family;
 }

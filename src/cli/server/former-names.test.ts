@@ -121,12 +121,15 @@ test("invalid and contradicting gates are rejected with etcd's errors and exit c
   }
 });
 
-test("a gate that asks for a missing feature is logged", () => {
-  assert.deepEqual(warned("--feature-gates=AllAlpha=true"), [
-    "feature-gates=SetMemberLocalAddr=true",
-    "feature-gates=PriorityRequest=true",
-  ]);
-  assert.deepEqual(warned("--feature-gates=AllBeta=false,PriorityRequest=false,LeaseCheckpoint=true"), []);
+test("the gates for the source address and for revocations set their options, without a warning", () => {
+  const optionsOf = (gates: string): boolean[] => {
+    const { dialFromAdvertisedAddress, member } = settings(`--feature-gates=${gates}`);
+    return [dialFromAdvertisedAddress, member.prioritizeRevocations];
+  };
+  assert.deepEqual(optionsOf(""), [false, false]);
+  assert.deepEqual(optionsOf("SetMemberLocalAddr=true"), [true, false]);
+  assert.deepEqual(optionsOf("PriorityRequest=true"), [false, true]);
+  assert.deepEqual(warned("--feature-gates=AllAlpha=true,AllBeta=false"), []);
 });
 
 test("the file sets the check of peer addresses in its mapping, or by the former name", () => {

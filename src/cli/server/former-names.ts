@@ -29,7 +29,7 @@ export function nameAsGiven(given: GivenFlags, current: FlagName): FlagName {
 }
 
 /** The gates in `--feature-gates`. */
-export function givenGates(given: GivenFlags): GivenGates {
+function givenGates(given: GivenFlags): GivenGates {
   const parsed = parseGates(given.get("feature-gates") ?? "");
   invariant(parsed.kind === "valid", "the values of given flags are checked");
   return parsed.gates;

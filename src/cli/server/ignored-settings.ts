@@ -2,9 +2,7 @@
 import { FLAG_BEHAVIOURS, type EtcdVersion } from "../../versions/index.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { warningsOfCompaction } from "./compaction-settings.js";
-import { gateSettingsWithoutEffect } from "./feature-gates.js";
 import { flagDescription, ignoredReason, type FlagName } from "./flags.js";
-import { givenGates } from "./former-names.js";
 
 /** Flags without effect whose default depends on the version, with their field in `FlagBehaviour`. */
 const DEFAULTS_BY_VERSION: ReadonlyMap<FlagName, "v2Deprecation" | "discoveryFallback"> = new Map([
@@ -23,9 +21,6 @@ export function warningsOfSettings(given: GivenFlags, source: "flags" | "file"):
       fields: {},
     })),
     ...withoutEffect.flatMap((name) => warningOfIgnored(given, name)),
-    ...gateSettingsWithoutEffect(givenGates(given)).map(({ value, reason }) =>
-      noEffect("feature-gates", value, reason),
-    ),
     ...warningsOfCompaction(given),
   ];
 }

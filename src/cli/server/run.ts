@@ -102,6 +102,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
       listenPeerUrls: settings.listenPeerUrls,
       peerTls,
       peerTimeouts: settings.peerTimeouts,
+      dialFromAdvertisedAddress: settings.dialFromAdvertisedAddress,
       auth: settings.auth,
       http: settings.http,
       log: { custom: log },

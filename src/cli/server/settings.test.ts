@@ -354,7 +354,7 @@ test("zero selects the default where it does in etcd", () => {
   assert.equal(member.batchIntervalMs, usual.batchIntervalMs);
   assert.equal(member.batchWritesMax, usual.batchWritesMax);
   assert.equal(member.txnOperationsMax, 0);
-  assert.equal(member.catchUpEntries, 0);
+  assert.equal(member.catchUpEntries, usual.catchUpEntries);
 });
 
 test("the data directory is named after the member, and is absolute", () => {

@@ -33,6 +33,7 @@ export interface ServerSettings {
   /** Undefined where no flag of it is set. */
   readonly peerTls: PeerTls | undefined;
   readonly peerTimeouts: PeerTimeouts;
+  readonly dialFromAdvertisedAddress: boolean;
   readonly auth: CredentialsOptions;
   /** How the members of a new cluster are found by DNS; undefined where the flags list them. */
   readonly discovery: SrvDiscovery | undefined;
@@ -103,7 +104,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       electionMs: number("election-timeout"),
       preVote: toggle("pre-vote"),
       snapshotCount: number("snapshot-count") === 0 ? defaults.snapshotCount : number("snapshot-count"),
-      catchUpEntries: number("snapshot-catchup-entries"),
+      catchUpEntries: positive(number("snapshot-catchup-entries")) ?? defaults.catchUpEntries,
       snapshotsKept: number("max-snapshots"),
       segmentsKept: number("max-wals"),
       quotaBytes: number("quota-backend-bytes"),
@@ -119,6 +120,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       initialCorruptCheck: gates.InitialCorruptCheck,
       leaseCheckpoint: gates.LeaseCheckpoint,
       leaseCheckpointPersist: gates.LeaseCheckpointPersist,
+      prioritizeRevocations: gates.PriorityRequest,
       leaseRevocationsPerSecond: number("lease-revoke-rate"),
       corruptCheckMs: Math.max(0, duration("corrupt-check-time")),
       bootDefragmentBytes: number("bootstrap-defrag-threshold-megabytes") * 1024 * 1024,
@@ -148,6 +150,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       readMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-read-timeout")),
       writeMs: Math.max(PEER_TIMEOUT_MS_MIN, duration("raft-write-timeout")),
     },
+    dialFromAdvertisedAddress: gates.SetMemberLocalAddr,
     auth: {
       authToken: text("auth-token"),
       authTokenTtlSeconds: number("auth-token-ttl"),
@@ -194,7 +197,9 @@ const PEER_TIMEOUT_MS_MIN = 5_000;
 
 /** 0 selects the default, as in etcd. */
 function streamsOf(limit: string): number | undefined {
-  return [flagDescription("max-concurrent-streams").default, "0", "4294967295"].includes(limit) ? undefined : Number(limit);
+  return [flagDescription("max-concurrent-streams").default, "0", "4294967295"].includes(limit)
+    ? undefined
+    : Number(limit);
 }
 
 type Text = (name: FlagName) => string;

@@ -24,7 +24,7 @@ const NO_REQUEST = InternalRaftRequest.decode(EMPTY_BYTES);
 
 export interface LoggedRequestsDependencies {
   readonly local: LocalIdentity;
-  readonly options: Pick<MemberOptions, "requestBytesMax" | "applyBacklogMax">;
+  readonly options: Pick<MemberOptions, "requestBytesMax" | "applyBacklogMax" | "prioritizeRevocations">;
   readonly membership: Membership;
   readonly lifecycle: Lifecycle;
   readonly current: CurrentTables;
@@ -32,6 +32,14 @@ export interface LoggedRequestsDependencies {
   readonly ids: RequestIds;
   readonly proposals: Proposals;
   readonly times: RequestTimes;
+}
+
+/** Committed entries that may wait to be applied before a request is rejected. */
+export function backlogLimit(
+  options: Pick<MemberOptions, "applyBacklogMax" | "prioritizeRevocations">,
+  isRevocation: boolean,
+): number {
+  return isRevocation && options.prioritizeRevocations ? 2 * options.applyBacklogMax : options.applyBacklogMax;
 }
 
 export class LoggedRequests {
@@ -43,7 +51,7 @@ export class LoggedRequests {
 
   /** @param caller the user, whose permissions are checked when the entry is applied */
   async request(fields: Partial<InternalRaftRequest>, { username, revision }: Caller = ANONYMOUS): Promise<Answer> {
-    this.assertAccepting();
+    this.assertAccepting(fields.leaseRevoke !== undefined);
     const id = this.#d.ids.next();
     const request = { ...NO_REQUEST, ...fields, header: { ID: bigintOf(id), username, authRevision: revision } };
     const data = InternalRaftRequest.encode(request).finish();
@@ -95,13 +103,14 @@ export class LoggedRequests {
   }
 
   /** @throws RequestError if the member is not running, or has too many committed entries still to apply */
-  assertAccepting(): void {
+  assertAccepting(isRevocation = false): void {
     const { lifecycle, current, options } = this.#d;
     lifecycle.assertRunning();
-    if (current.commitIndex > current.appliedIndex + options.applyBacklogMax) {
+    const limit = backlogLimit(options, isRevocation);
+    if (current.commitIndex > current.appliedIndex + limit) {
       throw new RequestError(
         "SERVER_TOO_MANY_REQUESTS",
-        `${current.commitIndex - current.appliedIndex} committed entries are not applied yet, the limit is ${options.applyBacklogMax}`,
+        `${current.commitIndex - current.appliedIndex} committed entries are not applied yet, the limit is ${limit}`,
       );
     }
   }

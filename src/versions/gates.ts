@@ -1,0 +1,38 @@
+/** The feature gates of etcd 3.6 and 3.7. Each is accepted and has its effect in every version; only the metrics show those of the server version. */
+import { isOlderVersion } from "./compare.js";
+import type { EtcdVersion } from "./server.js";
+
+export interface FeatureGate {
+  /** An alpha gate is off by default, a beta gate is on. */
+  readonly stage: "alpha" | "beta";
+  readonly since: EtcdVersion;
+}
+
+export const FEATURE_GATES = {
+  InitialCorruptCheck: { stage: "alpha", since: "3.6" },
+  CompactHashCheck: { stage: "alpha", since: "3.6" },
+  LeaseCheckpoint: { stage: "alpha", since: "3.6" },
+  LeaseCheckpointPersist: { stage: "alpha", since: "3.6" },
+  StopGRPCServiceOnDefrag: { stage: "alpha", since: "3.6" },
+  SetMemberLocalAddr: { stage: "alpha", since: "3.6" },
+  PriorityRequest: { stage: "alpha", since: "3.7" },
+  TxnModeWriteWithSharedBuffer: { stage: "beta", since: "3.6" },
+  FastLeaseKeepAlive: { stage: "beta", since: "3.7" },
+} as const satisfies Readonly<Record<string, FeatureGate>>;
+
+/** The name of a feature gate. */
+export type GateName = keyof typeof FEATURE_GATES;
+
+export const GATE_NAMES = Object.keys(FEATURE_GATES) as readonly GateName[];
+
+/** Each sets all gates of its stage that are not set by name. */
+export const ALL_OF_STAGE = { alpha: "AllAlpha", beta: "AllBeta" } as const;
+
+export function isOnByDefault(name: GateName): boolean {
+  return FEATURE_GATES[name].stage === "beta";
+}
+
+/** The gates that this version of etcd has. */
+export function gatesOf(version: EtcdVersion): GateName[] {
+  return GATE_NAMES.filter((name) => !isOlderVersion(version, FEATURE_GATES[name].since));
+}

@@ -384,7 +384,8 @@ export function connectParts(d: PartsDependencies): MemberParts {
     hashKv: (revision) => maintenance.hashKv({ revision }),
     compactionHashes: () => current.tables.store.compactionHashes,
     linearizableRead: () => reads.linearizable(),
-    raiseAlarm: () => maintenance.raiseCorrupt(),
+    behaviour: () => own.behaviour,
+    raiseAlarm: (memberId) => maintenance.raiseCorrupt(memberId),
   });
   const watches = new WatchStreams({
     clock,

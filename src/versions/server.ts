@@ -29,6 +29,8 @@ export interface ServerBehaviour {
   readonly checksLearnersAtStart: boolean;
   /** Whether the answer to another member's request for a hash has the field `hash_revision`. */
   readonly reportsHashRevisionToPeers: boolean;
+  /** Whether the alarm CORRUPT that a leader raises has the ID of the member that differs. Otherwise its member ID is 0. */
+  readonly namesCorruptMembers: boolean;
 }
 
 const V3_5: ServerBehaviour = {
@@ -40,6 +42,7 @@ const V3_5: ServerBehaviour = {
   keepsRestoredVersion: false,
   checksLearnersAtStart: false,
   reportsHashRevisionToPeers: false,
+  namesCorruptMembers: false,
 };
 
 const V3_6: ServerBehaviour = {
@@ -51,6 +54,7 @@ const V3_6: ServerBehaviour = {
   keepsRestoredVersion: true,
   checksLearnersAtStart: true,
   reportsHashRevisionToPeers: true,
+  namesCorruptMembers: true,
 };
 
 const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1" };

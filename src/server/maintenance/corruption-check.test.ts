@@ -7,6 +7,7 @@ import { HashKVResponse } from "../../proto/generated/etcdserverpb/maintenance.j
 import { CorruptionCheck } from "./corruption-check.js";
 import { RequestError } from "../errors.js";
 import type { PeerTransport } from "../../membership/peer-transport.js";
+import { SERVERS, type EtcdVersion } from "../../versions/index.js";
 
 const local = { memberId: 1n, clusterId: 9n };
 const member = (id: bigint): Member => ({
@@ -34,6 +35,18 @@ const answer = ({ hash = 7, compactRevision = 3, hashRevision = 10, revision = 1
 
 type PeerAnswer = Hash | "silent" | "behind";
 
+const nothing = (): never => assert.fail("unexpected request");
+const unusedTransport: PeerTransport = {
+  connect: nothing,
+  fetchCluster: nothing,
+  fetchVersions: nothing,
+  promote: nothing,
+  renewLease: nothing,
+  leaseTimeToLive: nothing,
+  fetchHashKv: nothing,
+  close: () => Promise.resolve(),
+};
+
 /**
  * A leader whose hash requests return `own` in turn, and another member that returns `peer`: always the same, or by revision. `compacted`: the
  * leader's compaction hashes.
@@ -44,15 +57,8 @@ function fixture(
   compacted: readonly StoredHash[] = [],
 ): { check: CorruptionCheck; alarms: () => number; requested: readonly number[] } {
   const requestedRevisions: number[] = [];
-  const nothing = (): never => assert.fail("unexpected request");
   const transport: PeerTransport = {
-    connect: nothing,
-    fetchCluster: nothing,
-    fetchVersions: nothing,
-    promote: nothing,
-    renewLease: nothing,
-    leaseTimeToLive: nothing,
-    close: () => Promise.resolve(),
+    ...unusedTransport,
     fetchHashKv: (urls, revision) => {
       assert.deepEqual(urls, ["http://peer-2:2380"]);
       requestedRevisions.push(revision);
@@ -73,6 +79,7 @@ function fixture(
     hashKv: () => Promise.resolve(answer(own[Math.min(requested++, own.length - 1)])),
     compactionHashes: () => compacted,
     linearizableRead: () => Promise.resolve(),
+    behaviour: () => SERVERS["3.5"],
     raiseAlarm: () => {
       alarms++;
       return Promise.resolve();
@@ -145,4 +152,61 @@ test("concurrent compaction checks are merged into one", async () => {
   const { check, requested } = fixture([], { compactRevision: 5 }, [compaction(10, 5)]);
   await Promise.all([check.checkCompactions(), check.checkCompactions()]);
   assert.deepEqual(requested, [10]);
+});
+
+/** The member IDs of the alarms that a check raises. `hashes` are those of the members 1, 2, …; member 1 leads. */
+async function alarmsOf(
+  version: EtcdVersion,
+  kind: "check" | "checkCompactions",
+  hashes: readonly (number | "silent")[],
+): Promise<bigint[]> {
+  const members = hashes.map((_, i) => member(BigInt(i + 1)));
+  const answerOf = (i: number): HashKVResponse | undefined => {
+    const hash = hashes[i]!;
+    return hash === "silent" ? undefined : answer({ hash });
+  };
+  const alarms: bigint[] = [];
+  const check = new CorruptionCheck({
+    local,
+    transport: {
+      ...unusedTransport,
+      fetchHashKv: (urls) => Promise.resolve(answerOf(members.findIndex(({ peerUrls }) => peerUrls === urls))),
+    },
+    log: silentLog,
+    members: () => members,
+    hashKv: () => Promise.resolve(answerOf(0)!),
+    compactionHashes: () => [compaction(10, 3, answerOf(0)!.hash)],
+    linearizableRead: () => Promise.resolve(),
+    behaviour: () => SERVERS[version],
+    raiseAlarm: (id) => {
+      alarms.push(id);
+      return Promise.resolve();
+    },
+  });
+  await check[kind]();
+  return alarms;
+}
+
+test("from 3.6 on, the periodic check names the first member that differs from the leader", async () => {
+  assert.deepEqual(await alarmsOf("3.5", "check", [7, 7, 8]), [0n]);
+  assert.deepEqual(await alarmsOf("3.6", "check", [7, 7, 8]), [3n]);
+  assert.deepEqual(await alarmsOf("3.7", "check", [7, 8, 9]), [2n]);
+});
+
+test("from 3.6 on, the check of compactions names each member that differs from a majority", async () => {
+  for (const [hashes, named] of [
+    [[7, 7, 8], [3n]],
+    [[8, 7, 7], [1n]],
+    [
+      [7, 8, 7, 9, 7],
+      [2n, 4n],
+    ],
+    [[7, 7, 7, "silent", 8], [5n]],
+    [[7, 8, 9], [0n]],
+    [[7, 7, 8, 8], [0n]],
+    [[7, 7, 8, "silent", "silent"], [0n]],
+  ] as const) {
+    assert.deepEqual(await alarmsOf("3.6", "checkCompactions", hashes), named, hashes.join());
+    assert.deepEqual(await alarmsOf("3.5", "checkCompactions", hashes), [0n], hashes.join());
+  }
 });

@@ -13,6 +13,10 @@ import type { Log } from "../../platform/index.js";
 import type { HashKVResponse } from "../../proto/generated/etcdserverpb/maintenance.js";
 import { MemberError } from "../errors.js";
 import type { LocalIdentity, PeerTransport } from "../../membership/peer-transport.js";
+import type { ServerBehaviour } from "../../versions/index.js";
+
+/** The member ID of an alarm that concerns the whole cluster. */
+const WHOLE_CLUSTER = 0n;
 
 export interface CorruptionCheckDependencies {
   readonly local: LocalIdentity;
@@ -24,13 +28,19 @@ export interface CorruptionCheckDependencies {
   /** Hashes of this member's last compactions. */
   readonly compactionHashes: () => readonly StoredHash[];
   readonly linearizableRead: () => Promise<void>;
-  readonly raiseAlarm: () => Promise<void>;
+  readonly behaviour: () => Pick<ServerBehaviour, "namesCorruptMembers">;
+  readonly raiseAlarm: (memberId: bigint) => Promise<void>;
 }
 
 interface PeerHash {
   readonly id: bigint;
   readonly answer: HashKVResponse;
 }
+
+type CompactionVerdict =
+  | { readonly kind: "agreed" }
+  | { readonly kind: "differs"; readonly suspects: readonly bigint[] }
+  | { readonly kind: "unknown" }; // some members could not be compared
 
 export class CorruptionCheck {
   readonly #d: CorruptionCheckDependencies;
@@ -90,8 +100,14 @@ export class CorruptionCheck {
       log.warn("found corruption", { "member-id": memberIdText(id), revision: before.hashRevision, found });
     }
     log.info("finished peer corruption check", { "number-of-peers-checked": peers.length });
-    // It is unknown which member is wrong, so the alarm has no member ID, as in etcd 3.5.
-    if (findings.length > 0) await this.#d.raiseAlarm();
+    // As in etcd, the alarm names the first member that differs from the leader, although the leader may be the wrong one.
+    if (findings[0] !== undefined) await this.#raiseAlarms([findings[0].id]);
+  }
+
+  /** @param suspects empty if it is unknown which members are wrong */
+  async #raiseAlarms(suspects: readonly bigint[]): Promise<void> {
+    const areNamed = suspects.length > 0 && this.#d.behaviour().namesCorruptMembers;
+    await Promise.all((areNamed ? suspects : [WHOLE_CLUSTER]).map((id) => this.#d.raiseAlarm(id)));
   }
 
   /**
@@ -116,19 +132,18 @@ export class CorruptionCheck {
     for (const own of unchecked.toReversed()) {
       looked++;
       const verdict = await this.#compareCompaction(own);
-      if (verdict === "differs") return this.#d.raiseAlarm(); // it is unknown which member is wrong
-      if (verdict === "agreed") {
-        this.#checkedRevision = own.revision;
-        break;
-      }
+      if (verdict.kind === "unknown") continue;
+      if (verdict.kind === "agreed") this.#checkedRevision = own.revision;
+      else await this.#raiseAlarms(verdict.suspects);
+      break;
     }
     log.info("finished compaction hash check", { "number-of-hashes-checked": looked });
   }
 
-  async #compareCompaction({ revision, compactRevision, hash }: StoredHash): Promise<"agreed" | "differs" | "unknown"> {
+  async #compareCompaction({ revision, compactRevision, hash }: StoredHash): Promise<CompactionVerdict> {
     const { log, local } = this.#d;
     const others = this.#d.members().filter(({ id }) => id !== local.memberId).length;
-    if (others === 0) return "unknown";
+    if (others === 0) return { kind: "unknown" };
     const comparable = (await this.#peerHashes(revision)).filter(
       ({ answer }) => answer.compactRevision === compactRevision,
     );
@@ -145,18 +160,21 @@ export class CorruptionCheck {
         "follower-hash": answer.hash,
         "follower-peer-id": memberIdText(id),
       });
-      return "differs";
+    }
+    if (comparable.some(({ answer }) => answer.hash !== hash)) {
+      const hashes = [{ id: local.memberId, hash }, ...comparable.map(({ id, answer }) => ({ id, hash: answer.hash }))];
+      return { kind: "differs", suspects: outsideMajority(hashes, others + 1) };
     }
     const counts = { "number-of-peers-checked": comparable.length, revision };
     if (comparable.length === others) {
       log.info("successfully checked hash on whole cluster", counts);
-      return "agreed";
+      return { kind: "agreed" };
     }
     log.warn("skipped revision in compaction hash check; was not able to check all peers", {
       ...counts,
       "number-of-peers": others,
     });
-    return "unknown";
+    return { kind: "unknown" };
   }
 
   async #peerHashes(revision: number): Promise<PeerHash[]> {
@@ -181,6 +199,12 @@ export class CorruptionCheck {
 
 function differs(a: HashKVResponse, b: HashKVResponse): boolean {
   return a.compactRevision === b.compactRevision && a.hash !== b.hash;
+}
+
+/** The members whose hash differs from that of a majority of the cluster; none if no hash has a majority. */
+function outsideMajority(hashes: readonly { id: bigint; hash: number }[], memberCount: number): bigint[] {
+  const majority = hashes.find(({ hash }) => 2 * hashes.filter((other) => other.hash === hash).length > memberCount);
+  return majority === undefined ? [] : hashes.filter(({ hash }) => hash !== majority.hash).map(({ id }) => id);
 }
 
 /** Describes what is wrong with another member's answer, compared with the leader's hashes before and after it. */

@@ -77,8 +77,8 @@ export class MaintenanceRequests {
     );
   }
 
-  async raiseCorrupt(): Promise<void> {
-    await this.alarm({ memberID: 0n, action: AlarmAction.ACTIVATE, alarm: AlarmType.CORRUPT });
+  async raiseCorrupt(memberID: bigint): Promise<void> {
+    await this.alarm({ memberID, action: AlarmAction.ACTIVATE, alarm: AlarmType.CORRUPT });
   }
 
   // ---- this member ----------------------------------------------------------------------------------------------------

@@ -5,8 +5,8 @@
  * Invariants:
  * - It throws nothing into the member, which calls it in the middle of its work.
  * - A client that does not read gets no events (`isReady`); if it keeps sending requests, those are not read either.
- * - The same applies while the connection is full because of unread data of other calls; it is checked again
- *   periodically.
+ * - The same applies while the connection is full because of unread data of other watch streams; it is checked
+ *   again periodically.
  */
 import { WireError } from "../base/bytes.js";
 import { CodedError } from "../base/errors.js";

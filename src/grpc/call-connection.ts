@@ -39,8 +39,8 @@ export interface CallConnection<Call> extends StreamConnection {
   readonly wheel: DeadlineWheel;
   readonly traffic: Traffic;
   readonly gzipQueue: GzipQueue;
-  /** Whether the client has too much unread data, so that no more should be generated. */
-  readonly isCongested: boolean;
+  /** Whether the client has too much unread data, so that this method should generate no more. */
+  isCongested(path: string): boolean;
   /** The approximate time: read once per turn of the event loop. */
   timeOfTurn(): number;
   answer(

@@ -271,7 +271,7 @@ export class ServerCall extends WheelEntry implements UnaryCall {
   #takeRequest(message: Uint8Array): void {
     this.#hasRequest = true;
     this.waitsSince = Infinity;
-    if (this.#connection.isCongested) this.#connection.park(this, message);
+    if (this.isCongested) this.#connection.park(this, message);
     else this.runRequest(message);
   }
 
@@ -401,7 +401,7 @@ export class ServerCall extends WheelEntry implements UnaryCall {
   }
 
   get isCongested(): boolean {
-    return this.#connection.isCongested;
+    return this.#connection.isCongested(this.path);
   }
 
   raiseQueueMark(bytes: number): void {

@@ -6,8 +6,8 @@
  *
  * Invariants:
  * - Only one write is pending at a time, and it never exceeds the output's limit.
- * - Unread data of a client is limited to `queuedBytesMax` plus the answers of calls that were running when the limit
- *   was reached.
+ * - Unread data of a client is limited to `queuedBytesMax`, plus a share of it for each method, plus the answers of
+ *   calls that were running when the limit was reached.
  * - When the connection ends, all calls are notified, and no timer or socket is left.
  */
 import type { Duplex } from "node:stream";
@@ -36,6 +36,11 @@ import { GrpcError, GrpcStatus } from "./status.js";
 
 /** The call of a stream. */
 export type ConnectionCall = ServerCall | HttpCall;
+
+interface ParkedRequest {
+  readonly call: ServerCall;
+  readonly message: Uint8Array;
+}
 
 /** Shared by all connections of a server. */
 export interface ConnectionHost {
@@ -72,6 +77,12 @@ export interface HttpCallService {
   readonly bodyBytesMax: number;
   readonly answer: HttpCallHandler;
 }
+
+/**
+ * The part of `queuedBytesMax` that each method may still use on a full connection. Without it, a client that keeps
+ * reading large ranges would get no events, and its writes would wait.
+ */
+const METHOD_SHARE = 1 / 16;
 
 /** Number of tolerated pings before a connection is closed, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
@@ -118,8 +129,8 @@ export class GrpcConnection
   /** Input that waits for the next turn, while the socket is paused; undefined while it is not. */
   #unread: Uint8Array | undefined;
   #socketHasEnded = false;
-  /** Requests that wait until the client has read enough. */
-  #parked: { readonly call: ServerCall; readonly message: Uint8Array }[] = [];
+  /** Requests that wait until the client has read enough, by method; undefined while there are none. */
+  #parked: Map<string, ParkedRequest[]> | undefined;
   #grantedBytes = 0;
   #waitingForGrant: { readonly call: ServerCall; readonly bytes: number }[] = [];
   #gzipQueue: GzipQueue | undefined;
@@ -179,9 +190,12 @@ export class GrpcConnection
   get callCount(): number {
     return this.#http2.streamCount;
   }
-  /** Whether the client has too much unread data, so that no more should be generated. */
-  get isCongested(): boolean {
+  get #isFull(): boolean {
     return this.#http2.queuedBytes > this.#host.limits.queuedBytesMax;
+  }
+  /** Whether the client has too much unread data, so that this method should generate no more. */
+  isCongested(path: string): boolean {
+    return this.#isFull && this.#http2.queuedBytesOf(path) > this.#host.limits.queuedBytesMax * METHOD_SHARE;
   }
 
   answer(
@@ -237,8 +251,10 @@ export class GrpcConnection
 
   /** Holds a request back until the client has read enough. */
   park(call: ServerCall, message: Uint8Array): void {
+    const waiting = this.#parked?.get(call.path) ?? [];
     // Copy it: a small message must not keep its whole input buffer alive.
-    this.#parked.push({ call, message: message.slice() });
+    waiting.push({ call, message: message.slice() });
+    (this.#parked ??= new Map()).set(call.path, waiting);
   }
 
   /** Requests memory for a large message; granted when earlier ones are complete. */
@@ -350,6 +366,7 @@ export class GrpcConnection
     }
     const call = new ServerCall(this, stream, fields, route, this.now);
     stream.user = call;
+    if (route.handler !== undefined) stream.group = route.path;
     if (route.timeoutMs !== undefined) this.#newCalls.push(call);
     call.begin(ended);
   }
@@ -435,7 +452,7 @@ export class GrpcConnection
     this.#flushScheduled = false;
     if (this.#closed) return;
     if (!this.#writing) {
-      if (this.#parked.length > 0) this.#unpark();
+      if (this.#parked !== undefined) this.#unpark(this.#parked);
       if (this.#http2.hasQueue) this.#http2.pump();
       if (this.#http2.outputBytes > 0) this.#write();
     }
@@ -458,11 +475,15 @@ export class GrpcConnection
   }
 
   /** Starts waiting requests one by one, because each may fill the queue again. */
-  #unpark(): void {
-    while (this.#parked.length > 0 && !this.isCongested) {
-      const { call, message } = this.#parked.shift()!;
-      call.runRequest(message);
+  #unpark(parked: Map<string, ParkedRequest[]>): void {
+    for (const [path, waiting] of parked) {
+      while (waiting.length > 0 && !this.isCongested(path)) {
+        const { call, message } = waiting.shift()!;
+        call.runRequest(message);
+      }
+      if (waiting.length === 0) parked.delete(path);
     }
+    if (parked.size === 0) this.#parked = undefined;
   }
 
   /** Stops reading, sends the remaining output, and closes the socket. */
@@ -478,7 +499,7 @@ export class GrpcConnection
   #endCalls(): void {
     this.#http2.close();
     this.#gzipQueue?.clear();
-    this.#parked = [];
+    this.#parked = undefined;
     this.#waitingForGrant = [];
     this.#newCalls = [];
   }
@@ -530,7 +551,7 @@ export class GrpcConnection
 
   #sweepStall(now: number): void {
     const progress = this.#http2.dataFramesSent;
-    if (progress !== this.#progress || !this.isCongested) {
+    if (progress !== this.#progress || !this.#isFull) {
       this.#progress = progress;
       this.#progressAt = now;
     } else if (now - this.#progressAt >= this.#host.limits.connectionStallMs) {

@@ -68,8 +68,8 @@ export interface MessageStream {
   /** The same for a large message in many parts, which are never joined. */
   sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean;
   /**
-   * Whether the client has too much unread data on the connection, over all its calls, so that no more should be
-   * generated. For handlers that send without a request; there is no event for its end.
+   * Whether the client has too much unread data on the connection, also from calls of this method, so that no more
+   * should be generated. For handlers that send without a request; there is no event for its end.
    */
   readonly isCongested: boolean;
   /** Sets the queue size in bytes at which `send` returns false; the port's default is the minimum. */

@@ -35,8 +35,8 @@ export interface GrpcLimits {
   /** From the end of a call until the stream of a client that keeps sending is reset. */
   readonly lateClientMs: number;
   /**
-   * Unread answers of one connection. Above it, no further requests of the connection are started (zero-window
-   * attacks).
+   * Unread answers of one connection. Above it, no further requests are started (zero-window attacks), except of
+   * methods that have at most a sixteenth of it unread.
    */
   readonly queuedBytesMax: number;
   /** Partial large messages of one connection: each is granted as a whole, one after the other. */

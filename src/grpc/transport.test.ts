@@ -524,6 +524,45 @@ test("zero windows: above the budget, requests wait and are not rejected", async
   assert.equal(calls, 100);
 });
 
+test("large answers of one method do not hold back other methods, up to their share of the budget", async (t) => {
+  const calls = { large: 0, small: 0 };
+  const counting = (name: keyof typeof calls, size: number): Handler => ({
+    kind: "unary",
+    handle: () => {
+      calls[name]++;
+      return new Uint8Array(size);
+    },
+  });
+  const streams: MessageStream[] = [];
+  const handlers: Record<string, Handler> = {
+    "/t.T/Large": counting("large", 500_000),
+    "/t.T/Small": counting("small", 30_000),
+    "/t.T/Events": { kind: "bidirectional", handle: (stream) => void streams.push(stream) },
+  };
+  const { port } = await grpcFixture(t, handlers, { options: withLimits({ queuedBytesMax: 1_600_000 }) });
+  const raw = await RawClient.connect(t, port);
+  raw.send(settings([SettingId.initialWindowSize, 0]), headers(1, pathOf("/t.T/Events")));
+  const ids = Array.from({ length: 20 }, (_, i) => i * 2 + 3);
+  for (const [i, id] of ids.entries()) {
+    raw.send(headers(id, pathOf(i < 10 ? "/t.T/Large" : "/t.T/Small")), data(id, frameMessage(new Uint8Array(1))));
+  }
+  raw.send(frame(FrameType.ping, 0, 0, new Uint8Array(8)));
+  await raw.until(() => raw.answers.some(({ kind }) => kind === "ping"));
+  assert.deepEqual(calls, { large: 4, small: 4 });
+  const [events] = streams as [MessageStream];
+  assert.equal(events.isCongested, false);
+  events.send(new Uint8Array(100_000));
+  assert.equal(events.isCongested, true);
+
+  raw.send(windowUpdate(0, 1 << 30), ...ids.slice(10).map((id) => windowUpdate(id, 1 << 20)));
+  for (const id of ids.slice(10)) assert.equal(await raw.status(id), "0");
+  assert.deepEqual(calls, { large: 4, small: 10 });
+  raw.send(settings([SettingId.initialWindowSize, 1 << 20]));
+  for (const id of ids.slice(0, 10)) assert.equal(await raw.status(id), "0");
+  assert.equal(events.isCongested, false);
+  raw.send(rstStream(1));
+});
+
 // ---- Attacks on handlers, and pings.
 
 test("rapid reset: handlers of reset streams count towards the limit", async (t) => {

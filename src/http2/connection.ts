@@ -200,6 +200,10 @@ export class Http2Connection<User> {
   get queuedBytes(): number {
     return this.#sender.queuedBytes;
   }
+  /** The same for the streams of one group. */
+  queuedBytesOf(group: string): number {
+    return this.#sender.queuedBytesOf(group);
+  }
   /** Whether a stream has queued output. */
   get hasQueue(): boolean {
     return this.#sender.hasRing;

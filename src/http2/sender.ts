@@ -9,7 +9,7 @@
  *   output.
  * - A stream sends its headers, its data in order, and its trailers; nothing after them.
  * - The buffer exceeds its limit by at most one frame or answer, plus control frames, which the connection limits.
- * - `queuedBytes` is the sum over all streams.
+ * - `queuedBytes` is the sum over all streams, and over all groups.
  */
 import { invariant } from "../base/errors.js";
 import {
@@ -59,6 +59,8 @@ export class Sender<User> {
   #window = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
   #queuedBytes = 0;
+  /** Undefined while nothing is queued, so that idle connections hold no map. */
+  #queuedByGroup: Map<string, number> | undefined;
   #dataFrames = 0;
   #fieldFrames = 0;
 
@@ -71,6 +73,10 @@ export class Sender<User> {
   /** Size of the data in the queues of all streams. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+  /** Size of the data in the queues of the streams of one group. */
+  queuedBytesOf(group: string): number {
+    return this.#queuedByGroup?.get(group) ?? 0;
   }
   /** Whether a stream is waiting for its turn. */
   get hasRing(): boolean {
@@ -195,8 +201,7 @@ export class Sender<User> {
     this.respond(stream, head);
     (stream.queuedChunks ??= []).push(prefix.slice());
     stream.queuedParts = body.parts()[Symbol.iterator]();
-    stream.queuedBytes += prefix.length + body.size;
-    this.#queuedBytes += prefix.length + body.size;
+    this.#countQueued(stream, prefix.length + body.size);
     this.#enterRing(stream);
     this.finish(stream, trailers);
   }
@@ -222,8 +227,7 @@ export class Sender<User> {
     const chunks = (stream.queuedChunks ??= []);
     if (prefix.length > 0) chunks.push(prefix.slice());
     if (body.length > 0) chunks.push(body);
-    stream.queuedBytes += size;
-    this.#queuedBytes += size;
+    this.#countQueued(stream, size);
     this.#enterRing(stream);
     if (stream.queuedBytes < Math.max(stream.queueMarkBytes, this.#limits.streamQueueMarkBytes)) return true;
     stream.awaitsDrain = true;
@@ -242,13 +246,19 @@ export class Sender<User> {
 
   /** Discards the queue of a stream. */
   drop(stream: Http2Stream<User>): void {
-    this.#queuedBytes -= stream.queuedBytes;
+    if (stream.queuedBytes > 0) this.#countQueued(stream, -stream.queuedBytes);
     stream.queuedHead = undefined;
     stream.queuedChunks = undefined;
     stream.queuedParts = undefined;
     stream.queuedFrom = 0;
-    stream.queuedBytes = 0;
     stream.queuedTrailers = undefined;
+  }
+
+  #countQueued(stream: Http2Stream<User>, change: number): void {
+    stream.queuedBytes += change;
+    this.#queuedBytes += change;
+    if (this.#queuedBytes === 0) this.#queuedByGroup = undefined;
+    else (this.#queuedByGroup ??= new Map()).set(stream.group, this.queuedBytesOf(stream.group) + change);
   }
 
   /** Whether a stream can write to the buffer immediately, apart from its window. */
@@ -376,8 +386,7 @@ export class Sender<User> {
       } else stream.queuedFrom = from + count;
     }
     if (used > 0) chunks.splice(0, used);
-    stream.queuedBytes -= size;
-    this.#queuedBytes -= size;
+    this.#countQueued(stream, -size);
     this.#spend(stream, size);
     this.#end = end;
   }

@@ -7,11 +7,13 @@ export interface BodyInParts {
   parts(): Iterable<Uint8Array>;
 }
 
-/** A request and its answer on a connection. Its user may change only `user` and `queueMarkBytes`. */
+/** A request and its answer on a connection. Its user may change only `user`, `group` and `queueMarkBytes`. */
 export class Http2Stream<User> {
   readonly id: number;
   /** Data of the connection's user. */
   user: User | undefined = undefined;
+  /** The queues of streams with the same group are counted together. It must be set before anything is sent. */
+  group = "";
 
   /** Whether the client, or this side, has sent its last frame. */
   remoteEnded = false;

@@ -471,7 +471,9 @@ export class GrpcConnection
     this.#writing = false;
     if (!this.#closed) this.#host.buffers.give(this.#written);
     this.#written = NO_BYTES;
-    this.flush();
+    // A write that the kernel accepts at once finishes in the same turn, so a fast reader could keep the event loop busy.
+    if (this.#http2.hasQueue && this.mustPause()) this.flushSoon();
+    else this.flush();
   }
 
   /** Starts waiting requests one by one, because each may fill the queue again. */

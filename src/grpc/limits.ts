@@ -44,8 +44,8 @@ export interface GrpcLimits {
   /** Large metadata of all connections together. Above it, calls are rejected with a code that clients retry. */
   readonly fieldBytesMax: number;
   /**
-   * Time for reading input in one turn of the event loop, over all connections, before other work such as heartbeats
-   * runs.
+   * Time for reading input and sending queued answers in one turn of the event loop, over all connections, before other
+   * work such as heartbeats runs.
    */
   readonly turnMs: number;
   /** Written buffers up to this size are reused, by any connection. */

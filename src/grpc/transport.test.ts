@@ -563,6 +563,33 @@ test("large answers of one method do not hold back other methods, up to their sh
   raw.send(rstStream(1));
 });
 
+test("other work runs while a large answer is sent to a fast reader", async (t) => {
+  const part = new Uint8Array(GRPC_LIMITS.http2.outputMarkBytes);
+  const partCount = 16;
+  let partsInTurn = 0;
+  let partsInTurnMax = 0;
+  function* slowParts(): Generator<Uint8Array> {
+    for (let i = 0; i < partCount; i++) {
+      if (partsInTurn++ === 0) setImmediate(() => (partsInTurn = 0));
+      partsInTurnMax = Math.max(partsInTurnMax, partsInTurn);
+      clock.advance(GRPC_LIMITS.turnMs);
+      yield part;
+    }
+  }
+  const large: Handler = {
+    kind: "unary",
+    handle: (_request, call) => {
+      call.answerInParts({ size: partCount * part.length, parts: slowParts });
+      return undefined;
+    },
+  };
+  const { raw, clock } = await timed(t, { "/t.T/Echo": large });
+  raw.send(settings([SettingId.initialWindowSize, 1 << 30]), windowUpdate(0, 1 << 30));
+  raw.send(headers(1), data(1, frameMessage(new Uint8Array(1))));
+  assert.equal(await raw.status(1), "0");
+  assert.ok(partsInTurnMax <= 3, `${partsInTurnMax} parts in one turn`);
+});
+
 // ---- Attacks on handlers, and pings.
 
 test("rapid reset: handlers of reset streams count towards the limit", async (t) => {

@@ -127,6 +127,7 @@ export class Situations {
         );
         return;
       case "saved snapshot":
+      case "saved snapshot to disk":
         doing.takesSnapshot = false;
         this.#onTrigger(triggerAtSnapshot(machine, doing, Number(fields?.["snapshot-index"])), machine);
         return;

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EntryType, makeMessage, MessageType } from "../../src/proto/raft.js";
+import { SERVERS } from "../../src/versions/index.js";
 import { Counts } from "./counts.js";
 import type { ClusterEnvironment } from "./cluster.js";
 import type { EntryMark } from "./durable-log.js";
@@ -98,6 +99,11 @@ test("a crash during a snapshot is counted and one after it is not; the nemesis 
   situations.onCrashing(machine, false);
   assert.equal(counts.get(taken), 1);
   assert.deepEqual(triggers, ["snapshot begun", "snapshot taken", "snapshot begun"]);
+  for (const { release, snapshotSavedMessage } of Object.values(SERVERS)) {
+    situations.onLogLine(machine, "triggering snapshot", undefined);
+    situations.onLogLine(machine, snapshotSavedMessage, undefined);
+    assert.equal(triggers.at(-1), "snapshot taken", release);
+  }
 });
 
 test("a large campaign must reach every situation, a small one none", () => {

@@ -434,6 +434,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       data: snapshotData,
       log,
       snapshotCount: () => options.snapshotCount ?? own.behaviour.snapshotCount,
+      savedMessage: () => own.behaviour.snapshotSavedMessage,
       mayCompact: () => !exchange.isSending,
       onRequestedAgain: () => maybeSnapshot(),
     },

@@ -137,6 +137,17 @@ test("a snapshot is written when the version rises and when it falls, but not fo
   assert.deepEqual(counts, [0, 1, 2, 3]);
 });
 
+test("a snapshot is logged with the message of the member's version", async () => {
+  const messages = { "3.5": "saved snapshot", "3.6": "saved snapshot to disk", "3.7": "saved snapshot to disk" };
+  for (const emulate of ETCD_VERSIONS) {
+    const running = await start(new SimDisk(), { emulate, snapshotCount: 2 });
+    await putKeys(running, 3);
+    await stopMember(running);
+    const saved = running.log.messages("info").find((message) => message.startsWith("saved snapshot"));
+    assert.equal(saved, messages[emulate], emulate);
+  }
+});
+
 test("a downgrade of a member without --emulate completes without a restart, and lasts", async () => {
   const disk = await directoryOf("3.7");
   const running = await start(disk);

@@ -17,6 +17,8 @@ export interface ServerBehaviour {
   readonly release: string;
   /** Default of `--snapshot-count`. */
   readonly snapshotCount: number;
+  /** The message in the log when the member has written a snapshot of its state. */
+  readonly snapshotSavedMessage: string;
   /** Whether `/version` has the field `storage`. */
   readonly reportsStorageVersion: boolean;
   /** Whether the answer to Downgrade has the cluster version as `3.6`, not as `3.6.0`. */
@@ -36,6 +38,7 @@ export interface ServerBehaviour {
 const V3_5: ServerBehaviour = {
   release: "3.5.30",
   snapshotCount: 100_000,
+  snapshotSavedMessage: "saved snapshot",
   reportsStorageVersion: false,
   shortensDowngradeVersion: false,
   rejectsNeedlessCancel: true,
@@ -48,6 +51,7 @@ const V3_5: ServerBehaviour = {
 const V3_6: ServerBehaviour = {
   release: "3.6.14",
   snapshotCount: 10_000,
+  snapshotSavedMessage: "saved snapshot to disk",
   reportsStorageVersion: true,
   shortensDowngradeVersion: true,
   rejectsNeedlessCancel: false,

@@ -25,6 +25,8 @@ export interface SnapshotterDependencies {
   readonly log: Log;
   /** Applied entries between two snapshots. */
   readonly snapshotCount: () => number;
+  /** What is logged when a snapshot is durable. */
+  readonly savedMessage: () => string;
   /**
    * Whether entries before a snapshot may be dropped from memory. False while a snapshot is being sent, because its receiver needs the entries after
    * it.
@@ -94,7 +96,7 @@ export class Snapshotter {
     const { term } = snapshot.metadata;
     await wal.saveSnapshot({ index, term, confState }); // ... then the record that makes it valid
     wal.releaseTo(index); // only now may older segments be deleted
-    log.info("saved snapshot", { "snapshot-index": index });
+    log.info(this.#dependencies.savedMessage(), { "snapshot-index": index });
     if (!this.#dependencies.mayCompact()) return;
     // Entries that slow followers may still need stay in memory.
     const compactTo = Math.max(1, index - this.#options.catchUpEntries);

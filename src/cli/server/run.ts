@@ -54,8 +54,24 @@ export async function runServer(commandLine: CommandLine): Promise<void> {
   try {
     await startServer(commandLine, reporter);
   } catch (error) {
+    if (wasRemoved(error)) endAfterFailure(reporter, error);
     reporter.failure("failed to start", error);
     process.exit(exitCodeOfFailedStart(error));
+  }
+}
+
+function endAfterFailure(reporter: Reporter, error: unknown): never {
+  reporter.failure(wasRemoved(error) ? "the member was removed" : "the member has failed", error);
+  process.exit(exitCodeOfFailure(error));
+}
+
+/** Closes the files first, as etcd does: only then is the commit index of the last entries in the log. */
+async function endAfterRemoval(starting: Promise<Walnut>, reporter: Reporter, removal: unknown): Promise<void> {
+  try {
+    const { member } = await starting; // a start that fails has closed them
+    await member.stop();
+  } finally {
+    endAfterFailure(reporter, removal);
   }
 }
 
@@ -74,13 +90,13 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
     name: settings.member.name,
     "data-dir": settings.member.dataDir,
   });
-  const end = (code: number, message: string, error: unknown): void => {
+  const end = (message: string, error: unknown): void => {
     reporter.failure(message, error);
-    process.exit(code);
+    process.exit(EXIT_BUG);
   };
   // After an uncaught exception the state is uncertain: exit at once, and recover from the disk at the next start.
-  process.on("uncaughtException", (error) => end(EXIT_BUG, "uncaught exception", error));
-  process.on("unhandledRejection", (reason) => end(EXIT_BUG, "unhandled rejection", reason));
+  process.on("uncaughtException", (error) => end("uncaught exception", error));
+  process.on("unhandledRejection", (reason) => end("unhandled rejection", reason));
 
   lowerRuntimeThreads();
   // Loaded after the flags are checked, so that an invalid one is reported at once.
@@ -90,7 +106,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   try {
     const { peerTls, ...found } = await withDiscoveredCluster(settings, given, log);
     const { dataDir, advertiseClientUrls, ...member } = found.member;
-    walnut = await Walnut.start({
+    const starting: Promise<Walnut> = Walnut.start({
       dataDir,
       advertiseClientUrls,
       member,
@@ -113,9 +129,12 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
       unsafeNoFsync: settings.unsafeNoFsync,
       stopServiceOnDefragmentation: settings.stopServiceOnDefragmentation,
       onBootProgress: (progress) => bar.show(progress),
-      onFailure: (error) =>
-        end(exitCodeOfFailure(error), wasRemoved(error) ? "the member was removed" : "the member has failed", error),
+      onFailure: (error) => {
+        if (wasRemoved(error)) void endAfterRemoval(starting, reporter, error);
+        else endAfterFailure(reporter, error);
+      },
     });
+    walnut = await starting;
   } finally {
     bar.close();
   }

@@ -356,6 +356,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       term: () => node.basicStatus().term,
       members: () => membership.members(),
       serverVersion: () => own.behaviour.release,
+      isVersionChosen: options.emulate !== undefined,
       clusterVersion: () => membership.clusterVersion,
       downgrade: () => membership.downgrade,
       propose: (version) => requests.proposeMembershipUpdate({ kind: "version", version }),

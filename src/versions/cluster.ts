@@ -6,6 +6,8 @@ export interface ClusterBehaviour {
   readonly chargesNestedTxns: boolean;
   /** Whether entries about members also have the form of a v2 request, the only one that 3.4 reads. */
   readonly writesV2Requests: boolean;
+  /** Whether a leader raises this version only with `--emulate`. Walnut cannot act as 3.4, so it would upgrade such a cluster by taking it over. */
+  readonly risesOnlyOnRequest: boolean;
   /** Whether `db` has the key `storageVersion`. */
   readonly storesStorageVersion: boolean;
   /** Whether a snapshot is taken when the cluster reaches this version. 3.7 ends when it replays a v2 request, which 3.5 writes at each start. */
@@ -23,6 +25,7 @@ export interface ClusterBehaviour {
 const V3_5: ClusterBehaviour = {
   chargesNestedTxns: false,
   writesV2Requests: false,
+  risesOnlyOnRequest: false,
   storesStorageVersion: false,
   snapshotsAtUpgrade: false,
   fallsAtDowngrade: false,
@@ -31,7 +34,7 @@ const V3_5: ClusterBehaviour = {
   startsWithoutSnapshotFile: false,
 };
 
-const V3_4: ClusterBehaviour = { ...V3_5, writesV2Requests: true };
+const V3_4: ClusterBehaviour = { ...V3_5, writesV2Requests: true, risesOnlyOnRequest: true };
 
 const V3_6: ClusterBehaviour = {
   ...V3_5,

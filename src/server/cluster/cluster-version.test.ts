@@ -3,7 +3,13 @@ import { test } from "node:test";
 import { SimClock, settle } from "../../../sim/index.js";
 import type { Downgrade } from "../../membership/downgrade.js";
 import { silentLog } from "../../platform/index.js";
-import { ClusterVersionMonitor, decideClusterVersion, isDowngraded, nextClusterVersion } from "./cluster-version.js";
+import {
+  ClusterVersionMonitor,
+  decideClusterVersion,
+  isDowngraded,
+  keepsClusterVersion,
+  nextClusterVersion,
+} from "./cluster-version.js";
 
 test("the cluster version is the lowest minor version, and undecided while a member does not answer", () => {
   assert.equal(decideClusterVersion(["3.5.30", "3.5.16"]), "3.5.0");
@@ -22,6 +28,13 @@ test("the cluster version starts with the lowest possible one, and rises to the 
   assert.equal(nextClusterVersion("3.0.0", "3.5.0", NONE, "3.5.30"), "3.5.0");
   assert.equal(nextClusterVersion("3.5.0", "3.5.0", NONE, "3.5.30"), undefined);
   assert.equal(nextClusterVersion("3.5.0", undefined, NONE, "3.5.30"), undefined);
+});
+
+test("a cluster of 3.4 keeps its version unless --emulate asks for another", () => {
+  const versions = [undefined, "3.0.0", "3.4.0", "3.5.0", "3.6.0"];
+  const kept = (isChosen: boolean): unknown[] => versions.filter((version) => keepsClusterVersion(version, isChosen));
+  assert.deepEqual(kept(false), ["3.4.0"]);
+  assert.deepEqual(kept(true), []);
 });
 
 test("the version of a newer cluster falls by one minor version at a time, down to this server's version", () => {
@@ -71,6 +84,7 @@ test("a new leader proposes no version before it has applied the entries of earl
       term: () => 3,
       members: () => [{ id: 1n, name: "a", peerUrls: [], clientUrls: [], isLearner: false }],
       serverVersion: () => "3.6.14",
+      isVersionChosen: false,
       clusterVersion: () => proposed.at(-1),
       downgrade: () => NONE,
       propose: (version) => Promise.resolve(proposed.push(version)),

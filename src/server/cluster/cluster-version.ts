@@ -4,7 +4,7 @@
  *
  * The version rises at once, and falls by one minor version at a time, as etcd's members expect. It falls in a downgrade, and when the leader was
  * started with `--emulate` on the data directory of a newer version. An older version of another member is no reason: without `--emulate`, a member
- * reports one while it catches up.
+ * reports one while it catches up. A cluster of 3.4 rises only under a leader with `--emulate`, so that etcd 3.4 can take the directory back.
  *
  * A downgrade (`etcdctl downgrade enable`) is complete when no member is newer than its target. The leader then cancels it, so that the version may
  * rise again.
@@ -14,6 +14,7 @@ import type { Downgrade } from "../../membership/downgrade.js";
 import type { Member } from "../../membership/member.js";
 import {
   clusterBehaviour,
+  isDecidedVersion,
   isOlderVersion,
   minorVersion,
   previousVersion,
@@ -35,6 +36,8 @@ export interface ClusterVersionDependencies {
   readonly members: () => readonly Member[];
   /** This member's version, such as `3.5.30`. */
   readonly serverVersion: () => string;
+  /** Whether `--emulate` has chosen that version. */
+  readonly isVersionChosen: boolean;
   readonly clusterVersion: () => string | undefined;
   readonly downgrade: () => Downgrade;
   /** Proposes a version such as `3.5.0`; resolves when it is applied. */
@@ -91,6 +94,7 @@ export class ClusterVersionMonitor {
     for (;;) {
       // Asked again after each change, because members without --emulate follow the cluster version.
       const current = this.#d.clusterVersion();
+      if (keepsClusterVersion(current, this.#d.isVersionChosen)) return;
       const decided = decideClusterVersion(await this.#memberVersions());
       if (!this.#isLeader()) return;
       if (current !== this.#d.clusterVersion()) continue;
@@ -144,6 +148,11 @@ export function decideClusterVersion(versions: readonly (string | undefined)[]):
     if (lowest === undefined || isOlderVersion(version, lowest)) lowest = version;
   }
   return lowest === undefined ? undefined : `${minorVersion(lowest)}.0`;
+}
+
+/** Whether the leader leaves the cluster version unchanged, whichever versions the members have. */
+export function keepsClusterVersion(current: string | undefined, isVersionChosen: boolean): boolean {
+  return !isVersionChosen && isDecidedVersion(current) && clusterBehaviour(current).risesOnlyOnRequest;
 }
 
 /**

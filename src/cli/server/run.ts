@@ -19,6 +19,10 @@ import { Reporter } from "./reporter.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 import { warningsOfSettings, warningsOfVersion } from "./ignored-settings.js";
 
+const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
+/** In a container. The kernel drops the signals for which such a process has no handler, so they do not end it. */
+const IS_FIRST_PROCESS = process.pid === 1;
+
 /** Collects the flags from the command line and the environment, or all of them from a configuration file. */
 export async function gatherFlags(
   commandLine: GivenFlags,
@@ -50,6 +54,7 @@ export async function gatherFlags(
 export async function runServer(commandLine: CommandLine): Promise<void> {
   ignoreOutputFailures();
   ignoreStraySignals();
+  if (IS_FIRST_PROCESS) for (const signal of STOP_SIGNALS) process.once(signal, endBySignal); // until there is a member to stop
   const reporter = new Reporter();
   try {
     await startServer(commandLine, reporter);
@@ -176,15 +181,11 @@ function logWarningsOfNode(log: Log): void {
 function stopOnSignals(walnut: Walnut, log: ReturnType<typeof nodeLog>): void {
   const stop = (signal: NodeJS.Signals): void => {
     log.info("received signal; shutting down", { signal });
-    const endBySignal = (): void => {
-      process.removeAllListeners(signal);
-      process.kill(process.pid, signal);
-    };
     process.once(signal, endBySignal); // a second signal ends the process at once
     walnut.stop().then(
       () => {
         log.info("closed etcd server");
-        endBySignal();
+        endBySignal(signal);
       },
       (error: unknown) => {
         log.error("could not stop cleanly", { error: describeError(error) });
@@ -192,6 +193,11 @@ function stopOnSignals(walnut: Walnut, log: ReturnType<typeof nodeLog>): void {
       },
     );
   };
-  process.once("SIGTERM", stop);
-  process.once("SIGINT", stop);
+  for (const signal of STOP_SIGNALS) process.once(signal, stop).off(signal, endBySignal);
+}
+
+function endBySignal(signal: NodeJS.Signals): void {
+  if (IS_FIRST_PROCESS) process.exit(0); // as etcd does
+  process.removeAllListeners(signal);
+  process.kill(process.pid, signal);
 }

@@ -2,7 +2,7 @@
  * The two implementations of bcrypt: the native part of @node-rs/bcrypt, a package for each platform that hashes in the thread pool, and
  * bcryptjs, which is part of Walnut, takes more time, and blocks the event loop for up to 100 ms at a time.
  */
-import { createRequire } from "node:module";
+import { loadNativePackage } from "../platform/node/own-files.js";
 
 /** Both functions accept passwords of up to 72 bytes. */
 export interface Bcrypt {
@@ -24,10 +24,9 @@ const VARIANTS = ["", "-gnu", "-musl", "-msvc"];
 
 /** Returns the native implementation, or undefined if it is not installed. */
 export function nativeBcrypt(): Bcrypt | undefined {
-  const require = createRequire(import.meta.url);
   for (const variant of VARIANTS) {
     try {
-      const native = require(`@node-rs/bcrypt-${process.platform}-${process.arch}${variant}`) as NativeBcrypt;
+      const native = loadNativePackage(`@node-rs/bcrypt-${process.platform}-${process.arch}${variant}`) as NativeBcrypt;
       if (native.BCRYPT_API_VERSION !== NATIVE_API_VERSION) continue;
       return {
         hash: (password, cost) => native.hash(password, cost, undefined, "2a", true),

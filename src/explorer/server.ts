@@ -3,10 +3,10 @@
  * result, so that a long read needs neither polling nor a state.
  */
 import { randomBytes } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { readOwnFile } from "../platform/node/own-files.js";
 import { monotonicNow } from "../platform/node/real-time.js";
 import { type Explorer, messageOf } from "./explorer.js";
 import { admit } from "./guard.js";
@@ -101,7 +101,7 @@ async function answer(
   const page = Object.hasOwn(FILES, path) ? FILES[path] : undefined;
   if (page !== undefined) {
     response.setHeader("content-type", page.type);
-    response.end(await readFile(join(PAGE_FOLDER, page.file)));
+    response.end(readOwnFile(join(PAGE_FOLDER, page.file)));
     return;
   }
   if (path === "api/forget") {

@@ -7,8 +7,8 @@
  */
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
-import { cachedDataVersionTag, setFlagsFromString } from "node:v8";
+import { dirname } from "node:path";
+import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import {
   cacheFolders,
@@ -19,6 +19,8 @@ import {
   writeCodeCache,
   writeCodeCacheLater,
 } from "./code-cache.js";
+import { moduleLoader, wrapped } from "./module-loader.js";
+import { roleOf, setFlagsOf } from "./role.js";
 
 /** Replaced by `scripts/bundle.mjs`: changes with any file of the bundle. */
 declare const WALNUT_BUILD: string;
@@ -26,46 +28,25 @@ declare const WALNUT_BUILD: string;
 /** By then a server has used the code of its start. */
 const KEEP_AFTER_MS = 3_000;
 
-/**
- * A server's heap is small, and its buffers count towards the limit of the heap: under load V8 would collect all of it several times a second. This
- * is the largest growth that V8 chooses by itself. It is not on the command line, where a flag that a later Node lacks would prevent the start.
- */
-const HEAP_GROWTH = "--heap-growing-percent=300";
-
 interface LoadedFile {
   readonly script: Script;
   readonly stamp: string;
 }
 
-type Wrapper = (
-  exports: object,
-  require: (name: string) => unknown,
-  module: { exports: object },
-  ...paths: string[]
-) => void;
-
 const nodeRequire = createRequire(import.meta.url);
 const folder = dirname(nodeRequire.resolve("./main.cjs"));
 const folders = cacheFolders(folder);
-// A server and the other commands use different parts of the same files.
-const name = (process.argv[2] ?? "-").startsWith("-") ? "server" : "commands";
-// Before any code is loaded: compiled code is valid only for the flags that it was made with.
-if (name === "server") setFlagsFromString(HEAP_GROWTH);
+const name = roleOf(process.argv.slice(2));
+setFlagsOf(name);
 const key = cacheKey(WALNUT_BUILD, cachedDataVersionTag());
 let compiled = readCodeCache(folders, name, key);
 const loaded = new Map<string, LoadedFile>();
-const modules = new Map<string, { exports: object }>();
 let isComplete = true;
 
-function load(file: string): unknown {
-  const known = modules.get(file);
-  if (known !== undefined) return known.exports;
-  const module = { exports: {} };
-  modules.set(file, module);
-  const path = join(folder, file);
+function compile(file: string, path: string): Script {
   const { source, stamp } = read(path);
   const { data: cachedData } = usable(compiled.get(file), stamp);
-  const script = new Script(`(function (exports, require, module, __filename, __dirname) {${source}\n})`, {
+  const script = new Script(wrapped(source), {
     filename: path,
     ...(cachedData === undefined ? {} : { cachedData }),
   });
@@ -74,13 +55,7 @@ function load(file: string): unknown {
     compiled.delete(file);
   }
   loaded.set(file, { script, stamp });
-  const run = script.runInThisContext() as Wrapper;
-  run.call(module.exports, module.exports, requireFrom, module, path, folder);
-  return module.exports;
-}
-
-function requireFrom(name: string): unknown {
-  return name.startsWith("./") && name.endsWith(".cjs") ? load(name.slice(2)) : nodeRequire(name);
+  return script;
 }
 
 function usable(file: CompiledFile | undefined, stamp: string): Partial<CompiledFile> {
@@ -125,4 +100,4 @@ if (folders.length > 0) {
   process.once("exit", keep);
   setTimeout(() => void keepLater(), KEEP_AFTER_MS).unref();
 }
-load("main.cjs");
+moduleLoader(folder, compile, nodeRequire)("main.cjs");

@@ -2,8 +2,8 @@
  * Calls system functions that Node does not offer, in the C library that Node itself uses. The calls go through the native part of koffi,
  * which is a package for each platform. It is loaded on first use; koffi's own package would compile where it finds no native part.
  */
-import { createRequire } from "node:module";
 import { getSystemErrorName } from "node:util";
+import { loadNativePackage } from "./own-files.js";
 
 /** Called with the types that its declaration names; `async` runs it in the thread pool. */
 export interface NativeFunction {
@@ -39,7 +39,7 @@ let loaded: CLibrary | undefined;
 /** @throws the loader's error when the native part is missing or has another version */
 export function cLibrary(): CLibrary {
   if (loaded !== undefined) return loaded;
-  const koffi = createRequire(import.meta.url)(KOFFI_PACKAGE) as Koffi;
+  const koffi = loadNativePackage(KOFFI_PACKAGE) as Koffi;
   if (koffi.version !== KOFFI_VERSION) throw new Error(`found version ${koffi.version}, expected ${KOFFI_VERSION}`);
   const library = koffi.load(null); // glibc or musl
   loaded = {

@@ -7,6 +7,7 @@
  */
 import { DiskError, diskErrorOf, type LockKind } from "../disk.js";
 import { type CLibrary, cLibrary, KOFFI_PACKAGE, KOFFI_VERSION } from "./libc.js";
+import { isSingleExecutable } from "./own-files.js";
 
 const F_OFD_SETLK = 37;
 const F_WRLCK = 1;
@@ -44,11 +45,13 @@ function lockCalls(path: string): LockCalls {
     declared ??= declareCalls(cLibrary());
     return declared;
   } catch (error) {
+    const advice = isSingleExecutable()
+      ? "set TMPDIR to a folder that is writable and not mounted with noexec"
+      : `run 'npm install ${KOFFI_PACKAGE}@${KOFFI_VERSION}' beside the program. A bundle does not contain it`;
     throw new DiskError(
       "DISK_IO",
       path,
-      `cannot lock ${path}: file locks need the package ${KOFFI_PACKAGE} ${KOFFI_VERSION}, which could not be loaded; ` +
-        `run 'npm install ${KOFFI_PACKAGE}@${KOFFI_VERSION}' beside the program. A bundle does not contain it`,
+      `cannot lock ${path}: file locks need the package ${KOFFI_PACKAGE} ${KOFFI_VERSION}, which could not be loaded; ${advice}`,
       { cause: error },
     );
   }

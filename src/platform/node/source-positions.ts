@@ -1,6 +1,6 @@
 /** Positions in the bundled command, in which many source files are one, as positions in the source. */
-import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { readOwnFile } from "./own-files.js";
 
 type Positions = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
@@ -18,7 +18,7 @@ export function positionInSource(path: string, file: string, line: string): stri
 
 function readPositions(folder: string): Positions {
   try {
-    return JSON.parse(readFileSync(join(folder, "positions.json"), "utf8")) as Positions;
+    return JSON.parse(readOwnFile(join(folder, "positions.json")).toString()) as Positions;
   } catch {
     return {}; // another bundle, which has no table
   }

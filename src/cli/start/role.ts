@@ -1,0 +1,21 @@
+/** A process is a server or runs a command. The two use different parts of the same files, and different flags of V8. */
+import { setFlagsFromString } from "node:v8";
+
+export const ROLES = ["server", "commands"] as const;
+export type Role = (typeof ROLES)[number];
+
+/**
+ * A server's heap is small, and its buffers count towards the limit of the heap: under load V8 would collect all of it several times a second. This
+ * is the largest growth that V8 chooses by itself. It is not on the command line, where a flag that a later Node lacks would prevent the start.
+ */
+const HEAP_GROWTH = "--heap-growing-percent=300";
+
+/** The role that these arguments most likely ask for. */
+export function roleOf([first = "-"]: readonly string[]): Role {
+  return first.startsWith("-") ? "server" : "commands";
+}
+
+/** Call before any code is loaded: compiled code is valid only for the flags that it was made with. */
+export function setFlagsOf(role: Role): void {
+  if (role === "server") setFlagsFromString(HEAP_GROWTH);
+}

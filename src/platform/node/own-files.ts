@@ -1,0 +1,32 @@
+/**
+ * What Walnut needs besides its code: packages with native code, the page of `walnut open`, the table of source positions. They are files beside the
+ * code, except in the single executable, whose launcher provides them (`packaging/executable/`).
+ */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+
+/** The files inside the single executable. */
+export interface EmbeddedFiles {
+  read(path: string): Buffer;
+  loadNative(packageName: string): unknown;
+}
+
+/** The property of the global object that holds them: the launcher is no part of the bundle, so the two share no module. */
+export const EMBEDDED_FILES = Symbol.for("walnut.embeddedFiles");
+
+const embedded = (): EmbeddedFiles | undefined => Reflect.get(globalThis, EMBEDDED_FILES) as EmbeddedFiles | undefined;
+
+/** Whether this process is the single executable, to which npm cannot add a package. */
+export function isSingleExecutable(): boolean {
+  return embedded() !== undefined;
+}
+
+/** Reads a file of the bundle. */
+export function readOwnFile(path: string): Buffer {
+  return embedded()?.read(path) ?? readFileSync(path);
+}
+
+/** @throws the loader's error when the package is missing or cannot be loaded */
+export function loadNativePackage(name: string): unknown {
+  return embedded()?.loadNative(name) ?? createRequire(import.meta.url)(name);
+}

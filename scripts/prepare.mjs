@@ -21,7 +21,10 @@ if (isClone) {
   run(process.execPath, "scripts/bundle.mjs");
 } else {
   const isInstalling = ["ci", "install"].includes(process.env.npm_command ?? "");
-  const all = ["--workspaces", "--include-workspace-root", "--ignore-scripts", "--no-save", "--no-audit", "--no-fund"];
-  if (isInstalling) run("npm", "install", ...all);
+  const quiet = ["--ignore-scripts", "--no-audit", "--no-fund"];
+  if (isInstalling) {
+    run("npm", "install", "--workspaces", "--include-workspace-root", "--no-save", ...quiet);
+    run("npm", "ci", "--prefix", "tools/runtime", "--no-bin-links", ...quiet);
+  }
   run("npm", "run", "build");
 }

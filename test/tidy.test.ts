@@ -15,7 +15,7 @@ interface Source {
   readonly lines: readonly string[];
 }
 
-const FOLDERS = ["src", "sim", "test", "bench", "scripts"];
+const FOLDERS = ["src", "sim", "test", "bench", "packaging", "scripts"];
 const sources: readonly Source[] = FOLDERS.flatMap((folder) =>
   readdirSync(join(PROJECT, folder), { recursive: true, encoding: "utf8" })
     .map((name) => `${folder}/${name}`)

@@ -1,0 +1,73 @@
+/** Makes the Debian package, from the executable and the files in `files/`. */
+import { readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { installExecutable } from "../executable/build.js";
+import { licenses } from "../licenses.js";
+import { type Build, PACKAGES, PROJECT, VERSION } from "../release.js";
+import { tool } from "../tool.js";
+import { gzip, GZIP_LEVEL, hashOf, PROGRAM_MODE, Tree } from "../tree.js";
+import { commandsPage, serverPage } from "./manual.js";
+
+const MAINTAINER = "Walnut maintainers <maintainers@walnut.example>";
+const SETTINGS = "etc/default/walnut";
+const UNITS = "lib/systemd/system";
+const COMPLETIONS = {
+  bash: "usr/share/bash-completion/completions/walnut",
+  zsh: "usr/share/zsh/vendor-completions/_walnut",
+  fish: "usr/share/fish/vendor_completions.d/walnut.fish",
+};
+/** What Debian's policy asks for documents. */
+const DOCUMENT_GZIP_LEVEL = 9;
+
+const source = (name: string): string => join(PROJECT, "packaging/debian/files", name);
+
+/** Writes `PACKAGES.debian`. */
+export function buildDebianPackage({ scratch, epoch }: Build): void {
+  const tree = new Tree(join(scratch, "debian"));
+  installExecutable(tree, "usr/bin");
+  // With etcd's name, so that drop-ins, dependent units and `systemctl disable` carry over in both directions.
+  tree.copy(`${UNITS}/etcd.service`, source("etcd.service"));
+  tree.link(`${UNITS}/walnut.service`, "etcd.service");
+  tree.copy(SETTINGS, source("default"));
+  tree.copy("usr/share/lintian/overrides/walnut", source("lintian-overrides"));
+  for (const [shell, name] of Object.entries(COMPLETIONS))
+    tree.write(name, tool(PACKAGES.executable, ["completion", shell]));
+  addDocuments(tree, new Date(epoch * 1000));
+  addControlFiles(tree);
+  const compression = ["-Zgzip", `-z${GZIP_LEVEL}`];
+  // dpkg-deb only lowers times to the epoch, and the clock of a machine may be behind it.
+  tool("find", [tree.root, "-exec", "touch", "--no-dereference", `--date=@${epoch}`, "{}", "+"]);
+  tool("dpkg-deb", ["--root-owner-group", ...compression, "--build", tree.root, PACKAGES.debian], {
+    env: { SOURCE_DATE_EPOCH: String(epoch) },
+  });
+}
+
+function addDocuments(tree: Tree, date: Date): void {
+  const signature = `${MAINTAINER}  ${date.toUTCString().replace("GMT", "+0000")}`;
+  const compressed = {
+    "man/man1/walnut.1": commandsPage(date),
+    "man/man8/walnut.8": serverPage(date),
+    "doc/walnut/changelog": `walnut (${VERSION}) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- ${signature}\n`,
+    "doc/walnut/NEWS": readFileSync(join(PROJECT, "CHANGELOG.md")),
+    "doc/walnut/LICENSES.txt": licenses(),
+  };
+  for (const [name, content] of Object.entries(compressed)) {
+    tree.write(`usr/share/${name}`, content);
+    gzip(join(tree.root, "usr/share", name), DOCUMENT_GZIP_LEVEL);
+  }
+  tree.link("usr/share/man/man1/etcd.1.gz", "../man8/walnut.8.gz");
+  tree.copy("usr/share/doc/walnut/copyright", source("copyright"));
+}
+
+function addControlFiles(tree: Tree): void {
+  const files = tree.files();
+  const kibibytes = files.reduce((sum, name) => sum + Math.ceil(statSync(join(tree.root, name)).size / 1024), 0);
+  const fields = `Version: ${VERSION}\nMaintainer: ${MAINTAINER}\nInstalled-Size: ${kibibytes}\n`;
+  tree.write("DEBIAN/control", readFileSync(source("control"), "utf8") + fields);
+  tree.write("DEBIAN/conffiles", `/${SETTINGS}\n`);
+  const sums = files
+    .filter((name) => name !== SETTINGS)
+    .map((name) => `${hashOf(join(tree.root, name), "md5")}  ${name}\n`);
+  tree.write("DEBIAN/md5sums", sums.join(""));
+  for (const name of ["postinst", "prerm", "postrm"]) tree.copy(`DEBIAN/${name}`, source(name), PROGRAM_MODE);
+}

@@ -1,0 +1,24 @@
+/** The names of the files inside the executable. Those of the bundle keep their names. */
+import type { Role } from "../../src/cli/start/role.js";
+
+/** A package with native code. */
+export interface NativePackage {
+  readonly name: string;
+  readonly project: string;
+  /** The library's path in the package. */
+  readonly file: string;
+}
+
+export const NATIVE_PACKAGES: readonly NativePackage[] = [
+  { name: "@koromix/koffi-linux-x64", project: "koffi", file: "linux_x64/koffi.node" },
+  { name: "@node-rs/bcrypt-linux-x64-gnu", project: "bcrypt", file: "bcrypt.linux-x64-gnu.node" },
+];
+
+/** JSON: the file name of each package's library, which has its version. It is the name of an asset, too. */
+export const NATIVE_INDEX = "native.json";
+
+/** Where the .deb and the image have those files. A fixed path that only root can write to, wherever the executable is. */
+export const NATIVE_FOLDER = "/usr/lib/walnut";
+
+/** The name of a file's compiled code. */
+export const compiledName = (role: Role, file: string): string => `compiled/${role}/${file}`;

@@ -1,0 +1,87 @@
+/** Makes the executable: Node with the bundle inside, as a single executable application (docs/decisions/packages.md). */
+import { chmodSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { rolldown } from "rolldown";
+import { ROLES } from "../../src/cli/start/role.js";
+import { licenses } from "../licenses.js";
+import { type Build, BUNDLE, manifestIn, NODE, PACKAGES, PROJECT, RUNTIME } from "../release.js";
+import { PackagingError, tool } from "../tool.js";
+import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
+import { NATIVE_FOLDER, NATIVE_INDEX, NATIVE_PACKAGES } from "./assets.js";
+
+/** The text in Node's binary that tells it to look for an application. */
+const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
+/** Without it V8's compiled code differs from run to run. It does not count as another flag when the code is loaded. */
+const FIXED_SEED = "--random-seed=1";
+
+/** Writes `PACKAGES.executable`. */
+export async function buildExecutable({ scratch }: Build): Promise<void> {
+  const assets = new Tree(join(scratch, "assets"));
+  const flags = serverFlags();
+  const code = readdirSync(BUNDLE).filter((file) => file.endsWith(".cjs") && file !== "walnut.cjs");
+  const page = readdirSync(join(BUNDLE, "page")).map((file) => `page/${file}`);
+  for (const file of [...code, ...page, "positions.json"]) assets.copy(file, join(BUNDLE, file));
+  const libraries = nativeLibraries();
+  for (const { file, source } of libraries) assets.copy(file, source);
+  assets.write(NATIVE_INDEX, JSON.stringify(Object.fromEntries(libraries.map(({ name, file }) => [name, file]))));
+  for (const role of ROLES)
+    tool(NODE, [...flags, FIXED_SEED, join(import.meta.dirname, "compile.js"), role, assets.root, ...code.sort()]);
+  const application = await makeApplication(assets, flags);
+
+  // Before the application is added: strip would damage the result.
+  tool("strip", ["--remove-section=.comment", "-o", PACKAGES.executable, NODE]);
+  const postject = join(RUNTIME, "postject/dist/cli.js");
+  tool(NODE, [postject, PACKAGES.executable, "NODE_SEA_BLOB", application, "--sentinel-fuse", FUSE]);
+  chmodSync(PACKAGES.executable, PROGRAM_MODE);
+}
+
+/** Writes `PACKAGES.packedExecutable`: the executable as `walnut`, and its licenses. */
+export function packExecutable({ scratch, epoch }: Build): void {
+  const tree = new Tree(join(scratch, "packed"));
+  tree.copy("walnut", PACKAGES.executable, PROGRAM_MODE);
+  tree.write("LICENSES.txt", licenses());
+  const archive = PACKAGES.packedExecutable.replace(/\.gz$/, "");
+  tree.archive(archive, epoch);
+  gzip(archive);
+}
+
+/** Adds the executable to the files of a system, as `walnut` in the folder `bin`, with its native libraries. */
+export function installExecutable(tree: Tree, bin: string): void {
+  tree.copy(`${bin}/walnut`, PACKAGES.executable, PROGRAM_MODE);
+  tree.link(`${bin}/etcd`, "walnut");
+  for (const { file, source } of nativeLibraries()) tree.copy(`${NATIVE_FOLDER}/${file}`, source);
+}
+
+function nativeLibraries(): { readonly name: string; readonly file: string; readonly source: string }[] {
+  return NATIVE_PACKAGES.map(({ name, project, file }) => {
+    const folder = join(PROJECT, "node_modules", name);
+    if (!existsSync(folder)) throw new PackagingError(`${name} is missing: run 'npm ci', with optional dependencies`);
+    return { name, file: `${project}-${manifestIn(folder).version}.node`, source: join(folder, file) };
+  });
+}
+
+/** Node's flags for a server, from the first lines of the bundled command. An executable has one set of flags, so commands get them too. */
+function serverFlags(): string[] {
+  const path = join(BUNDLE, "walnut.cjs");
+  const flags = /^\/\/.* exec node (.+) "\$0" "\$@"$/m.exec(readFileSync(path, "utf8"))?.[1];
+  if (flags === undefined) throw new PackagingError(`the first lines of ${path} do not contain Node's flags`);
+  return flags.split(" ");
+}
+
+/** Returns the path of the launcher and the assets in Node's format. Their paths are relative, because Node stores them. */
+async function makeApplication(assets: Tree, execArgv: readonly string[]): Promise<string> {
+  const names = assets.files();
+  const launcher = await rolldown({ input: join(import.meta.dirname, "launcher.js"), platform: "node", cwd: PROJECT });
+  const { output } = await launcher.generate({ format: "cjs", strict: true, comments: false });
+  assets.write("launcher.cjs", output[0].code);
+  const settings = {
+    main: "launcher.cjs",
+    output: "application.blob",
+    disableExperimentalSEAWarning: true,
+    execArgv,
+    assets: Object.fromEntries(names.map((name) => [name, name])),
+  };
+  assets.write("settings.json", JSON.stringify(settings));
+  tool(NODE, ["--experimental-sea-config", "settings.json"], { cwd: assets.root });
+  return join(assets.root, settings.output);
+}

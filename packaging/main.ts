@@ -1,0 +1,59 @@
+/**
+ * `npm run package`: makes the npm tarball, the executable, the .deb and the image in `dist/release`, from the built bundle (docs/packages.md).
+ * It uses no network. Nothing in a package depends on the time, the user or the folder of the build.
+ */
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join, relative } from "node:path";
+import { buildDebianPackage } from "./debian/build.js";
+import { buildExecutable, packExecutable } from "./executable/build.js";
+import { buildImage } from "./image/build.js";
+import { type Build, NODE, PACKAGES, PROJECT, RELEASE } from "./release.js";
+import { PackagingError, tool } from "./tool.js";
+import { hashOf } from "./tree.js";
+
+async function buildAll(build: Build): Promise<void> {
+  rmSync(RELEASE, { recursive: true, force: true });
+  mkdirSync(RELEASE);
+  const offline = ["--offline", "--no-update-notifier"];
+  tool("npm", ["pack", "--ignore-scripts", ...offline, "--pack-destination", RELEASE], { cwd: PROJECT });
+  await buildExecutable(build);
+  packExecutable(build);
+  buildDebianPackage(build);
+  buildImage(build);
+  const files = Object.values(PACKAGES).filter((path) => statSync(path).isFile());
+  writeFileSync(join(RELEASE, "SHA256SUMS"), files.map((path) => `${hashOf(path)}  ${basename(path)}\n`).join(""));
+  for (const path of files)
+    console.log(`${(statSync(path).size / 1e6).toFixed(1).padStart(6)} MB  ${relative(PROJECT, path)}`);
+}
+
+function checkMachine(): void {
+  if (process.platform !== "linux" || process.arch !== "x64")
+    throw new PackagingError(
+      `the packages are built on Linux x64, not ${process.platform} ${process.arch}; 'npm pack' makes the npm tarball anywhere`,
+    );
+  if (!existsSync(NODE)) throw new PackagingError(`${relative(PROJECT, NODE)} is missing: run 'npm ci'`);
+}
+
+/** `SOURCE_DATE_EPOCH`, or the time of the last commit. */
+function sourceEpoch(): number {
+  const given = process.env["SOURCE_DATE_EPOCH"];
+  if (given === undefined && existsSync(join(PROJECT, ".git")))
+    return Number(tool("git", ["log", "-1", "--no-show-signature", "--format=%ct"], { cwd: PROJECT }));
+  if (given !== undefined && /^\d+$/.test(given)) return Number(given);
+  const found = given === undefined ? "this is no git checkout" : `found "${given}"`;
+  throw new PackagingError(`set SOURCE_DATE_EPOCH to the time of the sources, in seconds since 1970: ${found}`);
+}
+
+process.umask(0o022);
+const scratch = mkdtempSync(join(tmpdir(), "walnut-package-"));
+try {
+  checkMachine();
+  await buildAll({ scratch, epoch: sourceEpoch() });
+} catch (error) {
+  if (!(error instanceof PackagingError)) throw error;
+  console.error(`package: ${error.message}`);
+  process.exitCode = 1;
+} finally {
+  rmSync(scratch, { recursive: true, force: true });
+}

@@ -19,6 +19,15 @@ export interface StartFigures {
   readonly versionCpuMs: number;
 }
 
+/** The rows of a table of these figures. */
+export const START_LABELS: readonly (readonly [label: string, figure: keyof StartFigures])[] = [
+  ["start until `/health` answers, CPU ms", "startCpuMs"],
+  ["start until `/health` answers, ms", "startMs"],
+  ["restart after SIGKILL with 100 keys until `/health` answers, ms", "restartMs"],
+  ["resident memory of an idle member, MB", "idleMegabytes"],
+  ["`walnut version`, `etcdctl version`, CPU ms", "versionCpuMs"],
+];
+
 /** The command that prints a client's version. */
 export const versionCommands = (): ReadonlyMap<ServerBinary["family"], readonly string[]> =>
   new Map([

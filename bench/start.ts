@@ -12,21 +12,13 @@ import { parseArgs } from "node:util";
 import { PROJECT, reference, walnut } from "../test/support/binaries.js";
 import { describeMachine, readable, spread } from "./figures.js";
 import { placeReport } from "./report.js";
-import { cpuMsOf, measureStart, type StartFigures, versionCommands } from "./start-figures.js";
+import { cpuMsOf, measureStart, START_LABELS, type StartFigures, versionCommands } from "./start-figures.js";
 
 const PAGE = join(PROJECT, "docs/performance.md");
 const MARKS = {
   begin: "<!-- start: what follows is written by `npm run bench:start -- --write` -->",
   end: "<!-- start: end -->",
 };
-
-const LABELS: readonly (readonly [label: string, figure: keyof StartFigures])[] = [
-  ["start until `/health` answers, CPU ms", "startCpuMs"],
-  ["start until `/health` answers, ms", "startMs"],
-  ["restart after SIGKILL with 100 keys until `/health` answers, ms", "restartMs"],
-  ["resident memory of an idle member, MB", "idleMegabytes"],
-  ["`walnut version`, `etcdctl version`, CPU ms", "versionCpuMs"],
-];
 
 const { values } = parseArgs({
   options: { rounds: { type: "string", default: "9" }, write: { type: "boolean", default: false } },
@@ -49,7 +41,7 @@ const lines = [
   "",
   `| lower is better | ${subjects.map(({ binary }) => binary.name).join(" | ")} |`,
   `| --- | ${subjects.map(() => "---").join(" | ")} |`,
-  ...LABELS.map(([label, figure]) => {
+  ...START_LABELS.map(([label, figure]) => {
     const medians = subjects.map(({ figures }) => readable(medianOf(figures.map((each) => each[figure]))));
     return `| ${label} | ${medians.join(" | ")} |`;
   }),

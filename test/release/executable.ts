@@ -1,0 +1,153 @@
+/** The executable, alone on a machine that has the C and C++ libraries, but no Node. */
+import assert from "node:assert/strict";
+import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import test from "node:test";
+import { PACKAGES } from "../../packaging/release.js";
+import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
+import { reference } from "../support/binaries.js";
+import { host, Root, type Start } from "./root.js";
+
+const WALNUT = "/alone/walnut";
+const AS_USER: Start = { user: [1234, 1234], cwd: "/data" };
+const READY = "ready to serve client requests";
+const LIBRT = "/lib/x86_64-linux-gnu/librt.so.1";
+const PACKED_BYTES_MAX = 60e6;
+
+/** Each command for files, and what it must print, on the directory of a stopped member. `recover` writes `old.db`. */
+const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
+  ["wal verify default.etcd", /entries/],
+  ["wal dump default.etcd", /greeting/],
+  ["wal repair default.etcd", /nothing/i],
+  ["db check default.etcd", /: consistent$/m],
+  ["db stats default.etcd", /key/],
+  ["doctor default.etcd", /Healthy/],
+  ["log default.etcd", /greeting/],
+  ["history default.etcd greeting", /hello/],
+  ["sizes default.etcd", /greeting/],
+  ["export default.etcd --format=yaml", /greeting/],
+  ["recover default.etcd --to=rev:2 -o old.db", /old\.db/],
+  ["undo default.etcd --revision=3", /greeting/],
+  ["diff backup.db default.etcd", /No key differs/],
+  ["archive verify archive", /snapshot/],
+  ["snapshot status old.db", /^[0-9a-f]+, 2,/],
+  ["snapshot restore backup.db --data-dir=restored.etcd", /^/],
+  ["hashkv restored.etcd/member/snap/db", /^\d+, 3,/],
+  ["check v2store --data-dir=default.etcd", /No custom content/],
+  ["defrag --data-dir=default.etcd", /^/],
+  ["migrate --data-dir=default.etcd --target-version=3.5", /^/],
+];
+/** These have tests of their own below. */
+const OTHERS = ["archive run", "archive fetch", "open"];
+
+function bareMachine(): Root {
+  const root = new Root();
+  root.addProgram(PACKAGES.executable, WALNUT);
+  // Part of the C library, and linked by the native bcrypt.
+  root.write(LIBRT, readFileSync(LIBRT), 0o755);
+  for (const folder of ["/tmp", "/data"]) {
+    mkdirSync(root.path(folder));
+    chmodSync(root.path(folder), 0o1777);
+  }
+  root.mountSystem();
+  return root;
+}
+
+test("the packed executable is below 60 MB, and has the licenses", () => {
+  assert.ok(statSync(PACKAGES.packedExecutable).size < PACKED_BYTES_MAX);
+  const licenses = host("tar", "-xOzf", PACKAGES.packedExecutable, "--occurrence", "LICENSES.txt");
+  for (const name of ["walnut", "Node.js", "commander", "@koromix/koffi-linux-x64", "@node-rs/bcrypt-linux-x64-gnu"])
+    assert.match(licenses, new RegExp(`^${name} \\d`, "m"));
+});
+
+test("every command for files has a case here", () => {
+  const groups = Object.entries(OFFLINE_GROUPS).flatMap(([group, names]) => names.map((name) => `${group} ${name}`));
+  const tested = [...ON_FILES.map(([command]) => command), ...OTHERS];
+  const missing = [...groups, ...OFFLINE_SINGLE].filter(
+    (name) => !tested.some((each) => `${each} `.startsWith(`${name} `)),
+  );
+  assert.deepEqual(missing, []);
+});
+
+test("the executable on a machine without Node", async (t) => {
+  const root = bareMachine();
+  const walnut = async (command: string): Promise<string> => root.run([WALNUT, ...command.split(" ")], AS_USER);
+  const etcdctl = (...args: string[]): string => host(reference().etcdctl, "--command-timeout=60s", ...args);
+  const debugging = { ...AS_USER, env: { NODE_DEBUG: "walnut" } };
+  const server = root.start([WALNUT], debugging);
+  t.after(async () => server.stop("SIGKILL"));
+  await server.prints(READY);
+
+  await t.test("the server serves etcdctl and walnut, and logs positions in the source", async () => {
+    etcdctl("put", "greeting", "hello");
+    assert.equal(await walnut("get greeting"), "greeting\nhello\n");
+    etcdctl("put", "greeting", "goodbye");
+    assert.match(server.stderr, /"caller":"server\/run\.ts:\d+"/);
+  });
+
+  await t.test("V8 accepts the compiled code, of the server and of commands", async () => {
+    const command = root.start([WALNUT, "version"], debugging);
+    await command.ended;
+    for (const { stderr } of [server, command]) {
+      assert.match(stderr, /compiled code of main\.cjs: accepted/);
+      assert.doesNotMatch(stderr, /compiled code of .*: rejected/);
+    }
+  });
+
+  await t.test("the directory is locked, native code hashes passwords, and no temporary file is left", async () => {
+    const urls = ["--listen-client-urls=http://127.0.0.1:1379", "--advertise-client-urls=http://127.0.0.1:1379"];
+    const second = root.start([WALNUT, ...urls, "--listen-peer-urls=http://127.0.0.1:1380"], AS_USER);
+    assert.equal((await second.ended).code, 1);
+    assert.match(second.stderr, /DATA_DIR_LOCKED/);
+    etcdctl("user", "add", "ann:secret");
+    assert.match(readFileSync(`/proc/${server.pid}/maps`, "utf8"), /bcrypt-[\d.]+\.node/);
+    assert.deepEqual(readdirSync(root.path("/tmp")), []);
+  });
+
+  await t.test("archive run", async () => {
+    await walnut("snapshot save backup.db");
+    for (const program of ["/bin/sh", "/usr/bin/install"]) root.addProgram(program); // for its commands
+    const copy = "--archive-command=install -D %p remote/%f";
+    const archiver = root.start([WALNUT, "archive", "run", "default.etcd", "--to=archive", copy], AS_USER);
+    await archiver.prints("snapshot");
+    assert.equal((await archiver.stop()).code, 0, archiver.describe());
+  });
+
+  await t.test("SIGTERM stops the server", async () => {
+    assert.equal((await server.stop()).signal, "SIGTERM");
+    assert.match(server.stderr, /closed etcd server/);
+  });
+
+  await t.test("open serves its page", async () => {
+    const open = root.start([WALNUT, "open", "default.etcd"], AS_USER);
+    await open.prints("Open this address");
+    const [url] = open.stdout.split("\n");
+    for (const [file, content] of [
+      ["", /<html/],
+      ["page.js", /addEventListener/],
+      ["style.css", /color/],
+    ] as const)
+      assert.match(await (await fetch(new URL(file, url))).text(), content);
+    assert.equal((await open.stop()).code, 0);
+  });
+
+  for (const [command, output] of ON_FILES)
+    await t.test(command, async () => assert.match(await walnut(command), output));
+
+  await t.test("archive fetch", async () => {
+    await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install remote/%f %p"], AS_USER);
+    assert.match(await walnut("archive verify fetched"), /snapshot/);
+  });
+
+  await t.test("where /tmp forbids programs, the error says what to do, and TMPDIR helps", async () => {
+    host("mount", "-t", "tmpfs", "-o", "noexec", "tmpfs", root.path("/tmp"));
+    const refused = root.start([WALNUT], AS_USER);
+    assert.equal((await refused.ended).code, 1);
+    assert.match(refused.stderr, /set TMPDIR to a folder/);
+    const restored = root.start([WALNUT, "--data-dir=restored.etcd"], { ...AS_USER, env: { TMPDIR: "/data" } });
+    await restored.prints(READY);
+    assert.equal(etcdctl("get", "greeting"), "greeting\ngoodbye\n");
+    await restored.stop();
+  });
+
+  assert.deepEqual(readdirSync(root.path("/alone")), ["walnut"]);
+});

@@ -13,11 +13,13 @@ import { NATIVE_FOLDER, NATIVE_INDEX, NATIVE_PACKAGES } from "./assets.js";
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 /** Without it V8's compiled code differs from run to run. It does not count as another flag when the code is loaded. */
 const FIXED_SEED = "--random-seed=1";
+/** A start then needs hardly any garbage collection, which saves about as much time as the code of unused functions takes to load. */
+const FIRST_HEAP = "--min-semi-space-size=8";
 
 /** Writes `PACKAGES.executable`. */
 export async function buildExecutable({ scratch }: Build): Promise<void> {
   const assets = new Tree(join(scratch, "assets"));
-  const flags = serverFlags();
+  const flags = [...serverFlags(), FIRST_HEAP];
   const code = readdirSync(BUNDLE).filter((file) => file.endsWith(".cjs") && file !== "walnut.cjs");
   const page = readdirSync(join(BUNDLE, "page")).map((file) => `page/${file}`);
   for (const file of [...code, ...page, "positions.json"]) assets.copy(file, join(BUNDLE, file));

@@ -1,6 +1,6 @@
 /** The executable, alone on a machine that has the C and C++ libraries, but no Node. */
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import test from "node:test";
 import { PACKAGES } from "../../packaging/release.js";
 import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
@@ -106,9 +106,9 @@ test("the executable on a machine without Node", async (t) => {
   await t.test("archive run", async () => {
     await walnut("snapshot save backup.db");
     for (const program of ["/bin/sh", "/usr/bin/install"]) root.addProgram(program); // for its commands
-    const copy = "--archive-command=install -D %p remote/%f";
+    const copy = "--archive-command=install -D %p /data/remote/%f";
     const archiver = root.start([WALNUT, "archive", "run", "default.etcd", "--to=archive", copy], AS_USER);
-    await archiver.prints("snapshot");
+    await archiver.until(() => existsSync(root.path("/data/remote/carried.txt")));
     assert.equal((await archiver.stop()).code, 0, archiver.describe());
   });
 
@@ -134,7 +134,7 @@ test("the executable on a machine without Node", async (t) => {
     await t.test(command, async () => assert.match(await walnut(command), output));
 
   await t.test("archive fetch", async () => {
-    await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install remote/%f %p"], AS_USER);
+    await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install /data/remote/%f %p"], AS_USER);
     assert.match(await walnut("archive verify fetched"), /snapshot/);
   });
 

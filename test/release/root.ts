@@ -1,13 +1,15 @@
 /** A folder that programs see as their whole machine. Only for `scripts/test-packages.sh`, whose namespaces remove its files, mounts and processes. */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import type { Exit } from "../support/servers.js";
 
-export const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const POLL_MS = 20;
+const WAIT_MS_MAX = 90_000;
+const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** How a program is started. */
 export interface Start {
@@ -91,7 +93,7 @@ export class Program {
     this.#child = child;
     child.stdout!.setEncoding("utf8").on("data", (text: string) => (this.stdout += text));
     child.stderr!.setEncoding("utf8").on("data", (text: string) => (this.stderr += text));
-    this.ended = once(child, "close").then(([code, signal]) => ({ code, signal }) as Exit);
+    this.ended = new Promise((resolve) => void child.once("close", (code, signal) => resolve({ code, signal })));
   }
 
   get pid(): number {
@@ -107,14 +109,15 @@ export class Program {
     return Promise.race([event, this.ended.then(() => assert.fail(`ended too early: ${this.describe()}`))]);
   }
 
+  /** Waits for a condition. @throws when the program ends before it holds, or hangs */
+  async until(condition: () => boolean): Promise<void> {
+    for (const end = performance.now() + WAIT_MS_MAX; !condition(); await this.reaches(delay(POLL_MS)))
+      assert.ok(performance.now() < end, `waited in vain for ${this.describe()}`);
+  }
+
   /** Waits until the program has written this text. */
   async prints(text: string): Promise<void> {
-    const printed = new Promise<void>((resolve) => {
-      const check = (): void => void ((this.stdout.includes(text) || this.stderr.includes(text)) && resolve());
-      for (const stream of [this.#child.stdout!, this.#child.stderr!]) stream.on("data", check);
-      check();
-    });
-    await this.reaches(printed);
+    await this.until(() => this.stdout.includes(text) || this.stderr.includes(text));
   }
 
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Exit> {

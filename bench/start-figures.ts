@@ -25,7 +25,7 @@ export const START_LABELS: readonly (readonly [label: string, figure: keyof Star
   ["start until `/health` answers, ms", "startMs"],
   ["restart after SIGKILL with 100 keys until `/health` answers, ms", "restartMs"],
   ["resident memory of an idle member, MB", "idleMegabytes"],
-  ["`walnut version`, `etcdctl version`, CPU ms", "versionCpuMs"],
+  ["the command `version`, CPU ms", "versionCpuMs"],
 ];
 
 /** The command that prints a client's version. */

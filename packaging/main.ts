@@ -8,6 +8,7 @@ import { basename, join, relative } from "node:path";
 import { buildDebianPackage } from "./debian/build.js";
 import { buildExecutable, packExecutable } from "./executable/build.js";
 import { buildImage } from "./image/build.js";
+import { buildNpmTarball } from "./npm-tarball.js";
 import { type Build, NODE, PACKAGES, PROJECT, RELEASE } from "./release.js";
 import { PackagingError, tool } from "./tool.js";
 import { hashOf } from "./tree.js";
@@ -15,8 +16,7 @@ import { hashOf } from "./tree.js";
 async function buildAll(build: Build): Promise<void> {
   rmSync(RELEASE, { recursive: true, force: true });
   mkdirSync(RELEASE);
-  const offline = ["--offline", "--no-update-notifier"];
-  tool("npm", ["pack", "--ignore-scripts", ...offline, "--pack-destination", RELEASE], { cwd: PROJECT });
+  buildNpmTarball(build);
   await buildExecutable(build);
   packExecutable(build);
   buildDebianPackage(build);

@@ -23,7 +23,7 @@ DAEMON_ARGS=--snapshot-count 1000
 
 test("lintian reports no error", async (t) => {
   assert.equal(skipWithout("lintian", "lintian"), false);
-  const { code, stdout, stderr } = await run("lintian", ["--fail-on", "error", "--show-overrides", PACKAGES.debian]);
+  const { code, stdout, stderr } = await run("lintian", ["--fail-on", "error", PACKAGES.debian]);
   for (const line of stdout.trim().split("\n")) t.diagnostic(line);
   assert.equal(code, 0, stdout + stderr);
 });

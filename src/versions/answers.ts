@@ -100,7 +100,7 @@ const V3_6: AnswerBehaviour = {
   checksTokenIssueTime: false,
   showsRootPermission: true,
   maintenanceHasAuthStatus: true,
-  failedPreconditions: ["API_NOT_FOR_LEARNER", "SERVER_NOT_CAPABLE", "SERVER_NO_CLUSTER_VERSION"],
+  failedPreconditions: ["API_NOT_FOR_LEARNER", "SERVER_NO_CLUSTER_VERSION"],
   rejectsUnknownSortOrder: true,
   checksClientVersion: true,
   hasOldGatewayFields: false,

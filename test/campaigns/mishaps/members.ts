@@ -85,6 +85,7 @@ export class WalnutMember implements RunningMember {
       auth: { bcryptCost: 4 },
       member: {
         name: seat.name,
+        emulate: "3.5", // real etcd 3.5 takes over the directories
         initialAdvertisePeerUrls: [peerUrl(seat)],
         initialCluster: new Map(seats.map((each) => [each.name, [peerUrl(each)]])),
         initialClusterState: joins === true ? "existing" : "new",

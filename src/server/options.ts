@@ -56,7 +56,7 @@ export interface MemberOptions {
   readonly electionMs: number;
   /** Run a pre-vote before an election (etcd's default). */
   readonly preVote: boolean;
-  /** Applied entries between two snapshots (`--snapshot-count`); undefined selects 100,000 as etcd 3.5, and 10,000 as a later version. */
+  /** Applied entries between two snapshots (`--snapshot-count`); undefined selects 10,000, or 100,000 when the member acts as etcd 3.5. */
   readonly snapshotCount: number | undefined;
   /** Entries before a snapshot that are kept in memory for slow followers. */
   readonly catchUpEntries: number;

@@ -32,7 +32,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "auth enable": ["Enable authentication", "walnut user add root && walnut auth enable"],
   "auth disable": ["Disable authentication", "walnut auth disable --user=root"],
   "auth status": ["Show whether authentication is enabled", "walnut auth status"],
-  check: ["Check the performance and the memory use of the cluster, or a directory for v2 data"],
+  check: ["Check the cluster's performance or memory use, or check whether a data directory contains v2 data"],
   "check perf": [
     "Write for a minute and check throughput and latency",
     "walnut check perf",

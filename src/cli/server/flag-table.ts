@@ -43,7 +43,7 @@ const MEMBER = {
     kind: "number",
     default: "0",
     unit: "entries",
-    help: "Number of applied log entries after which a snapshot is written. 0 selects 10000, or 100000 as etcd 3.5.",
+    help: "Number of applied log entries after which a snapshot is written. 0 selects 10000, or 100000 when Walnut acts as etcd 3.5.",
   },
   "heartbeat-interval": {
     kind: "number",

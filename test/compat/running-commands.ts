@@ -37,7 +37,7 @@ export class RunningCommand {
     const [file, ...first] = command as [string, ...string[]];
     this.#title = [...command, ...line.args].join(" ");
     const child = spawn(file, [...first, ...line.args], {
-      env: { ...process.env, ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: endpoints, ...line.env },
+      env: { ...process.env, ETCDCTL_ENDPOINTS: endpoints, ...line.env },
       stdio: "pipe",
     });
     this.#child = child;

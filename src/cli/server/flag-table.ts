@@ -223,7 +223,7 @@ const DISCOVERY = {
   "discovery-keepalive-time": {
     kind: "duration",
     default: "2s",
-    help: "Idle time before a keepalive ping is sent to the discovery service; less than 5s means 5s, and 0s disables the pings.",
+    help: "Idle time before a keepalive ping is sent to the discovery service. 0s disables the pings. Other values below 5s, including the default, are raised to 5s.",
   },
   "discovery-keepalive-timeout": {
     kind: "duration",

@@ -6,6 +6,7 @@ import { plainHasher } from "../auth/testing/plain-hasher.js";
 import { CodedError } from "../base/errors.js";
 import { decodeGet } from "../proto/fast/get.js";
 import { RangeRequest, type RequestOp } from "../proto/generated/etcdserverpb/kv.js";
+import { AlarmRequest_AlarmAction as AlarmAction, AlarmType } from "../proto/generated/etcdserverpb/maintenance.js";
 import { Permission_Type as PermissionType } from "../proto/generated/authpb/auth.js";
 import type { EtcdVersion } from "../versions/index.js";
 import type { AuthRequestKind, AuthRequests, CallContext } from "./contract.js";
@@ -108,6 +109,19 @@ test("with authentication enabled, each request needs the permissions of its cal
   assert.equal(await table(undefined, "a/1"), "AUTH_USER_EMPTY");
   assert.equal(await table({ token: "nonsense" }, "a/1"), "AUTH_TOKEN_INVALID");
   assert.equal(await table({ token: "AAAAAAAAAAAAAAAA.1" }, "a/1"), "AUTH_TOKEN_INVALID");
+  await stopMember(fixture);
+});
+
+test("during the alarm NOSPACE, writes are rejected for space, and deletions still need permission", async () => {
+  const fixture = await guardedMember();
+  const { member } = fixture;
+  const alice = await fixture.login("alice");
+  const alarm = { action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE };
+  assert.equal(await fixture.outcome(() => member.alarm(alarm)), "done");
+  const txn = txnRequest({ success: [putOperation("b/1")] });
+  assert.equal(await fixture.outcome(() => member.put(putRequest("b/1", "1"), alice)), "SERVER_NO_SPACE");
+  assert.equal(await fixture.outcome(() => member.txn(txn, alice)), "SERVER_NO_SPACE");
+  assert.equal(await fixture.outcome(() => member.deleteRange(deleteRequest("b/1"), alice)), DENIED);
   await stopMember(fixture);
 });
 

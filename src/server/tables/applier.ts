@@ -300,8 +300,8 @@ export class Applier {
   }
 
   *#longTxn(txn: TxnRequest, caller: Caller): Steps<Outcome> {
-    this.#dependencies.auth.checks?.txn(caller, txn);
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
+    this.#dependencies.auth.checks?.txn(caller, txn);
     return this.#unlessOverQuota(
       yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.answers?.()),
       fits,
@@ -389,8 +389,8 @@ export class Applier {
   }
 
   #mustApplyPut(put: PutRequest, caller: Caller): Outcome {
-    this.#dependencies.auth.checks?.put(caller, put);
     const fits = this.#checkQuota(costOfPut(put));
+    this.#dependencies.auth.checks?.put(caller, put);
     return this.#unlessOverQuota(applyPut(this.#dependencies.store, put), fits);
   }
 
@@ -404,8 +404,8 @@ export class Applier {
   }
 
   #mustApplyTxn(txn: TxnRequest, caller: Caller): Outcome {
-    this.#dependencies.auth.checks?.txn(caller, txn);
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
+    this.#dependencies.auth.checks?.txn(caller, txn);
     return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.answers?.()), fits);
   }
 
@@ -463,7 +463,7 @@ export class Applier {
   }
 
   /**
-   * While the NOSPACE alarm is active, requests that add data are rejected. Otherwise a request that exceeds the quota is applied, but its caller
+   * While the NOSPACE alarm is active, requests that add data are rejected, before their permissions are checked. Otherwise a request that exceeds the quota is applied, but its caller
    * gets an error and the alarm is raised (as in etcd).
    *
    * @returns whether the request fits; pass it to `#unlessOverQuota` after applying the request

@@ -56,6 +56,8 @@ export interface CommandBehaviour {
   readonly defragLockTimeoutMs: number;
   /** The newest storage version that `migrate` converts from and to without `--force`. */
   readonly newestStorageVersion: string;
+  /** Whether `elect --listen` shows `more` and `count` of the candidates with a changed proposal. */
+  readonly observerCountsCandidates: boolean;
 }
 
 const V3_5: CommandBehaviour = {
@@ -84,6 +86,7 @@ const V3_5: CommandBehaviour = {
   defragLockTimeoutMs: 0,
   // etcdutl 3.5 has no `migrate` that would set a limit.
   newestStorageVersion: "3.7.0",
+  observerCountsCandidates: true,
 };
 
 const V3_6: CommandBehaviour = {
@@ -117,6 +120,7 @@ const V3_7: CommandBehaviour = {
   watchJsonHasCancelReason: true,
   alarmEndsWithSpace: false,
   defragLockTimeoutMs: 10_000,
+  observerCountsCandidates: false,
   newestStorageVersion: "3.7.0",
 };
 

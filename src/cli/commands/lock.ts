@@ -93,8 +93,9 @@ export const elect: Run<ElectFlags> = async (context, args, { listen }) => {
   });
 };
 
-async function observe(signal: AbortSignal, { printer }: CommandContext, election: Election): Promise<void> {
-  for await (const answer of election.observe({ signal })) printer.get(answer, false);
+async function observe(signal: AbortSignal, { printer, globals }: CommandContext, election: Election): Promise<void> {
+  const omitted = globals.behaviour.observerCountsCandidates ? {} : { more: false, count: 0 };
+  for await (const answer of election.observe({ signal })) printer.get({ ...answer, ...omitted }, false);
 }
 
 async function lead(

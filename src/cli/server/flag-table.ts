@@ -12,7 +12,7 @@ const MEMBER = {
   emulate: {
     kind: "text",
     default: "",
-    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. If empty, that of the cluster; a new cluster starts as 3.6.",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. The variable WALNUT_EMULATE sets it, too. Without either, Walnut acts as the version of its cluster; a new cluster starts as 3.6.",
   },
   "wal-dir": {
     kind: "text",
@@ -223,7 +223,7 @@ const DISCOVERY = {
   "discovery-keepalive-time": {
     kind: "duration",
     default: "2s",
-    help: "Idle time before a keepalive ping is sent to the discovery service. 0s disables the pings. Other values below 5s, including the default, are raised to 5s.",
+    help: "Idle time before a keepalive ping is sent to the discovery service. 0s disables the pings. Otherwise the minimum is 5s, as in etcd, so the default of 2s acts as 5s.",
   },
   "discovery-keepalive-timeout": {
     kind: "duration",

@@ -140,6 +140,7 @@ client() {
 
 walnut() {
   [ -z "${MOMENT-}" ] || set -- "${@/#14:02/$MOMENT}"
+  [[ -z ${FULL_REVISION-} || $* != "compaction --physical 14 "* ]] || set -- "${@/#14/$FULL_REVISION}"
   case ${1-} in
     archive)
       if [[ $2 = verify || $2 = fetch ]]; then
@@ -281,13 +282,16 @@ damage_log() {
 commits() { command curl -s "http://127.0.0.1:$CLIENT_PORT/metrics" | grep '^etcd_disk_backend_commit_duration_seconds_count'; }
 
 # Writes new versions of a large value until the server rejects them. Each is committed before the next one, because the size of the file depends
-# on what a commit contains.
+# on what a commit contains. The number of versions still varies, so a later compaction at the page's revision 14 uses the real one.
 fill_database() {
   head -c 1400000 /dev/zero | tr '\0' x >report
   local version before
   for version in {1..20}; do
     before=$(commits)
-    etcdctl put app/report <report 2>/dev/null || return 0
+    if ! etcdctl put app/report <report 2>/dev/null; then
+      FULL_REVISION=$(etcdctl endpoint status -w fields | sed -n 's/^"Revision" : //p')
+      return 0
+    fi
     while [ "$(commits)" = "$before" ]; do sleep 0.02; done
   done
   echo "the database is not full after $version versions" >&2

@@ -12,7 +12,7 @@ const MEMBER = {
   emulate: {
     kind: "text",
     default: "",
-    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. The variable WALNUT_EMULATE sets it, too. Without either, Walnut acts as the version of its cluster; a new cluster starts as 3.6.",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. The variable WALNUT_EMULATE sets it, too. Without either, Walnut acts as the version of its cluster; a cluster that begins without data is 3.6.",
   },
   "wal-dir": {
     kind: "text",
@@ -103,7 +103,7 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "1000",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. 0 and 4294967295, which mean no limit in etcd, select the default.",
+    help: "Maximum number of concurrent calls on a connection. Unlike in etcd, 0 and 4294967295 do not remove the limit: both mean 1000.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {

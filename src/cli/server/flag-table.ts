@@ -394,7 +394,7 @@ const LOGGING = {
   "log-outputs": {
     kind: "list",
     default: "default",
-    help: "Where the log is written: stderr, stdout, systemd/journal, or paths of files; default means stderr.",
+    help: 'Where the log is written: stderr, stdout, systemd/journal, or paths of files. The value "default" means stderr.',
   },
   "log-format": {
     kind: "text",

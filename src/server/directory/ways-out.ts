@@ -124,7 +124,7 @@ function restoreWays(facts: DirectoryFacts): WayOut[] {
   if (walDir !== undefined) {
     commands.push(...moveLogAside(facts), `mv ${shellWord(`${walDir}.restored`)} ${shellWord(walDir)}`);
   }
-  return [{ title: "Or make a new directory from db; `etcdutl` has the same command", loses, commands }];
+  return [{ title: "Or make a new directory from db (`etcdutl snapshot restore` works, too)", loses, commands }];
 }
 
 /** For a separate folder of the log, if it still exists. */

@@ -103,6 +103,8 @@ export class Http2Connection<User> {
   readonly #streams = new NumberTable<Http2Stream<User>>();
   readonly #resets: Budget;
   readonly #controls: Budget;
+  /** Number of sent DATA frames when the last PING arrived. */
+  #dataFramesAtPing = 0;
   /** Number of sent DATA frames that were already refunded. */
   #dataFramesSeen = 0;
   #now: number;
@@ -720,7 +722,10 @@ export class Http2Connection<User> {
   #readPing(bytes: Uint8Array, start: number, end: number, flags: number, streamId: number): void {
     if (streamId !== 0) return this.fail(ErrorCode.protocolError, "PING on a stream");
     if (end - start !== 8) return this.fail(ErrorCode.frameSizeError, `PING of ${end - start} bytes`);
-    this.#spendControl(ControlCost.ping);
+    // grpc-go measures the bandwidth with a ping after each response that it receives.
+    const followsData = this.#sender.dataFrames !== this.#dataFramesAtPing;
+    this.#dataFramesAtPing = this.#sender.dataFrames;
+    this.#spendControl(followsData ? 0 : ControlCost.ping);
     if (this.#fault !== undefined) return;
     if ((flags & Flag.ack) !== 0) return this.#listener.onPong(bytes.subarray(start, end));
     this.#sender.control(FrameType.ping, Flag.ack, 0, bytes.subarray(start, end));

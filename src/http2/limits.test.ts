@@ -145,6 +145,27 @@ test("WINDOW_UPDATEs that acknowledge sent data are unlimited", () => {
   assert.equal(peer.fault, undefined);
 });
 
+test("a PING and a WINDOW_UPDATE after each response, as grpc-go sends them, are unlimited; further PINGs are not", () => {
+  const roundsWith = (pings: number): number => {
+    const peer = TestPeer.greeted();
+    peer.send(headers(1));
+    const stream = peer.stream(1);
+    peer.connection.respond(stream, HEAD);
+    let rounds = 0;
+    for (; rounds < 5_000 && peer.fault === undefined; rounds++) {
+      peer.connection.send(stream, NONE, new Uint8Array(10));
+      peer.answers();
+      peer.send(
+        windowUpdate(0, 10),
+        ...Array.from({ length: pings }, () => frame(FrameType.ping, 0, 0, new Uint8Array(8))),
+      );
+    }
+    return rounds;
+  };
+  assert.equal(roundsWith(1), 5_000);
+  assert.ok(roundsWith(2) < 1_100);
+});
+
 test("CONTINUATION flood: empty frames are limited by number, full ones by size", () => {
   const empty = TestPeer.greeted();
   empty.send(frame(FrameType.headers, 0, 1));

@@ -66,7 +66,7 @@ export interface Http2Limits {
   /**
    * Control frames: SETTINGS cost 20, because they change every stream; PING 5, because it needs an answer; PRIORITY,
    * WINDOW_UPDATE, empty DATA, and frames of unknown types or closed streams 1; large numbers of fields cost more.
-   * Each sent DATA frame refunds two.
+   * Each sent DATA frame refunds two, and the first PING after it is free.
    */
   readonly controlsBurst: number;
   readonly controlsPerSecond: number;

@@ -12,7 +12,7 @@ const MEMBER = {
   emulate: {
     kind: "text",
     default: "",
-    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. The variable WALNUT_EMULATE sets it, too. Without either, Walnut acts as the version of its cluster; a cluster that begins without data is 3.6.",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. The variable WALNUT_EMULATE sets it, too. Without either, Walnut acts as the version of its cluster. A new cluster starts as 3.6; one restored from a snapshot keeps the snapshot's version.",
   },
   "wal-dir": {
     kind: "text",

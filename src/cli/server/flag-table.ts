@@ -203,7 +203,7 @@ const DISCOVERY = {
   "discovery-endpoints": {
     kind: "list",
     default: "",
-    help: "Client URLs of the discovery service: an etcd or Walnut at which the members of a new cluster register, instead of --initial-cluster.",
+    help: "Client URLs of the discovery service: an etcd or Walnut server where the members of a new cluster register. Use this flag instead of --initial-cluster.",
   },
   "discovery-token": {
     kind: "text",

@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../sim/index.js";
-import type { BucketTable } from "../base/bucket-table.js";
 import { latin1FromBytes, utf8FromText } from "../base/text.js";
-import { Backend, boltEngine } from "../mvcc/index.js";
 import { SnapshotStore, V2Store } from "../snap/index.js";
 import { openWal } from "../wal/index.js";
 import {
   contentOf,
   DATA_DIR,
+  onDb,
   putRequest,
   startMember,
   stopMember,
@@ -18,20 +17,11 @@ import {
 } from "./testing/fixture.js";
 import { encodeMembershipUpdate } from "./log/membership-requests.js";
 
-const DB = `${DATA_DIR}/member/snap/db`;
 const VERSIONS = [
   ["meta", "storageVersion"],
   ["cluster", "clusterVersion"],
   ["cluster", "downgrade"],
 ] as const;
-
-async function onDb<Result>(disk: SimDisk, use: (table: BucketTable) => Result): Promise<Result> {
-  const machine = machineOf(disk);
-  const backend = await Backend.open(machine.platform, DB, { engine: boltEngine });
-  const result = use(backend);
-  await timePassesUntil(machine, backend.close());
-  return result;
-}
 
 const versionsIn = (disk: SimDisk): Promise<(string | undefined)[]> =>
   onDb(disk, (table) =>

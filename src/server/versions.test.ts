@@ -9,7 +9,6 @@ import { encodeMember, type Member } from "../membership/member.js";
 import { memberKey, MEMBERS_BUCKET } from "../membership/membership.js";
 import { readClusterVersion, readStorageVersion } from "../membership/storage-version.js";
 import { readMembership } from "../membership/stored-members.js";
-import { Backend, boltEngine } from "../mvcc/index.js";
 import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_internal.js";
 import { Lease } from "../proto/generated/leasepb/lease.js";
 import { ETCD_VERSIONS, type EtcdVersion } from "../versions/index.js";
@@ -23,6 +22,7 @@ import {
   contentOf,
   DATA_DIR,
   machineOf,
+  onDb,
   putRequest,
   startMember,
   stopMember,
@@ -52,14 +52,6 @@ async function directoryOf(emulate: EtcdVersion, keys = 1): Promise<SimDisk> {
   await putKeys(running, keys);
   await stopMember(running);
   return running.disk;
-}
-
-async function onDb<Result>(disk: SimDisk, use: (table: BucketTable) => Result): Promise<Result> {
-  const machine = machineOf(disk);
-  const backend = await Backend.open(machine.platform, DB, { engine: boltEngine });
-  const result = use(backend);
-  await timePassesUntil(machine, backend.close());
-  return result;
 }
 
 /** Appends an entry to the log of a stopped member. It is committed by the next leader. */

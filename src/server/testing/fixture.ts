@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { SimClock, SimRandom, recordingLog, settle, type RecordingLog, type SimDisk } from "../../../sim/index.js";
 import type { Credentials } from "../../auth/index.js";
+import type { BucketTable } from "../../base/bucket-table.js";
+import { Backend, boltEngine } from "../../mvcc/index.js";
 import type { Network, Platform } from "../../platform/index.js";
 import type { GetRequest } from "../../proto/fast/get.js";
 import { DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest } from "../../proto/generated/etcdserverpb/kv.js";
@@ -125,4 +127,13 @@ export async function stopMember({ member, disk, clock }: RunningMember): Promis
   await timePassesUntil({ clock }, member.stop());
   assert.deepEqual(disk.openHandles(), []);
   assert.equal(clock.timers, 0, "timers are left");
+}
+
+/** Reads or changes the `db` of a stopped member. */
+export async function onDb<Result>(disk: SimDisk, use: (table: BucketTable) => Result): Promise<Result> {
+  const machine = machineOf(disk);
+  const backend = await Backend.open(machine.platform, `${DATA_DIR}/member/snap/db`, { engine: boltEngine });
+  const result = use(backend);
+  await timePassesUntil(machine, backend.close());
+  return result;
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
 import { WebSocket } from "ws";
+import { versionReached, versionsOf } from "../peers/members.js";
 import { reference, skipReason, underTest } from "../support/binaries.js";
 import { askGateway, describeGatewayAnswer, describeJson, type GatewayRequest } from "../support/gateway.js";
 import { chooseSeed } from "../support/random.js";
@@ -16,8 +17,15 @@ const UNSUPPORTED = /is not served yet/;
 const describeRequest = ({ method = "POST", path, headers, body = "" }: (typeof GATEWAY_TABLE)[number]): string =>
   `${method} ${path} ${headers === undefined ? "" : JSON.stringify(headers)} ${JSON.stringify(String(body).slice(0, 120))}`;
 
-const pair = async (testServers: TestServers, flags: readonly string[] = []): Promise<[Server, Server]> =>
-  testServers.startPair(reference(), underTest(), { flags });
+/** Waits until `/version` is final: etcd 3.6 stores its storage version a moment after it is ready. */
+async function pair(testServers: TestServers, flags: readonly string[] = []): Promise<[Server, Server]> {
+  const servers = await testServers.startPair(reference(), underTest(), { flags });
+  for (const server of servers) {
+    const { etcdserver } = await versionsOf(server);
+    await versionReached([server], etcdserver.replace(/\.\d+$/, ""));
+  }
+  return servers;
+}
 
 test("requests to every path get the same answers as from etcd", { skip: skipReason() }, async (t) => {
   const [etcdServer, testedServer] = await pair(TestServers.for(t));

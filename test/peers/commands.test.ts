@@ -6,7 +6,6 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
 import type { EtcdVersion } from "../../src/versions/index.js";
 import { AUTH_LINES } from "../compat/auth-command-lines.js";
 import { CLIENT_LINES, grantLeases } from "../compat/client-command-lines.js";
@@ -26,9 +25,11 @@ import {
   withoutLayout,
   type Program,
 } from "./compared-commands.js";
+import { versionReached } from "./members.js";
 import { realEtcd, walnutAs } from "./programs.js";
 
 const DOWN = "--endpoints=127.0.0.1:1 --command-timeout=200ms";
+const ENABLE_DOWNGRADE = line("downgrade enable {older}");
 const HEX_FORMATS = ["fields", "json"].map((format) => `--hex -w ${format}`);
 
 /** What 3.6 has added. {older} is the version before that of the server, {file} a path, {learner} the ID of the member that was added last. */
@@ -80,7 +81,7 @@ const LINES_OF_3_6: readonly CommandLine[] = [
   line("member remove {learner} --hex -w json"),
   line("member add x --learner --peer-urls=http://127.0.0.1:7 --hex -w json"),
   line("member remove {learner}"),
-  line("downgrade enable {older}"),
+  ENABLE_DOWNGRADE,
   line("downgrade cancel"),
 ];
 
@@ -163,7 +164,11 @@ async function compareOnMember(
     try {
       await prepare(server);
       const outputs: string[] = [];
-      for (const each of lines) outputs.push(await runLine(server, program, each, texts));
+      for (const each of lines) {
+        outputs.push(await runLine(server, program, each, texts));
+        // The leader lowers the version a moment later, and the next command prints it.
+        if (each === ENABLE_DOWNGRADE) await versionReached([server], texts.older);
+      }
       return outputs;
     } finally {
       await server.stop();
@@ -180,11 +185,8 @@ async function startMember(
 ): Promise<Server> {
   rmSync(memberConfig.dataDir, { recursive: true, force: true });
   const server = await testServers.start(binary, memberConfig, { flags: CHEAP_PASSWORDS });
-  for (;;) {
-    const response = await fetch(`http://${server.address}/version`);
-    if (((await response.json()) as { readonly storage?: string }).storage === `${version}.0`) return server;
-    await pause(20);
-  }
+  await versionReached([server], version);
+  return server;
 }
 
 async function runLine(

@@ -6,24 +6,17 @@
 import assert from "node:assert/strict";
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import test, { type TestContext } from "node:test";
+import test from "node:test";
 import { SERVERS, type EtcdVersion } from "../../src/versions/index.js";
 import { walnutAs } from "../peers/programs.js";
 import { restoreFlags, versionsOf } from "../peers/members.js";
-import { etcd, PROJECT, skipReason, underTest } from "../support/binaries.js";
-import type { Message } from "../support/messages.js";
-import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
+import { PROJECT, skipReason } from "../support/binaries.js";
+import { TestServers, type MemberConfig } from "../support/servers.js";
 import { run, skipWithout } from "../support/tools.js";
 import { runInProcess } from "./command-lines.js";
+import { figuresOf, serveInTurn, unpack, type Figures } from "./stored-directories.js";
 
 const SAMPLES = "../shared/etcd/samples";
-
-interface Figures {
-  readonly revision: number;
-  readonly keys: number;
-  readonly hash: number;
-  readonly lease: bigint;
-}
 
 const FROM_3_6: Figures = { revision: 318, keys: 297, hash: 595610480, lease: 0x6950a28f5eea6440n };
 const FROM_3_7: Figures = { revision: 318, keys: 297, hash: 4114666576, lease: 0x6950a28f5f904940n };
@@ -41,26 +34,6 @@ const skip =
   skipReason() ||
   skipWithout("xz", "xz-utils") ||
   (!existsSync(join(PROJECT, SAMPLES)) && `${SAMPLES} is missing: it contains data directories of etcd 3.6 and 3.7`);
-
-/** Unpacks a sample and returns its folder. */
-async function unpack(testServers: TestServers, name: string): Promise<string> {
-  const { code, stderr } = await run("tar", [
-    "-xJf",
-    join(PROJECT, SAMPLES, `${name}.tar.xz`),
-    "-C",
-    testServers.folder,
-  ]);
-  assert.equal(code, 0, stderr);
-  return join(testServers.folder, name);
-}
-
-async function figuresOf({ client }: Server): Promise<Figures> {
-  const { hash, revision } = await client.hashKV();
-  const all = await client.call("Range", { key: Uint8Array.of(0), range_end: Uint8Array.of(0), count_only: true });
-  const { leases = [] } = (await client.call("LeaseLeases", {})) as { leases?: readonly Message[] };
-  assert.equal(leases.length, 1);
-  return { revision, keys: Number(all["count"]), hash, lease: BigInt(leases[0]!["ID"] as number | bigint) };
-}
 
 /** Without `--emulate`, Walnut serves the directory in the version that it has. */
 async function serveAs(
@@ -81,32 +54,11 @@ async function serveAs(
   await server.stop();
 }
 
-/** Walnut as 3.5, etcd 3.5 and again Walnut serve the directory, one after the other; each writes a key. */
-async function serveInTurn(
-  t: TestContext,
-  testServers: TestServers,
-  memberConfig: MemberConfig,
-  expected: Figures,
-): Promise<void> {
-  let { revision, keys } = expected;
-  for (const binary of [underTest(), etcd("newest"), underTest()]) {
-    const server = await testServers.start(binary, memberConfig);
-    const found = await figuresOf(server);
-    const hash = revision === expected.revision ? expected.hash : found.hash;
-    assert.deepEqual(found, { ...expected, revision, keys, hash }, binary.name);
-    await server.client.put(`new/${revision}`, binary.name);
-    revision++;
-    keys++;
-    await server.stop();
-    t.diagnostic(`${binary.name}: revision ${found.revision}, ${found.keys} keys, hash ${found.hash}`);
-  }
-}
-
 for (const [name, version, expected] of DIRECTORIES) {
   test(`the directory ${name} is served as ${version}; after Walnut as 3.5, also by etcd 3.5`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
     const memberConfig = await testServers.memberConfig("sample");
-    renameSync(await unpack(testServers, name), memberConfig.dataDir);
+    renameSync(await unpack(testServers, join(PROJECT, SAMPLES), name), memberConfig.dataDir);
     await serveAs(version, testServers, memberConfig, expected);
     await serveInTurn(t, testServers, memberConfig, expected);
   });
@@ -115,7 +67,7 @@ for (const [name, version, expected] of DIRECTORIES) {
 for (const [file, version, expected] of SNAPSHOTS) {
   test(`the snapshot ${file} is restored as ${version}; by Walnut as 3.5, also for etcd 3.5`, { skip }, async (t) => {
     const testServers = TestServers.for(t);
-    const snapshot = join(await unpack(testServers, "snapshots"), file);
+    const snapshot = join(await unpack(testServers, join(PROJECT, SAMPLES), "snapshots"), file);
 
     const kept = await testServers.memberConfig("sample");
     const [command, ...args] = [...walnutAs(undefined).command, "snapshot", "restore", snapshot, ...restoreFlags(kept)];

@@ -102,7 +102,8 @@ function page(section: number, date: Date, summary: string, usage: string, body:
   ].join("\n");
 }
 
-const item = (name: string, description: string): string => `.TP\n\\fB${text(name)}\\fR\n${text(description)}`;
+const item = (name: string, description: string): string =>
+  `.TP\n\\fB${text(name)}\\fR\n${text(description).replaceAll("\n", "\n.br\n")}`;
 
 const withDefault = (help: string, usual: string): string => (usual === "" ? help : `${help} [${usual}]`);
 

@@ -14,7 +14,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   alarm: ["List or clear alarms"],
   "alarm list": ["List active alarms", "walnut alarm list"],
   "alarm disarm": ["Clear all alarms", "walnut alarm disarm"],
-  archive: ["Archive the log of a running server, for point-in-time recovery"],
+  archive: ["Archive the write-ahead log of a running server, for point-in-time recovery"],
   "archive run": [
     "Copy the log of a running server as it grows, and save regular snapshots",
     "walnut archive run /var/lib/etcd --to /backup/etcd",
@@ -81,7 +81,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   ],
   del: ["Delete a key or a range of keys", "walnut del greeting", "walnut del --prefix app/"],
   doctor: [
-    "Check whether a member will start on a data directory; if not, show why, what is lost and how to repair it",
+    "Check whether a member can start from a data directory; if not, show why, what is lost and how to repair it",
     "walnut doctor default.etcd",
     "walnut doctor default.etcd --fix",
   ],
@@ -95,7 +95,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "downgrade enable": ["Start a downgrade, after which older members may join", "walnut downgrade enable 3.5"],
   "downgrade cancel": ["Cancel the downgrade that is in progress", "walnut downgrade cancel"],
   elect: [
-    "Take part in a leader election, or observe it",
+    "Take part in an application's leader election, or observe it",
     'walnut elect scheduler "$(hostname)"',
     "walnut elect --listen scheduler",
   ],
@@ -176,10 +176,10 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut open default.etcd",
     "walnut open --endpoints=http://127.0.0.1:2379 --browser",
   ],
-  options: ["Show the global flags of the client's commands", "walnut options"],
+  options: ["Show the flags shared by all commands that connect to a server", "walnut options"],
   put: ["Store a value under a key", "walnut put greeting hello", "walnut put config < config.json"],
   recover: [
-    "Write a snapshot of the database as of any point in the log",
+    "Write a snapshot of the database as it was at any point in the write-ahead log",
     "walnut recover default.etcd --before=1419 -o before.db         # the state before the request of entry 1419",
     "walnut recover default.etcd --to=rev:880 -o rev880.db",
   ],
@@ -220,7 +220,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut txn < transaction.txt",
   ],
   undo: [
-    "List what a request deleted or overwrote, and put it back into a running cluster",
+    "List the keys that a request deleted or overwrote, and restore them in a running cluster",
     "walnut undo default.etcd --index=1419                          # only lists the keys",
     "walnut undo default.etcd --index=1419 --endpoints=127.0.0.1:2379",
   ],
@@ -232,7 +232,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "user passwd": ["Change the password of a user", "walnut user passwd alice"],
   "user grant-role": ["Grant a role to a user", "walnut user grant-role alice reader"],
   "user revoke-role": ["Revoke a role from a user", "walnut user revoke-role alice reader"],
-  version: ["Show the versions of the API and of this command", "walnut version"],
+  version: ["Show the version of Walnut and of the etcd API", "walnut version"],
   wal: ["Verify, print or repair the write-ahead log in a data directory"],
   "wal verify": ["Check a whole log as strictly as a server does; changes nothing", "walnut wal verify default.etcd"],
   "wal dump": [

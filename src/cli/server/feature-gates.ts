@@ -12,7 +12,7 @@ const HELP: Readonly<Record<GateName, string | undefined>> = {
   LeaseCheckpointPersist: "store that TTL in the database file, so that it survives a restart of all members",
   StopGRPCServiceOnDefrag: "report NOT_SERVING in gRPC's health service while the member defragments",
   SetMemberLocalAddr: "connect to other members from the IP address in --initial-advertise-peer-urls",
-  PriorityRequest: "keep accepting revocations of leases when an overloaded member rejects other writes",
+  PriorityRequest: "still accept lease revocations while this member is overloaded and rejects other writes",
   TxnModeWriteWithSharedBuffer: undefined,
   FastLeaseKeepAlive: undefined,
 };
@@ -56,9 +56,14 @@ export function resolveGates(given: GivenGates): Readonly<Record<GateName, boole
   return Object.fromEntries(entries) as Record<GateName, boolean>;
 }
 
-/** For the help of the flag. */
+/** For the help of the flag: a paragraph for each gate. */
 export function describeGates(): string {
   const ignored = GATE_NAMES.filter((name) => HELP[name] === undefined);
-  const others = GATE_NAMES.filter((name) => !ignored.includes(name)).map((name) => `${name}: ${HELP[name]!}.`);
-  return `${others.join(" ")} These are off by default; AllAlpha sets all of them. Accepted and ignored: ${ignored.join(", ")}, AllBeta.`;
+  const others = GATE_NAMES.filter((name) => !ignored.includes(name)).map((name) => `- ${name}: ${HELP[name]!}.`);
+  return [
+    "All are disabled by default.",
+    ...others,
+    "- AllAlpha: all of the above.",
+    `Accepted and ignored: ${ignored.join(", ")}, AllBeta.`,
+  ].join("\n");
 }

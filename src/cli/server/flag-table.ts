@@ -12,7 +12,7 @@ const MEMBER = {
   emulate: {
     kind: "text",
     default: "",
-    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. The variable WALNUT_EMULATE sets it, too. Without either, Walnut acts as the version of its cluster. A new cluster starts as 3.6; one restored from a snapshot keeps the snapshot's version.",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. If this flag is not set, an existing cluster keeps its version, and so does a cluster restored from a snapshot. Any other cluster starts as 3.6. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
   },
   "wal-dir": {
     kind: "text",
@@ -78,7 +78,7 @@ const MEMBER = {
     kind: "integer",
     default: "0",
     unit: "bytes",
-    help: "Size limit of the database file. 0 selects 2 GiB; a negative value disables the limit.",
+    help: "Size limit of the database file, in bytes. 0 selects 2 GiB; a negative value disables the limit.",
   },
   "backend-batch-interval": {
     kind: "duration",
@@ -103,7 +103,7 @@ const MEMBER = {
     max: 4_294_967_295,
     default: "1000",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. Unlike in etcd, 0 and 4294967295 do not remove the limit: both mean 1000.",
+    help: "Maximum number of concurrent calls on a connection. Walnut always has a limit: if you pass one of etcd's values for no limit (0 or 4294967295), it uses 1000.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {
@@ -124,7 +124,7 @@ const MEMBER = {
   "socket-reuse-address": {
     kind: "boolean",
     default: "false",
-    help: "No effect: Walnut can always listen on an address in state TIME_WAIT.",
+    help: "No effect: Walnut always allows address reuse.",
   },
   "raft-read-timeout": {
     kind: "duration",
@@ -134,7 +134,7 @@ const MEMBER = {
   "raft-write-timeout": {
     kind: "duration",
     default: "5s",
-    help: "No effect: --raft-read-timeout also limits requests to other members.",
+    help: "No effect: Walnut uses --raft-read-timeout for both reads and writes.",
   },
 } as const satisfies Flags;
 
@@ -168,12 +168,12 @@ const CLUSTERING = {
   "discovery-srv": {
     kind: "text",
     default: "",
-    help: "DNS domain whose SRV records list the members of a new cluster, instead of --initial-cluster.",
+    help: "DNS domain whose SRV records list the members of a new cluster. Use this flag instead of --initial-cluster.",
   },
   "discovery-srv-name": {
     kind: "text",
     default: "",
-    help: "Suffix of the service name in the SRV records of --discovery-srv: etcd-server-NAME.",
+    help: "Suffix for the SRV service name. With the suffix foo, --discovery-srv looks up etcd-server-foo.",
   },
   "strict-reconfig-check": {
     kind: "boolean",
@@ -195,7 +195,7 @@ const CLUSTERING = {
   "auto-compaction-retention": {
     kind: "text",
     default: "0",
-    help: "History to keep when the leader compacts automatically: hours or a duration such as 30m (periodic), or a number of revisions; 0 disables automatic compaction.",
+    help: "History that automatic compaction keeps. In periodic mode, a duration such as 30m; a number without a unit means hours. In revision mode, a number of revisions. 0 disables automatic compaction.",
   },
 } as const satisfies Flags;
 
@@ -223,7 +223,7 @@ const DISCOVERY = {
   "discovery-keepalive-time": {
     kind: "duration",
     default: "2s",
-    help: "Idle time before a keepalive ping is sent to the discovery service. 0s disables the pings. Otherwise the minimum is 5s, as in etcd, so the default of 2s acts as 5s.",
+    help: "Idle time before a keepalive ping is sent to the discovery service; 0s disables the pings.",
   },
   "discovery-keepalive-timeout": {
     kind: "duration",
@@ -233,7 +233,7 @@ const DISCOVERY = {
   "discovery-insecure-transport": {
     kind: "boolean",
     default: "true",
-    help: "Connect without TLS to endpoints that have no scheme, unless another TLS flag of the discovery service is set.",
+    help: "Connect without TLS to endpoints that are written as HOST:PORT. If a TLS flag such as --discovery-cacert is set, TLS is used anyway.",
   },
   "discovery-insecure-skip-tls-verify": {
     kind: "boolean",
@@ -249,12 +249,12 @@ const DISCOVERY = {
   "discovery-cacert": {
     kind: "text",
     default: "",
-    help: "Path of the CA certificates that the discovery service is verified against; those of the system if empty.",
+    help: "Path of the CA certificates that the discovery service is verified against. If empty, the system's CA certificates are used.",
   },
   "discovery-server-name": {
     kind: "text",
     default: "",
-    help: "Name that the certificate of the discovery service must be valid for; the host of the endpoint if empty. In etcd, only the configuration file has this setting.",
+    help: "Name that the certificate of the discovery service must be valid for; the host of the endpoint if empty. In etcd, this can be set only in the configuration file.",
   },
   "discovery-user": { kind: "text", default: "", help: "User of the discovery service, as NAME or NAME:PASSWORD." },
   "discovery-password": { kind: "text", default: "", help: "Password of --discovery-user." },
@@ -264,7 +264,7 @@ const SECURITY = {
   "cert-file": {
     kind: "text",
     default: "",
-    help: "Path of the server certificate for clients (PEM), for https and unixs URLs.",
+    help: "Path of the certificate (PEM) that this member presents to clients on https and unixs URLs.",
   },
   "key-file": { kind: "text", default: "", help: "Path of the private key of --cert-file." },
   "client-cert-auth": {
@@ -280,14 +280,14 @@ const SECURITY = {
   "client-cert-file": {
     kind: "text",
     default: "",
-    help: "Path of the client certificate that etcd uses for its internal connections to its client port. Walnut checks the file, but does not use it.",
+    help: "Not used by Walnut, but must be a valid certificate file if set. etcd uses it to connect to its own client port.",
   },
   "client-key-file": { kind: "text", default: "", help: "Path of the private key of --client-cert-file." },
   "client-crl-file": { kind: "text", default: "", help: "Path of the revocation list for client certificates." },
   "client-cert-allowed-cn": {
     kind: "list",
     default: "",
-    help: "Common names allowed in client certificates; any if empty. In etcd, only the configuration file has this setting.",
+    help: "Common names allowed in client certificates; any if empty. In etcd, this can be set only in the configuration file.",
   },
   "client-cert-allowed-hostname": {
     kind: "list",
@@ -299,7 +299,11 @@ const SECURITY = {
     default: "false",
     help: "Serve clients with a self-signed certificate, generated at startup.",
   },
-  "peer-cert-file": { kind: "text", default: "", help: "Path of the server certificate for other members (PEM)." },
+  "peer-cert-file": {
+    kind: "text",
+    default: "",
+    help: "Path of the certificate (PEM) that this member presents to other members.",
+  },
   "peer-key-file": { kind: "text", default: "", help: "Path of the private key of --peer-cert-file." },
   "peer-client-cert-auth": {
     kind: "boolean",
@@ -370,7 +374,7 @@ const AUTHENTICATION = {
   "auth-token": {
     kind: "text",
     default: "simple",
-    help: "Type of authentication tokens: simple, or jwt with its options (pub-key, priv-key, sign-method, ttl). Empty disables tokens.",
+    help: "Type of authentication tokens: simple, or jwt with its options (pub-key, priv-key, sign-method, ttl). An empty value disables tokens.",
   },
   "auth-token-ttl": {
     kind: "number",
@@ -422,7 +426,7 @@ const MONITORING = {
   "enable-pprof": {
     kind: "boolean",
     default: "false",
-    help: "Serve CPU and heap profiles of this process under /debug/pprof/ on the client URLs, in V8's formats.",
+    help: "Serve CPU and heap profiles of this process under /debug/pprof/ on the client URLs. The profiles are for Chrome DevTools, not for Go's pprof.",
   },
   metrics: {
     kind: "text",
@@ -438,7 +442,7 @@ const MONITORING = {
     kind: "number",
     default: "0",
     unit: "leases per second",
-    help: "Maximum rate at which expired leases are revoked; 0 disables the limit. etcd has a fixed limit of 1000.",
+    help: "Maximum number of expired leases that are revoked per second; 0 means no limit. etcd has a fixed limit of 1000.",
   },
 } as const satisfies Flags;
 
@@ -489,18 +493,18 @@ const RENAMED = {
   "warning-apply-duration": {
     kind: "duration",
     default: "100ms",
-    help: "Time after which a request is logged as slow.",
+    help: "Log a request that takes longer than this to apply.",
   },
   "warning-unary-request-duration": {
     kind: "duration",
     default: "300ms",
-    help: "Time after which a unary call is logged as slow, with its method and client; 0s selects the default.",
+    help: "Log a call that takes longer than this in total, with its method and client. Streams are not logged. 0s selects the default.",
   },
   "bootstrap-defrag-threshold-megabytes": {
     kind: "number",
     default: "0",
     unit: "MiB",
-    help: "Defragment the database file at startup if at least this much of it is free; 0 disables it.",
+    help: "Defragment the database file at startup if that frees at least this many MiB; 0 means never.",
   },
 } as const satisfies Flags;
 
@@ -568,7 +572,7 @@ export const FLAG_GROUPS: Readonly<Record<string, Flags>> = {
   "Profiling, monitoring and tuning": MONITORING,
   Features: FEATURES,
   "Unsafe features": UNSAFE,
-  "Former names, which etcd 3.7 no longer has": FORMER_NAMES,
+  "Old flag names, removed in etcd 3.7 but still accepted by Walnut": FORMER_NAMES,
 };
 
 /** Flags that are accepted and ignored. */

@@ -28,10 +28,16 @@ test("the help lists every flag that has an effect with its default and unit, an
     const entry = entryOf(`--${name}`, help);
     assert.equal(entry !== undefined, text !== undefined, name);
     if (entry !== undefined && usual !== "") {
-      const shown = unit === undefined ? usual : `${usual} ${unit}`;
-      assert.ok(entry.endsWith(`[${shown.replace(/^(1 \w+)s$/, "$1")}]`), entry);
+      const shown = unit === undefined || usual === "0" ? usual : `${usual} ${unit}`;
+      assert.ok(entry.endsWith(`[${shown.replace(/^(1 \w+)s$/, "$1").replace(/^default$/, '"default"')}]`), entry);
     }
     assert.ok(help.includes(`--${name}`), name);
+  }
+});
+
+test("each feature gate begins a line of the help", () => {
+  for (const name of ["InitialCorruptCheck", "PriorityRequest", "AllAlpha"]) {
+    assert.match(serverHelp(), new RegExp(`^ +- ${name}:`, "m"));
   }
 });
 

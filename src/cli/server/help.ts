@@ -11,7 +11,7 @@ const TEXT_COLUMN = 34;
 const WIDTH_MIN = 60;
 const INDENT = 6;
 
-/** Where to begin. DIR is the directory in --data-dir, also that of an etcd server. */
+/** Where to begin. These commands also work on the data directory of an etcd server. */
 const MISHAPS = [
   ["a member does not start", "walnut doctor DIR"],
   ["a key is gone, or was changed", "walnut history DIR KEY, then walnut undo"],
@@ -19,6 +19,9 @@ const MISHAPS = [
   ["the database is full", "walnut sizes --endpoints URL"],
   ["restore to a point in time", "walnut recover DIR --to 14:02 -o before.db"],
 ] as const;
+
+/** Ignored only where the member has data: a new one would form a cluster of its own. */
+const UNSUPPORTED_FLAGS = ["discovery", "proxy"];
 
 /** @param columns the terminal's width; 0 or undefined where there is no terminal */
 export function serverHelp(columns?: number): string {
@@ -30,7 +33,7 @@ export function serverHelp(columns?: number): string {
       .join("\n");
   const groups = Object.entries(FLAG_GROUPS).flatMap(([title, flags]) => [
     "",
-    `${title}:`,
+    paragraph(`${title}:`),
     ...Object.entries(flags).map(([name, flag]) => item(`--${name}`, `${flag.help ?? ""}${defaultText(flag)}`)),
   ]);
   return [
@@ -38,9 +41,9 @@ export function serverHelp(columns?: number): string {
     item("walnut [flags]", "Start a server, which is a member of a cluster."),
     item("walnut COMMAND [flags]", "Run a command."),
     item("walnut COMMAND --help", "Show the flags of a command, with examples."),
-    item("walnut --version", "Show the versions."),
+    item("walnut --version", "Show the versions of Walnut and of etcd's API."),
     "",
-    "When something is wrong:",
+    paragraph("When something is wrong (DIR is the data directory):"),
     ...MISHAPS.map(([mishap, command]) => item(mishap, command)),
     "",
     "Commands:",
@@ -48,21 +51,28 @@ export function serverHelp(columns?: number): string {
     "",
     "Flags of the server:",
     paragraph(
-      "Each flag can also be set by an environment variable: --data-dir by ETCD_DATA_DIR. Defaults are in brackets; a flag without brackets is empty by default.",
+      "Each flag can also be set by an environment variable: for example, ETCD_DATA_DIR sets --data-dir. Defaults are in brackets; a flag without brackets is empty by default.",
       2,
     ),
     ...groups,
     "",
     "Accepted and ignored:",
     paragraph(
-      "Where ignoring a flag makes a difference, a warning in the log says what to use instead. --discovery and --proxy are rejected if the data directory is empty.",
+      "Walnut ignores the flags below. Where that makes a difference, a warning in the log says what to use instead.",
       2,
     ),
     paragraph(
       Object.keys(IGNORED_FLAGS)
+        .filter((name) => !UNSUPPORTED_FLAGS.includes(name))
         .map((name) => `--${name}`)
         .join(", "),
       2,
+    ),
+    "",
+    "Not supported:",
+    item(
+      UNSUPPORTED_FLAGS.map((name) => `--${name}`).join(", "),
+      "A new member refuses to start with these flags. A member that already has data ignores them.",
     ),
     "",
   ].join("\n");
@@ -71,6 +81,10 @@ export function serverHelp(columns?: number): string {
 /** Returns ` [100 ms]`, or nothing where the default is empty. */
 function defaultText({ default: usual, unit }: FlagDescription): string {
   if (usual === "") return "";
+  // A default of 0 has a special meaning, which the help explains. "0 bytes" would read as a limit.
+  if (usual === "0") return " [0]";
+  // Without quotes, this value looks like a placeholder.
+  if (usual === "default") return ' ["default"]';
   const counted = usual === "1" ? unit?.replace(/s$/, "") : unit;
   return ` [${usual}${counted === undefined ? "" : ` ${counted}`}]`;
 }
@@ -84,8 +98,12 @@ function helpItem(name: string, text: string, width: number): string {
   return [left + lines[0]!.slice(left.length), ...lines.slice(1)].join("\n");
 }
 
-/** Lines of at most `width` characters, unless a word is longer. */
+/** Lines of at most `width` characters, unless a word is longer. Line breaks in the text are kept. */
 function wrapped(text: string, width: number): string[] {
+  return text.split("\n").flatMap((paragraph) => wrappedParagraph(paragraph, width));
+}
+
+function wrappedParagraph(text: string, width: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(" ")) {
     const last = lines.at(-1);

@@ -12,7 +12,7 @@ const HELP: Readonly<Record<GateName, string | undefined>> = {
   LeaseCheckpointPersist: "store that TTL in the database file, so that it survives a restart of all members",
   StopGRPCServiceOnDefrag: "report NOT_SERVING in gRPC's health service while the member defragments",
   SetMemberLocalAddr: "connect to other members from the IP address in --initial-advertise-peer-urls",
-  PriorityRequest: "still accept lease revocations while this member is overloaded and rejects other writes",
+  PriorityRequest: "when this member rejects writes because it is overloaded, still accept lease revocations",
   TxnModeWriteWithSharedBuffer: undefined,
   FastLeaseKeepAlive: undefined,
 };

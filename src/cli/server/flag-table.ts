@@ -12,7 +12,7 @@ const MEMBER = {
   emulate: {
     kind: "text",
     default: "",
-    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. If this flag is not set, an existing cluster keeps its version, and so does a cluster restored from a snapshot. Any other cluster starts as 3.6. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. Without this flag, an existing or restored cluster keeps its version, and a new, empty cluster starts as 3.6. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
   },
   "wal-dir": {
     kind: "text",
@@ -134,7 +134,7 @@ const MEMBER = {
   "raft-write-timeout": {
     kind: "duration",
     default: "5s",
-    help: "No effect: Walnut uses --raft-read-timeout for both reads and writes.",
+    help: "No effect: --raft-read-timeout applies to both directions of a connection to another member.",
   },
 } as const satisfies Flags;
 

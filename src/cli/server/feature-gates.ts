@@ -64,6 +64,6 @@ export function describeGates(): string {
     "All are disabled by default.",
     ...others,
     "- AllAlpha: all of the above.",
-    `Accepted and ignored: ${ignored.join(", ")}, AllBeta.`,
+    `These other names are accepted and ignored: ${ignored.join(", ")}, AllBeta.`,
   ].join("\n");
 }

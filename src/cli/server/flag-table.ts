@@ -12,7 +12,7 @@ const MEMBER = {
   emulate: {
     kind: "text",
     default: "",
-    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. Without this flag, an existing or restored cluster keeps its version; an empty new cluster starts as 3.6. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
+    help: "Version of etcd to act as: 3.5, 3.6 or 3.7. Without this flag, a new cluster starts as 3.6, and an existing or restored cluster keeps its version. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
   },
   "wal-dir": {
     kind: "text",

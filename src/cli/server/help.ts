@@ -58,7 +58,7 @@ export function serverHelp(columns?: number): string {
     "",
     "Accepted and ignored:",
     paragraph(
-      "Walnut ignores the flags below. If ignoring a flag changes how the server behaves, Walnut logs a warning that says what to use instead.",
+      "Walnut ignores the flags below. If one of them would have had an effect in etcd, Walnut logs a warning that says what to use instead.",
       2,
     ),
     paragraph(

@@ -29,7 +29,7 @@ import { segmentsWithoutGap, type SegmentName } from "./segment-names.js";
 
 /** A summary of a log. Its size does not depend on the size of the log. */
 export interface LogHistory {
-  /** All segments in the folder, and those that were read: the newest ones without a gap between them. */
+  /** All segments in the folder, and those that were read: the newest ones without a gap between them, or all but misplaced ones after a salvage. */
   readonly allSegments: readonly SegmentName[];
   readonly segments: readonly SegmentName[];
   /** Identifies the member and the cluster; empty when no segment has a readable head. */
@@ -111,7 +111,7 @@ export async function readHistory(
 
 /**
  * Reads everything in a corrupted log that can still be read. Segments of another member or cluster, which a wrong copy may have put there, count as
- * damage: the log is that of the member to which most segments belong.
+ * damage: the log is that of the member to which most segments belong. So does an older segment under the name of a later one.
  */
 export async function salvageHistory(
   dependencies: ReadDependencies,
@@ -124,16 +124,29 @@ export async function salvageHistory(
   let log = new SalvagedLog(firstIndex);
   const damage: LogDamage[] = [];
   const counts = { segments: allSegments.length, bytes: 0, records: 0, entries: 0, states: 0, snapshots: 0 };
+  const firstIndexes = new Map(allSegments.map(({ name, index }) => [name, index]));
+  const misplaced = new Set<string>();
   for await (const record of scanWal(dependencies, folder, onProgress === undefined ? {} : { onProgress })) {
     counts.bytes += record.size;
     counts.records++;
     if (record.kind === "entry") counts.entries++;
     if (record.kind === "state") counts.states++;
     if (record.kind === "snapshot") counts.snapshots++;
+    if (misplaced.has(record.segment)) continue;
     const { sink } = log;
     if (record.kind === "entry") {
       const { type, term, index, data } = record.entry;
-      sink.entry(type, term, index, data, 0, data.length);
+      // A committed entry is never written again. Taken as a replacement, it would hide all entries after it.
+      if (index <= log.stateBefore.commit && index < firstIndexes.get(record.segment)!) {
+        misplaced.add(record.segment);
+        sink.state(log.stateBefore);
+        sink.damage();
+        damage.push({
+          segment: record.segment,
+          offset: record.offset,
+          reason: "the file has the entries of an older segment",
+        });
+      } else sink.entry(type, term, index, data, 0, data.length);
     } else if (record.kind === "state") sink.state(record.hardState);
     else if (record.kind === "snapshot") sink.snapshot(record.snapshot);
     else if (record.kind === "metadata") {
@@ -146,6 +159,7 @@ export async function salvageHistory(
         logs.push(log);
       } else log = known;
       log.segments.push(record.segment);
+      log.stateBefore = log.sink.hardState;
     } else if (record.kind === "damage") {
       sink.damage();
       if (damage.length < DAMAGE_MAX)
@@ -158,7 +172,8 @@ export async function salvageHistory(
   }
   const metadata = own.metadata ?? new Uint8Array(0);
   const history = { ...own.sink.summary(), metadata, damagedTail: undefined, counts };
-  return { history: { ...history, allSegments, segments: allSegments }, damage };
+  const segments = allSegments.filter(({ name }) => !misplaced.has(name));
+  return { history: { ...history, allSegments, segments }, damage };
 }
 
 /** The records of one member in a folder. */
@@ -167,6 +182,8 @@ class SalvagedLog {
   readonly segments: string[] = [];
   /** Undefined while no head of a segment could be read. */
   metadata: Uint8Array | undefined;
+  /** The hard state before the segment that is being read. */
+  stateBefore: HardState = EMPTY_HARD_STATE;
 
   constructor(firstIndex: number) {
     this.sink = new HistorySink(firstIndex);
@@ -196,6 +213,10 @@ export class HistorySink implements RecordSink {
   /** @param firstIndex the index in the name of the first segment */
   constructor(firstIndex: number) {
     this.#last = Math.max(0, firstIndex - 1);
+  }
+
+  get hardState(): HardState {
+    return this.#state ?? EMPTY_HARD_STATE;
   }
 
   entry(
@@ -275,7 +296,7 @@ export class HistorySink implements RecordSink {
 
   /** Everything except what the reader knows. */
   summary(): Omit<LogHistory, "allSegments" | "segments" | "metadata" | "damagedTail" | "counts"> {
-    const hardState = this.#state ?? EMPTY_HARD_STATE;
+    const { hardState } = this;
     return {
       hardState,
       ranges: this.#ranges.ranges,

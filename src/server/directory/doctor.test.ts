@@ -212,6 +212,44 @@ for (const [name, [damage, code, kind, lostKeys]] of Object.entries(CASES)) {
   });
 }
 
+/** Damage after which the end of the log is unknown. */
+const LOST_ENDS: Readonly<Record<string, (disk: SimDisk, segments: readonly string[]) => void>> = {
+  "an older segment under the name of the last": (disk, segments) =>
+    disk.writeAll(segments.at(-1)!, disk.readAll(segments[1]!)),
+  "a last segment that was cut off": (disk, segments) => {
+    const bytes = disk.readAll(segments.at(-1)!);
+    disk.writeAll(segments.at(-1)!, bytes.slice(0, bytes.findLastIndex((byte) => byte !== 0) - 2));
+  },
+};
+
+for (const [name, damage] of Object.entries(LOST_ENDS)) {
+  test(`the db of a backup, and ${name}: the possible loss is stated, and the earlier segments are kept`, async () => {
+    const { disk, oldDb } = await usedDirectory();
+    const segments = await segmentsOf(disk);
+    const inEarlierSegments = await keysBeforeLastSegment(disk.copy(), oldDb);
+    damage(disk, segments);
+    disk.writeAll(DB, oldDb);
+    const { facts, verdict } = await examine(disk);
+    assert.equal(verdict.kind, "lossy");
+    if (!verdict.starts) await repairDirectory(machineOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
+    const running = await startMember(machineOf(disk));
+    const { size } = await contentOf(running.member);
+    assert.ok(inEarlierSegments > 30 && size >= inEarlierSegments, `${size} keys, expected ${inEarlierSegments}`);
+    await stopMember(running);
+  });
+}
+
+/** Counts the keys that a member has with an old `db` and a log without its last segment. Changes the disk. */
+async function keysBeforeLastSegment(disk: SimDisk, oldDb: Uint8Array): Promise<number> {
+  await disk.removeFile((await segmentsOf(disk)).at(-1)!);
+  await disk.removeTree(`${DATA_DIR}/member/snap`);
+  disk.writeAll(DB, oldDb);
+  const running = await startMember(machineOf(disk));
+  const { size } = await contentOf(running.member);
+  await stopMember(running);
+  return size;
+}
+
 test("a damaged db beside a log that was cut off: the possible loss is stated before the repair, and not after it", async () => {
   const { disk } = await usedDirectory();
   const last = (await segmentsOf(disk)).at(-1)!;

@@ -232,7 +232,7 @@ function ownSnapshots(facts: DirectoryFacts): number[] {
 function findUnnoticedLoss(facts: DirectoryFacts, memberCount: number): Loss | null {
   if (facts.start === undefined || memberCount > 1) return null;
   const { lastIndex, damagedTail } = facts.start.log;
-  if (!isCutOff(facts) || ownContentOf(facts)?.isComplete === true) return null;
+  if (!isCutOff(facts) || hasCompleteDatabase(facts)) return null;
   return { entries: null, reason: `${damagedTail!.segment} was cut off in the middle of the entry after ${lastIndex}` };
 }
 
@@ -260,11 +260,16 @@ function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberC
 
 /** Whether the directory shows that there were no later entries. */
 function isEndKnown(facts: DirectoryFacts): boolean {
-  const content = ownContentOf(facts);
-  if (content?.isComplete === true) return true;
+  if (hasCompleteDatabase(facts)) return true;
   const history = historyOf(facts);
   if (history === undefined || history.endsInDamage || isCutOff(facts)) return false;
-  return (content?.facts.consistentIndex ?? 0) <= history.lastIndex;
+  return (ownContentOf(facts)?.facts.consistentIndex ?? 0) <= history.lastIndex;
+}
+
+/** Whether `db` is that of the last orderly stop. One from a backup was closed in order too, but other files show later entries. */
+function hasCompleteDatabase(facts: DirectoryFacts): boolean {
+  const content = ownContentOf(facts);
+  return content?.isComplete === true && content.facts.consistentIndex >= lastKnownIndex(facts);
 }
 
 /** The member and the cluster, in hexadecimal: from the log, or else from the `db` of a cluster of one. */

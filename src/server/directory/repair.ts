@@ -206,7 +206,7 @@ function termOf(facts: DirectoryFacts, index: number, content: DatabaseContent |
   return content?.facts.term || inLog || hardStateOf(facts, content).term;
 }
 
-/** In the order of the log, so that an entry that was overwritten is overwritten again. Ignores segments of another member or cluster. */
+/** In the order of the log, so that an entry that was overwritten is overwritten again. Ignores misplaced segments, and those of another member or cluster. */
 async function copyEntries(
   platform: RepairPlatform,
   facts: DirectoryFacts,
@@ -217,10 +217,11 @@ async function copyEntries(
   let batch: Entry[] = [];
   let bytes = 0;
   const own = metadataOf(facts);
+  const read = new Set(historyOf(facts)?.segments.map(({ name }) => name));
   let isOwn = true;
   for await (const record of scanWal(platform, facts.layout.walDir, { fromIndex: after })) {
     if (record.kind === "metadata") isOwn = equalBytes(record.metadata, own);
-    if (!isOwn) continue;
+    if (!isOwn || !read.has(record.segment)) continue;
     if (record.kind !== "entry" || record.entry.index <= after || record.entry.index > last) continue;
     const { type, term, index, data } = record.entry;
     batch.push({ type, term, index, data: data.slice() });

@@ -215,7 +215,7 @@ for (const [name, [damage, code, kind, lostKeys]] of Object.entries(CASES)) {
 /** Damage after which the end of the log is unknown. */
 const LOST_ENDS: Readonly<Record<string, (disk: SimDisk, segments: readonly string[]) => void>> = {
   "an older segment under the name of the last": (disk, segments) =>
-    disk.writeAll(segments.at(-1)!, disk.readAll(segments[1]!)),
+    disk.writeAll(segments.at(-1)!, disk.readAll(segments[0]!)),
   "a last segment that was cut off": (disk, segments) => {
     const bytes = disk.readAll(segments.at(-1)!);
     disk.writeAll(segments.at(-1)!, bytes.slice(0, bytes.findLastIndex((byte) => byte !== 0) - 2));
@@ -228,6 +228,7 @@ for (const [name, damage] of Object.entries(LOST_ENDS)) {
     const segments = await segmentsOf(disk);
     const inEarlierSegments = await keysBeforeLastSegment(disk.copy(), oldDb);
     damage(disk, segments);
+    await disk.removeTree(`${DATA_DIR}/member/snap`);
     disk.writeAll(DB, oldDb);
     const { facts, verdict } = await examine(disk);
     assert.equal(verdict.kind, "lossy");

@@ -6,8 +6,8 @@ const DIAL_TIMEOUT_MS = 1_000;
 const CALL_TIMEOUT_MS = 2_000;
 
 /** @param address host and port */
-export function fastPutter(address: string): Putter {
-  const client = new Client({ endpoints: [address], dialTimeoutMs: DIAL_TIMEOUT_MS, callTimeoutMs: CALL_TIMEOUT_MS });
+export function fastPutter(address: string, callTimeoutMs = CALL_TIMEOUT_MS): Putter {
+  const client = new Client({ endpoints: [address], dialTimeoutMs: DIAL_TIMEOUT_MS, callTimeoutMs });
   return {
     put: async (key, value): Promise<PutOutcome> => {
       try {

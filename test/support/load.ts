@@ -199,7 +199,7 @@ export interface LoadOptions {
   readonly catchUpMs?: number;
   readonly callTimeoutMs?: number;
   /** Replaces the connections of `node:http2`. */
-  readonly putter?: (address: string) => Putter;
+  readonly putter?: (address: string, callTimeoutMs?: number) => Putter;
 }
 
 /** Waits for an acknowledgement that fulfils a condition: on the number of puts, or on the time when the put was sent. */
@@ -301,7 +301,7 @@ export class PutLoad {
   async #putAt(address: string, client: string, connections: Map<string, Putter>): Promise<boolean> {
     let connection = connections.get(address);
     if (connection === undefined) {
-      connection = this.#options.putter?.(address) ?? http2Putter(address, this.#options.callTimeoutMs);
+      connection = (this.#options.putter ?? http2Putter)(address, this.#options.callTimeoutMs);
       connections.set(address, connection);
     }
     const key = `${this.#ledger.prefix}${client}/${this.#number++}`;

@@ -1,6 +1,7 @@
 /** Command lines for a cluster of three, and how they are run: changes of members, leadership transfer, `--cluster`, endpoints that are down. */
 import assert from "node:assert/strict";
 import type { ServerBinary } from "../support/binaries.js";
+import { versionsSettled } from "../peers/members.js";
 import { startCluster } from "../support/clusters.js";
 import type { Message } from "../support/messages.js";
 import type { MemberConfig, Server, TestServers } from "../support/servers.js";
@@ -101,6 +102,7 @@ export async function runOnCluster(
   const servers = await startCluster(testServers, [binary], memberConfigs, {
     flags: ["--strict-reconfig-check=false"],
   });
+  await versionsSettled(servers);
   const outputs: string[] = [];
   for (const each of LINES) outputs.push(await runOne(servers, each, command));
   await servers.at(-1)!.kill();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
 import { WebSocket } from "ws";
-import { versionReached, versionsOf } from "../peers/members.js";
+import { versionsSettled } from "../peers/members.js";
 import { reference, skipReason, underTest } from "../support/binaries.js";
 import { askGateway, describeGatewayAnswer, describeJson, type GatewayRequest } from "../support/gateway.js";
 import { chooseSeed } from "../support/random.js";
@@ -17,13 +17,9 @@ const UNSUPPORTED = /is not served yet/;
 const describeRequest = ({ method = "POST", path, headers, body = "" }: (typeof GATEWAY_TABLE)[number]): string =>
   `${method} ${path} ${headers === undefined ? "" : JSON.stringify(headers)} ${JSON.stringify(String(body).slice(0, 120))}`;
 
-/** Waits until `/version` is final: etcd 3.6 stores its storage version a moment after it is ready. */
 async function pair(testServers: TestServers, flags: readonly string[] = []): Promise<[Server, Server]> {
   const servers = await testServers.startPair(reference(), underTest(), { flags });
-  for (const server of servers) {
-    const { etcdserver } = await versionsOf(server);
-    await versionReached([server], etcdserver.replace(/\.\d+$/, ""));
-  }
+  await versionsSettled(servers);
   return servers;
 }
 

@@ -29,6 +29,14 @@ export async function versionReached(members: readonly { readonly address: strin
   }
 }
 
+/** Waits until members of one release report their final versions. etcd 3.6 stores its storage version a moment after it is ready. */
+export async function versionsSettled(members: readonly { readonly address: string }[]): Promise<void> {
+  for (const member of members) {
+    const { etcdserver, storage } = await versionsOf(member);
+    if (storage !== undefined) await versionReached([member], etcdserver.replace(/\.\d+$/, ""));
+  }
+}
+
 /** The flags of `snapshot restore` for one member of a cluster. */
 export function restoreFlags(member: MemberConfig, cluster: readonly MemberConfig[] = [member]): string[] {
   return [

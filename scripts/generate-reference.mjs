@@ -9,7 +9,12 @@ import { registerClientCommands } from "../dist/src/cli/commands/index.js";
 import { describeCommand } from "../dist/src/cli/commands/descriptions.js";
 import { GLOBAL_FLAGS } from "../dist/src/cli/commands/global-flag-table.js";
 import { offlineProgram } from "../dist/src/cli/offline/program.js";
-import { FLAG_GROUPS, IGNORED_FLAGS } from "../dist/src/cli/server/flag-table.js";
+import {
+  FLAG_GROUPS,
+  IGNORED_FLAGS,
+  UNSUPPORTED_FLAGS,
+  UNSUPPORTED_FLAGS_TEXT,
+} from "../dist/src/cli/server/flag-table.js";
 import { variableOf } from "../dist/src/cli/server/flags.js";
 import { exportedNames } from "./exported-names.mjs";
 
@@ -57,12 +62,16 @@ function flagsPage() {
       ]),
     ),
   ]);
-  const ignored = Object.entries(IGNORED_FLAGS).map(([name, { default: usual, noEffect }]) => [
-    code(`--${name}`),
-    code(variableOf(name)),
-    code(usual),
-    noEffect ?? "a setting of etcd's storage engine, which Walnut does not need",
-  ]);
+  const withReasons = (flags) =>
+    table(
+      ["flag", "variable", "default", "reason"],
+      Object.entries(flags).map(([name, { default: usual, noEffect }]) => [
+        code(`--${name}`),
+        code(variableOf(name)),
+        code(usual),
+        noEffect ?? "a setting of etcd's storage engine, which Walnut does not need",
+      ]),
+    );
   return [
     "# Flags and commands",
     NOTE,
@@ -71,7 +80,10 @@ function flagsPage() {
     ...groups,
     "### Accepted and ignored",
     "Where ignoring a flag makes a difference, a warning in the log says why it has no effect.",
-    table(["flag", "variable", "default", "reason"], ignored),
+    withReasons(IGNORED_FLAGS),
+    "### Not supported",
+    UNSUPPORTED_FLAGS_TEXT,
+    withReasons(UNSUPPORTED_FLAGS),
     "## Commands",
     "How they differ from those of `etcdctl` is in [The command as a client](../command.md). All commands but `wal` and `db` have these flags:",
     table(

@@ -4,8 +4,13 @@ import { describeCommand } from "../../src/cli/commands/descriptions.js";
 import { GLOBAL_FLAGS } from "../../src/cli/commands/global-flag-table.js";
 import { registerClientCommands } from "../../src/cli/commands/index.js";
 import { offlineProgram } from "../../src/cli/offline/program.js";
-import type { Flags } from "../../src/cli/server/flag-description.js";
-import { FLAG_GROUPS, IGNORED_FLAGS } from "../../src/cli/server/flag-table.js";
+import { defaultText, flagNames, type Flags } from "../../src/cli/server/flag-description.js";
+import {
+  FLAG_GROUPS,
+  IGNORED_FLAGS,
+  UNSUPPORTED_FLAGS,
+  UNSUPPORTED_FLAGS_TEXT,
+} from "../../src/cli/server/flag-table.js";
 import { type FlagName, variableOf } from "../../src/cli/server/flags.js";
 import { VERSION } from "../release.js";
 
@@ -13,8 +18,8 @@ import { VERSION } from "../release.js";
 export function serverPage(date: Date): string {
   const groups = Object.entries<Flags>(FLAG_GROUPS).flatMap(([title, flags]) => [
     `.SS ${text(title)}`,
-    ...Object.entries(flags).map(([name, { help = "", default: usual, unit = "" }]) =>
-      item(`--${name}, ${variableOf(name as FlagName)}`, withDefault(help, usual && `${usual} ${unit}`.trim())),
+    ...Object.entries(flags).map(([name, flag]) =>
+      item(`--${name}, ${variableOf(name as FlagName)}`, withDefault(flag.help ?? "", defaultText(flag))),
     ),
   ]);
   return page(8, date, "an etcd v3 server", "[flags]", [
@@ -24,11 +29,9 @@ export function serverPage(date: Date): string {
     ".SH OPTIONS",
     ...groups,
     ".SS Accepted and ignored",
-    text(
-      Object.keys(IGNORED_FLAGS)
-        .map((name) => `--${name}`)
-        .join(", "),
-    ),
+    text(flagNames(IGNORED_FLAGS)),
+    ".SS Not supported",
+    item(flagNames(UNSUPPORTED_FLAGS), UNSUPPORTED_FLAGS_TEXT),
     ".SH FILES",
     item("/etc/default/etcd", "Variables for the unit, shared with the package etcd-server."),
     item("/etc/default/walnut", "Variables that override those."),

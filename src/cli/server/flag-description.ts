@@ -41,3 +41,20 @@ export function formerNamesOf<Name extends string>(
   });
   return Object.fromEntries<FlagDescription>(entries) as Record<`experimental-${Name}`, FlagDescription>;
 }
+
+/** The default as help texts show it, such as `100 ms`; empty where there is none. */
+export function defaultText({ default: usual, unit }: FlagDescription): string {
+  // A default of 0 has a special meaning, which the help explains. "0 bytes" would read as a limit.
+  if (usual === "" || usual === "0") return usual;
+  // Without quotes, this value looks like a placeholder.
+  if (usual === "default") return '"default"';
+  const counted = usual === "1" ? unit?.replace(/s$/, "") : unit;
+  return counted === undefined ? usual : `${usual} ${counted}`;
+}
+
+/** The names of flags with their dashes, separated by commas. */
+export function flagNames(flags: Flags): string {
+  return Object.keys(flags)
+    .map((name) => `--${name}`)
+    .join(", ");
+}

@@ -575,5 +575,14 @@ export const FLAG_GROUPS: Readonly<Record<string, Flags>> = {
   "Old flag names, removed in etcd 3.7 but still accepted by Walnut": FORMER_NAMES,
 };
 
+/** Flags that are ignored only if the member has data: a new member would form a cluster of its own. */
+export const UNSUPPORTED_FLAGS: Flags = { discovery: WITHOUT_EFFECT.discovery, proxy: WITHOUT_EFFECT.proxy };
+
+/** What the help, the manual page and the reference say about `UNSUPPORTED_FLAGS`. */
+export const UNSUPPORTED_FLAGS_TEXT =
+  "A new member refuses to start with --discovery, --proxy=on or --proxy=readonly. A member that already has data ignores these flags.";
+
 /** Flags that are accepted and ignored. */
-export const IGNORED_FLAGS: Flags = WITHOUT_EFFECT;
+export const IGNORED_FLAGS: Flags = Object.fromEntries(
+  Object.entries(WITHOUT_EFFECT).filter(([name]) => !(name in UNSUPPORTED_FLAGS)),
+);

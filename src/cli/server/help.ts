@@ -1,8 +1,8 @@
 /** The text of `walnut --help`: the commands, then the flags of the server by subject. */
 import { commandNames } from "../commands/command-names.js";
 import { describeCommand } from "../commands/descriptions.js";
-import type { FlagDescription } from "./flag-description.js";
-import { FLAG_GROUPS, IGNORED_FLAGS } from "./flag-table.js";
+import { defaultText, flagNames, type FlagDescription } from "./flag-description.js";
+import { FLAG_GROUPS, IGNORED_FLAGS, UNSUPPORTED_FLAGS, UNSUPPORTED_FLAGS_TEXT } from "./flag-table.js";
 
 const WIDTH_DEFAULT = 80;
 /** Where the text beside a name begins. A longer name has a line of its own. */
@@ -20,9 +20,6 @@ const MISHAPS = [
   ["restore to a point in time", "walnut recover DIR --to 14:02 -o before.db"],
 ] as const;
 
-/** Ignored only where the member has data: a new one would form a cluster of its own. */
-const UNSUPPORTED_FLAGS = ["discovery", "proxy"];
-
 /** @param columns the terminal's width; 0 or undefined where there is no terminal */
 export function serverHelp(columns?: number): string {
   const width = columns === undefined || columns === 0 ? WIDTH_DEFAULT : columns;
@@ -34,7 +31,7 @@ export function serverHelp(columns?: number): string {
   const groups = Object.entries(FLAG_GROUPS).flatMap(([title, flags]) => [
     "",
     paragraph(`${title}:`),
-    ...Object.entries(flags).map(([name, flag]) => item(`--${name}`, `${flag.help ?? ""}${defaultText(flag)}`)),
+    ...Object.entries(flags).map(([name, flag]) => item(`--${name}`, describeFlag(flag))),
   ]);
   return [
     "Usage:",
@@ -61,32 +58,17 @@ export function serverHelp(columns?: number): string {
       "Walnut ignores the flags below. If one of them would have had an effect in etcd, Walnut logs a warning that says what to use instead.",
       2,
     ),
-    paragraph(
-      Object.keys(IGNORED_FLAGS)
-        .filter((name) => !UNSUPPORTED_FLAGS.includes(name))
-        .map((name) => `--${name}`)
-        .join(", "),
-      2,
-    ),
+    paragraph(flagNames(IGNORED_FLAGS), 2),
     "",
     "Not supported:",
-    item(
-      UNSUPPORTED_FLAGS.map((name) => `--${name}`).join(", "),
-      "A new member refuses to start with these flags. A member that already has data ignores them.",
-    ),
+    item(flagNames(UNSUPPORTED_FLAGS), UNSUPPORTED_FLAGS_TEXT),
     "",
   ].join("\n");
 }
 
-/** Returns ` [100 ms]`, or nothing where the default is empty. */
-function defaultText({ default: usual, unit }: FlagDescription): string {
-  if (usual === "") return "";
-  // A default of 0 has a special meaning, which the help explains. "0 bytes" would read as a limit.
-  if (usual === "0") return " [0]";
-  // Without quotes, this value looks like a placeholder.
-  if (usual === "default") return ' ["default"]';
-  const counted = usual === "1" ? unit?.replace(/s$/, "") : unit;
-  return ` [${usual}${counted === undefined ? "" : ` ${counted}`}]`;
+function describeFlag(flag: FlagDescription): string {
+  const usual = defaultText(flag);
+  return `${flag.help ?? ""}${usual === "" ? "" : ` [${usual}]`}`;
 }
 
 /** A name, and its text beside it where there is room, else below it. */

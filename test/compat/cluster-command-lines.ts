@@ -1,10 +1,10 @@
 /** Command lines for a cluster of three, and how they are run: changes of members, leadership transfer, `--cluster`, endpoints that are down. */
 import assert from "node:assert/strict";
 import type { ServerBinary } from "../support/binaries.js";
-import { versionsSettled } from "../peers/members.js";
 import { startCluster } from "../support/clusters.js";
 import type { Message } from "../support/messages.js";
 import type { MemberConfig, Server, TestServers } from "../support/servers.js";
+import { versionsSettled } from "../support/versions.js";
 import { inAllFormats, line, normalized, type CommandLine, type CommandOutput } from "./command-lines.js";
 
 /** IDs of the members at present; arguments refer to them as {a}, {added}, {leader}, {follower}. */

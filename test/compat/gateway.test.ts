@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
 import { WebSocket } from "ws";
-import { versionsSettled } from "../peers/members.js";
 import { reference, skipReason, underTest } from "../support/binaries.js";
 import { askGateway, describeGatewayAnswer, describeJson, type GatewayRequest } from "../support/gateway.js";
 import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
+import { versionsSettled } from "../support/versions.js";
 import { compareGateways } from "./gateway-differential.js";
 import { GATEWAY_TABLE } from "./gateway-table.js";
 

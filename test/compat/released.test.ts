@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { versionsOf } from "../peers/members.js";
 import { walnutAs } from "../peers/programs.js";
 import { PROJECT, skipReason } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { skipWithout } from "../support/tools.js";
+import { versionsOf } from "../support/versions.js";
 import { line, runInProcess } from "./command-lines.js";
 import { figuresOf, serveInTurn, unpack, type Figures } from "./stored-directories.js";
 

@@ -9,10 +9,11 @@ import { join } from "node:path";
 import test from "node:test";
 import { SERVERS, type EtcdVersion } from "../../src/versions/index.js";
 import { walnutAs } from "../peers/programs.js";
-import { restoreFlags, versionsOf } from "../peers/members.js";
+import { restoreFlags } from "../peers/members.js";
 import { PROJECT, skipReason } from "../support/binaries.js";
 import { TestServers, type MemberConfig } from "../support/servers.js";
 import { run, skipWithout } from "../support/tools.js";
+import { versionsOf } from "../support/versions.js";
 import { runInProcess } from "./command-lines.js";
 import { figuresOf, serveInTurn, unpack, type Figures } from "./stored-directories.js";
 

@@ -17,6 +17,7 @@ import { CHEAP_PASSWORDS } from "../support/auth.js";
 import type { ServerBinary } from "../support/binaries.js";
 import { clusterSeats } from "../support/clusters.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
+import { versionReached } from "../support/versions.js";
 import {
   assertSameOutputs,
   NEWER_VERSIONS,
@@ -25,7 +26,6 @@ import {
   withoutLayout,
   type Program,
 } from "./compared-commands.js";
-import { versionReached } from "./members.js";
 import { realEtcd, walnutAs } from "./programs.js";
 
 const DOWN = "--endpoints=127.0.0.1:1 --command-timeout=200ms";

@@ -13,7 +13,8 @@ import { clusterSeats } from "../support/clusters.js";
 import { decode } from "../support/messages.js";
 import { peerUrl, TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";
-import { restoreFlags, versionReached, versionsOf, withShortLog } from "./members.js";
+import { versionReached, versionsOf } from "../support/versions.js";
+import { restoreFlags, withShortLog } from "./members.js";
 import { realEtcd, walnutAs } from "./programs.js";
 
 const walnut = walnutAs(undefined);

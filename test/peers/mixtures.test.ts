@@ -8,8 +8,9 @@ import test from "node:test";
 import { ETCD_VERSIONS, type EtcdVersion } from "../../src/versions/index.js";
 import type { ServerBinary } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
+import { versionReached } from "../support/versions.js";
 import { LoadedCluster } from "./loaded-cluster.js";
-import { versionReached, withShortLog } from "./members.js";
+import { withShortLog } from "./members.js";
 import { realEtcd, walnutAs } from "./programs.js";
 
 const LOG_ENTRIES = 200;

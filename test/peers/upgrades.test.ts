@@ -10,8 +10,8 @@ import type { ServerBinary } from "../support/binaries.js";
 import { eventually, type ClusterMember } from "../support/cluster.js";
 import { peerUrl, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
+import { versionReached } from "../support/versions.js";
 import { LoadedCluster } from "./loaded-cluster.js";
-import { versionReached } from "./members.js";
 import { realEtcd, walnutAs } from "./programs.js";
 
 type Family = ServerBinary["family"];

@@ -15,6 +15,7 @@ import {
   txnRequest,
   machineOf,
 } from "../server/testing/fixture.js";
+import { parseSegmentName } from "../wal/segment-names.js";
 import { FOLDER, WalFixture } from "../wal/testing/fixture.js";
 import { indexAtTime } from "./index.js";
 import { readLog, UTC } from "./testing/read-log.js";
@@ -143,6 +144,22 @@ test("an entry that a new leader replaces did not happen; a followed log says so
   assert.deepEqual(keys(lines), ["a", "b", "kept", "d", ...later, "last"]);
   assert.deepEqual(notes, []);
   fixture.assertClean();
+});
+
+test("an older segment under the name of a later one is damage, and its requests are printed once", async (t) => {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const wal = await fixture.create({ segmentBytes: 1024 });
+  for (let i = 1; i <= 60; i++) await wal.save({ term: 1, vote: 1n, commit: i }, [put(i, `k${i}`)]);
+  await wal.close();
+  const names = await fixture.names();
+  const { lines: all } = await readLog(fixture, FOLDER);
+  const [from, to] = [names[2]!, names[3]!].map((name) => parseSegmentName(name)!.index);
+  fixture.disk.writeAll(`${FOLDER}/${names[2]}`, fixture.disk.readAll(`${FOLDER}/${names[1]}`));
+  const { lines, notes, damaged } = await readLog(fixture, FOLDER);
+  assert.deepEqual(lines, [...all.slice(0, from! - 1), ...all.slice(to! - 1)]);
+  assert.equal(damaged, true);
+  assert.equal(notes.at(-1), `entries ${from} to ${to! - 1} are missing`);
 });
 
 test("a torn end is not damage, a damaged record is", async (t) => {

@@ -19,7 +19,7 @@ import {
   machineOf,
   type Machine,
 } from "../server/testing/fixture.js";
-import { openWal } from "../wal/index.js";
+import { listSegments, openWal } from "../wal/index.js";
 import { recover, replay, ReplayError, visitChanges, type RecoverOptions } from "./index.js";
 
 const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
@@ -77,6 +77,31 @@ test("each entry is replayed with the keys that it changed", async () => {
   assert.equal(replayed.revision, PUTS + 2);
   assert.equal(deleted.length, 11);
   assert.ok(deleted.includes("key/17=value 17"));
+});
+
+test("a replay stops at an older segment under the name of a later one, and names that file", async () => {
+  const machine = await stoppedMember();
+  const { disk } = machine;
+  const [older, later] = (await listSegments(disk, SOURCES.walFolder)).map(({ name, index }) => ({
+    name,
+    index,
+    path: `${SOURCES.walFolder}/${name}`,
+  }));
+  disk.writeAll(later!.path, disk.readAll(older!.path));
+  const indexes: number[] = [];
+  const replayed = await timePassesUntil(
+    machine,
+    replay(machine.platform, {
+      ...SOURCES,
+      database: "/data/scratch",
+      onEntry: ({ entry }) => void indexes.push(entry.index),
+    }),
+  );
+  assert.deepEqual(
+    indexes,
+    Array.from({ length: later!.index - 1 }, (_, at) => at + 1),
+  );
+  assert.equal(replayed.end?.kind === "damaged" && replayed.end.segment, later!.name);
 });
 
 test("a log without its beginning needs an older database, and the error says what can be reached", async () => {

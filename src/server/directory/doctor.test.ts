@@ -103,6 +103,16 @@ const CASES: Readonly<Record<string, readonly [Damage, code: string | null, Verd
     "rebuildable",
     0,
   ],
+  "a log whose only segment has the content of an older one": [
+    async (disk) => {
+      const segments = await segmentsOf(disk);
+      disk.writeAll(segments.at(-1)!, disk.readAll(segments[1]!));
+      for (const path of segments.slice(0, -1)) await disk.removeFile(path);
+    },
+    "WAL_NOT_FOUND",
+    "rebuildable",
+    0,
+  ],
   "a log without its last segment": [
     async (disk) => disk.removeFile((await segmentsOf(disk)).at(-1)!),
     "LOG_BEHIND_DB",
@@ -224,7 +234,7 @@ const LOST_ENDS: Readonly<Record<string, (disk: SimDisk, segments: readonly stri
 
 for (const [name, damage] of Object.entries(LOST_ENDS)) {
   test(`the db of a backup, and ${name}: the possible loss is stated, and the earlier segments are kept`, async () => {
-    const { disk, oldDb } = await usedDirectory();
+    const { disk, oldDb, content } = await usedDirectory();
     const segments = await segmentsOf(disk);
     const inEarlierSegments = await keysBeforeLastSegment(disk.copy(), oldDb);
     damage(disk, segments);
@@ -234,8 +244,10 @@ for (const [name, damage] of Object.entries(LOST_ENDS)) {
     assert.equal(verdict.kind, "lossy");
     if (!verdict.starts) await repairDirectory(machineOf(disk).platform, facts, verdict.recovery!, { segmentBytes });
     const running = await startMember(machineOf(disk));
-    const { size } = await contentOf(running.member);
+    const found = await contentOf(running.member);
+    const { size } = found;
     assert.ok(inEarlierSegments > 30 && size >= inEarlierSegments, `${size} keys, expected ${inEarlierSegments}`);
+    for (let i = 0; i < size; i++) assert.deepEqual(found.get(`k${i}`), content.get(`k${i}`), `k${i}`);
     await stopMember(running);
   });
 }

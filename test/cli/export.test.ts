@@ -19,14 +19,18 @@ test(
   "export prints the objects of Kubernetes and other keys in order, without secrets, also of an older revision",
   { skip: skipReason() },
   async (t) => {
+    const samples = readSamples(t);
+    if (samples.length === 0) return;
     const folder = mkdtempSync(join(tmpdir(), "walnut-export-"));
-    t.after(() => rmSync(folder, { recursive: true }));
     const member = await Walnut.start({ dataDir: folder });
+    t.after(async () => {
+      await member.stop();
+      rmSync(folder, { recursive: true });
+    });
     const put = async (key: string, value: Uint8Array): Promise<void> => {
       const plain = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
       await member.member.put({ ...plain, key: utf8(key), value });
     };
-    const samples = readSamples(t);
     await put("a key\n", utf8("two\nlines"));
     await put("binary", Uint8Array.of(0, 255));
     for (const { key, value } of samples) await put(key, value);

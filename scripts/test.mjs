@@ -117,12 +117,15 @@ if (inCi && again.length > 0 && again.length <= RUN_AGAIN_MAX) {
   console.log(`\nrunning again, alone: ${again.map((name) => relative(root, name)).join(", ")}`);
   const second = await runFiles("1", again);
   const stillFails = ({ name, file }) => second.failures.some((each) => each.name === name && each.file === file);
-  for (const failure of first.failures.filter((each) => !stillFails(each))) {
-    console.log(`unstable, passed only in the second run: ${relative(root, failure.file)}: ${failure.name}`);
+  // A run that was killed has no totals, and says nothing about the tests that it did not reach.
+  if (second.passed + second.failed > 0) {
+    for (const failure of first.failures.filter((each) => !stillFails(each))) {
+      console.log(`unstable, passed only in the second run: ${relative(root, failure.file)}: ${failure.name}`);
+    }
+    code = second.code;
+    passed += Math.max(0, failed - second.failed);
+    failed = second.failed;
   }
-  code = second.code;
-  passed += Math.max(0, failed - second.failed);
-  failed = second.failed;
 }
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 if (failOnSkip && skipped > 0) console.error("a test was skipped, which is an error here: see its reason above");

@@ -7,6 +7,7 @@ import * as https from "node:https";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
+import { setImmediate } from "../platform/node/real-time.js";
 
 /** Additional options of a request that uses such an agent. */
 export interface ConnectionSetup {
@@ -37,13 +38,28 @@ export function secureAgent(options: https.AgentOptions = {}): https.Agent {
   const shakeHands = agent.createConnection.bind(agent);
   agent.createConnection = (request: https.RequestOptions, done?: Created): undefined => {
     const secure = (socket: Socket): Duplex => {
-      const secured = shakeHands({ ...request, socket } as https.RequestOptions) as TLSSocket;
+      const secured = shakeHands({ ...request, socket: asConnecting(socket) } as https.RequestOptions) as TLSSocket;
       secured.once("secureConnect", () => (request as unknown as ConnectionSetup).onSecured(secured));
       return secured;
     };
     void openFor(request, done!, secure);
   };
   return agent;
+}
+
+/**
+ * Makes a connected socket look as if it were still connecting, until the request has taken it. TLS starts its
+ * handshake only then. Node 24 ends a request with "socket hang up" if its socket has unread input when it is taken,
+ * and counts the server's part of the handshake as such.
+ */
+function asConnecting(socket: Socket): Socket {
+  Object.assign(socket, { connecting: true });
+  setImmediate(() => {
+    if (socket.destroyed) return;
+    Object.assign(socket, { connecting: false });
+    socket.emit("connect");
+  });
+  return socket;
 }
 
 async function openFor(options: object, done: Created, wrap: (socket: Socket) => Duplex): Promise<void> {

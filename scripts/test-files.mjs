@@ -1,6 +1,7 @@
 // Runs compiled tests several at a time, in the given order: `node --test` would sort them by name. Prints the files that took longest.
-// Used by test.mjs, to which it sends the failed tests.
+// Used by test.mjs.
 //   node --enable-source-maps scripts/test-files.mjs JOBS FILE ...
+import { subscribe } from "node:diagnostics_channel";
 import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { run } from "node:test";
@@ -24,18 +25,21 @@ function processorSeconds() {
   }
 }
 
-/** With source maps, a failure names the file in TypeScript. */
-function compiledFile(file) {
-  return file.endsWith(".ts") ? join(compiled, relative(join(compiled, ".."), file)).replace(/\.ts$/, ".js") : file;
-}
+// The option `timeout` of `run` limits a file only on Node 20; on Node 24 it limits each test.
+subscribe("child_process", ({ process: child }) => {
+  const timer = setTimeout(() => {
+    console.error(`${child.spawnargs.at(-1)} is killed: it has not ended within ${FILE_MS_MAX / 60_000} minutes`);
+    child.kill("SIGKILL");
+  }, FILE_MS_MAX);
+  child.once("exit", () => clearTimeout(timer));
+  timer.unref();
+});
 
 const results = [];
 let counted = processorSeconds();
-run({ files, concurrency: Number(jobs), timeout: FILE_MS_MAX })
-  .on("test:fail", ({ todo, name, file }) => {
-    if (todo !== undefined && todo !== false) return;
-    process.exitCode = 1;
-    process.send?.({ name, file: compiledFile(file) });
+run({ files, concurrency: Number(jobs) })
+  .on("test:fail", ({ todo }) => {
+    if (todo === undefined || todo === false) process.exitCode = 1;
   })
   .on("test:complete", ({ name, file, details }) => {
     if (file === undefined || resolve(name) !== file) return; // a test in a file, not the file

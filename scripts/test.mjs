@@ -1,11 +1,13 @@
 // Runs compiled tests and ends with one line: N passed, N failed, N skipped.
 //   node scripts/test.mjs [--fail-on-skip] [--jobs N] [--without PART] [FILTER ...]
 // FILTER is a part of a path, such as `raft` or `wal/reader`. N test files run at a time (3): they use two cores, because they often wait.
-// Where CI is set, a skipped test fails the run, as with --fail-on-skip; and up to 3 files that failed run once more, alone, because other
-// work on such a machine can make a real server too slow. A test that passes only then is named at the end.
+// Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
+// The tests run on the Node of the packages, or on the one in WALNUT_NODE.
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { join, relative } from "node:path";
+import { delimiter, dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
 
 /**
@@ -47,9 +49,6 @@ const LONGEST = [
   "test/cluster/linearizable.test.js",
 ];
 
-/** More failures than this have another reason than a busy machine. */
-const RUN_AGAIN_MAX = 3;
-
 const root = join(import.meta.dirname, "..", "dist");
 const { values, positionals: filters } = parseArgs({
   allowPositionals: true,
@@ -80,53 +79,29 @@ if (files.length === 0) {
 const { NODE_EXTRA_CA_CERTS: certificates, ...env } = process.env;
 if (certificates !== undefined) env.WALNUT_NPM_CA_CERTS = certificates;
 
-/** Runs these files, prints their output, and resolves with the number of tests for each result, and the failed ones. */
-function runFiles(jobs, names) {
-  const runner = join(import.meta.dirname, "test-files.mjs");
-  const child = spawn(process.execPath, ["--enable-source-maps", runner, jobs, ...names], {
-    env,
-    stdio: ["ignore", "pipe", "inherit", "ipc"],
-  });
-  const counts = { pass: 0, fail: 0, skipped: 0, cancelled: 0, todo: 0 };
-  const failures = [];
-  child.on("message", (failure) => failures.push(failure));
-  let rest = "";
-  child.stdout.setEncoding("utf8");
-  child.stdout.on("data", (text) => {
-    process.stdout.write(text);
-    const lines = (rest + text).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) {
-      const match = /^ℹ (pass|fail|skipped|cancelled|todo) (\d+)/.exec(line);
-      if (match !== null) counts[match[1]] = Number(match[2]);
-    }
-  });
-  return new Promise((resolve) => {
-    child.on("close", (code) => {
-      const failed = counts.fail + counts.cancelled;
-      resolve({ code, passed: counts.pass, failed, skipped: counts.skipped + counts.todo, failures });
-    });
-  });
-}
+// Also for commands that a test starts by name, such as `npm` or the installed `walnut`.
+const { testedNode } = await import("../dist/test/support/runtime.js");
+const node = testedNode();
+env.WALNUT_NODE = node;
+env.PATH = dirname(node) + delimiter + env.PATH;
 
-const first = await runFiles(values.jobs, files);
-const { skipped } = first;
-let { code, passed, failed } = first;
-const again = [...new Set(first.failures.map(({ file }) => file))];
-if (inCi && again.length > 0 && again.length <= RUN_AGAIN_MAX) {
-  console.log(`\nrunning again, alone: ${again.map((name) => relative(root, name)).join(", ")}`);
-  const second = await runFiles("1", again);
-  const stillFails = ({ name, file }) => second.failures.some((each) => each.name === name && each.file === file);
-  // A run that was killed has no totals, and says nothing about the tests that it did not reach.
-  if (second.passed + second.failed > 0) {
-    for (const failure of first.failures.filter((each) => !stillFails(each))) {
-      console.log(`unstable, passed only in the second run: ${relative(root, failure.file)}: ${failure.name}`);
-    }
-    code = second.code;
-    passed += Math.max(0, failed - second.failed);
-    failed = second.failed;
-  }
-}
+const runner = join(import.meta.dirname, "test-files.mjs");
+const seed = new URL("../dist/test/support/property-seed.js", import.meta.url).href;
+const child = spawn(node, ["--enable-source-maps", `--import=${seed}`, runner, values.jobs, ...files], {
+  env,
+  stdio: ["ignore", "pipe", "inherit"],
+});
+const counts = { pass: 0, fail: 0, skipped: 0, cancelled: 0, todo: 0 };
+createInterface({ input: child.stdout }).on("line", (line) => {
+  console.log(line);
+  const match = /^ℹ (pass|fail|skipped|cancelled|todo) (\d+)/.exec(line);
+  if (match !== null) counts[match[1]] = Number(match[2]);
+});
+const [code, signal] = await once(child, "close");
+// A runner that was killed has printed no totals.
+const failed = counts.fail + counts.cancelled || (code === 0 ? 0 : 1);
+const [passed, skipped] = [counts.pass, counts.skipped + counts.todo];
+if (signal !== null) console.error(`the tests were ended by ${signal}`);
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 if (failOnSkip && skipped > 0) console.error("a test was skipped, which is an error here: see its reason above");
-process.exit(code !== 0 || failed > 0 || passed === 0 || (failOnSkip && skipped > 0) ? 1 : 0);
+process.exitCode = failed > 0 || passed === 0 || (failOnSkip && skipped > 0) ? 1 : 0;

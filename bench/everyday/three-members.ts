@@ -51,6 +51,7 @@ export async function countClusterMessages(binary: ServerBinary): Promise<number
   return TestServers.with(async (testServers) => {
     try {
       const cluster = await Cluster.start(testServers, membersOf(binary), {
+        peerTls: false, // the counter reads the messages
         flags: BENCH_FLAGS,
         placement: async (memberConfig) => ({ flags: await counter.intercept(memberConfig) }),
       });

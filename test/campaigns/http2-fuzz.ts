@@ -38,7 +38,7 @@ import {
   TRAILERS,
   windowUpdate,
 } from "../../src/http2/testing/peer.js";
-import { SeededRandom } from "../support/random.js";
+import { chooseSeed, SeededRandom } from "../support/random.js";
 
 const NONE = new Uint8Array(0);
 const BODY = new Uint8Array(50_000).fill(0x2e);
@@ -313,11 +313,11 @@ function main(): void {
   const { values } = parseArgs({
     options: {
       seconds: { type: "string", default: "60" },
-      seed: { type: "string", default: String(Math.trunc(performance.timeOrigin) % 1_000_000_000) },
+      seed: { type: "string" },
       inputs: { type: "string", default: "Infinity" },
     },
   });
-  const seed = Number(values.seed);
+  const seed = chooseSeed(values.seed ?? process.env["WALNUT_SEED"]);
   const most = Number(values.inputs);
   const end = performance.now() + Number(values.seconds) * 1000;
   let inputs = 0;

@@ -4,7 +4,8 @@ import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { etcd, skipReason, walnut } from "../support/binaries.js";
-import { peerUrl, TestServers, type MemberConfig } from "../support/servers.js";
+import { clusterSeats } from "../support/clusters.js";
+import { peerUrl, TestServers } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";
 
 const command = (...words: string[]): Promise<Output> =>
@@ -13,8 +14,7 @@ const doctor = async (...words: string[]): Promise<string> => (await command("do
 
 test("a cluster in which one member has lost its log", async (t) => {
   const testServers = TestServers.for(t);
-  const configs: MemberConfig[] = [];
-  for (const name of ["a", "b", "c"]) configs.push(await testServers.memberConfig(name));
+  const configs = await clusterSeats(testServers, 3);
   const founding = { memberConfigs: configs, state: "new" } as const;
   const servers = await Promise.all(configs.map((each) => testServers.start(walnut(), each, { founding })));
   for (const { client } of servers) await client.put("key", "value");

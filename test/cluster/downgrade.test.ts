@@ -1,11 +1,11 @@
 /** A downgrade in a cluster of etcd and Walnut: every member accepts the requests, all report the state, and none exits. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { etcd, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest } from "../support/binaries.js";
 import { Cluster, type ClusterMember, versionDecided } from "../support/cluster.js";
 import { METHODS } from "../support/client.js";
 import { encode, type Message } from "../support/messages.js";
-import { TestServers } from "../support/servers.js";
+import { getFromPeerPort, TestServers } from "../support/servers.js";
 
 const [VALIDATE, ENABLE, CANCEL] = [0, 1, 2];
 
@@ -24,15 +24,19 @@ test(
   "a downgrade that either kind of member starts is reported by all, until either kind cancels it",
   { skip: skipReason() },
   async (t) => {
-    const cluster = await Cluster.start(TestServers.for(t), [etcd("newest"), underTest(), underTest()]);
+    const cluster = await Cluster.start(TestServers.for(t), [
+      etcd("newest"),
+      asReference(underTest()),
+      asReference(underTest()),
+    ]);
     const [real, ours] = cluster.members as [ClusterMember, ClusterMember];
     for (const member of cluster.members) await versionDecided(member, "3.5.0");
     const expectAll = async (expected: string): Promise<void> => {
       for (const member of cluster.members) {
         const answer = await downgrade(member, { action: VALIDATE, version: "3.4" });
         assert.equal(answer, expected, member.describe);
-        const peer = await fetch(`http://127.0.0.1:${member.memberConfig.peerPort}/downgrade/enabled`);
-        assert.equal(await peer.text(), String(expected === RUNNING), member.describe);
+        const peer = await getFromPeerPort(member.memberConfig, "/downgrade/enabled");
+        assert.equal(peer, String(expected === RUNNING), member.describe);
       }
     };
     for (const [starter, canceler] of [

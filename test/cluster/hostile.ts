@@ -13,7 +13,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { serverNamed, type ServerBinary } from "../support/binaries.js";
+import { asReference, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { idOf } from "../support/client.js";
 import { all, Cluster, eventually, versionDecided, type ClusterMember } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
@@ -77,7 +77,9 @@ export class HostileCluster {
 
   static async start(testServers: TestServers, binary: ServerBinary): Promise<HostileCluster> {
     // Shortly after its start, a cluster accepts no new members unless this check is disabled.
-    const cluster = await Cluster.start(testServers, [binary, binary, binary], {
+    const compared = asReference(binary);
+    const cluster = await Cluster.start(testServers, [compared, compared, compared], {
+      peerTls: false,
       flags: ["--strict-reconfig-check=false"],
     });
     const leader = await cluster.leader();

@@ -77,7 +77,7 @@ export async function joinLearner(options: LearnerOptions, print: (text: string)
     const leader = await cluster.leader();
     const filled = await fill(leader, options.megabytes);
     const load = new SteadyPuts(cluster.addresses, options.perSecond);
-    const memberConfig = await testServers.memberConfig("learner");
+    const memberConfig = await cluster.memberConfig("learner");
     const link = await TcpProxy.listen(
       { host: "127.0.0.1", port: await freePort() },
       { host: "127.0.0.1", port: memberConfig.peerPort },
@@ -115,7 +115,7 @@ async function addAndPromote(
   memberConfig: MemberConfig,
   link: TcpProxy,
 ): Promise<{ server: Server; promotedAfterMs: number }> {
-  const url = `http://127.0.0.1:${link.port}`;
+  const url = peerUrl({ ...memberConfig, peerPort: link.port });
   const begin = performance.now();
   const leader = await cluster.leader();
   const added = await leader.client.call("MemberAdd", { peerURLs: [url], isLearner: true });

@@ -19,7 +19,7 @@ import { revisionOf } from "../support/client.js";
 import { all, Cluster, eventually, type ClusterMember } from "../support/cluster.js";
 import { PutLedger } from "../support/ledger.js";
 import { Connection, PutLoad } from "../support/load.js";
-import { MemberNetwork, type Wiring } from "../support/netns.js";
+import { MemberNetwork, networkAddresses, type Wiring } from "../support/netns.js";
 import { TestServers } from "../support/servers.js";
 
 /** A network fault, and the checks during and after it. */
@@ -77,7 +77,10 @@ export async function runScenarios(
     await TestServers.with(async (testServers) => {
       const network = await MemberNetwork.create(testServers.folder, wiring);
       try {
-        const cluster = await Cluster.start(testServers, options.binaries, { placement: network.place });
+        const cluster = await Cluster.start(testServers, options.binaries, {
+          placement: network.place,
+          peerTls: testServers.peerTls(networkAddresses(options.binaries.length)),
+        });
         try {
           await runOn(network, cluster, chosen, options, print);
           for (const member of cluster.running) await member.stop();

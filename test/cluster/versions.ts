@@ -10,11 +10,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { PROJECT, serverNamed, type ServerBinary } from "../support/binaries.js";
+import { asReference, PROJECT, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { idOf } from "../support/client.js";
 import { Cluster, versionDecided } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
-import { describeExit, runToEnd, TestServers } from "../support/servers.js";
+import { describeExit, peerUrl, runToEnd, TestServers } from "../support/servers.js";
 
 export interface VersionScenario {
   readonly title: string;
@@ -43,8 +43,14 @@ function older(): ServerBinary {
 }
 
 export const SCENARIOS: readonly VersionScenario[] = [
-  { title: "a member of 3.4 cannot join a cluster of 3.5", run: olderJoins },
-  { title: "a cluster with a member of 3.4 has version 3.4 until that member is upgraded", run: upgrade },
+  {
+    title: "a member of 3.4 cannot join a cluster of 3.5",
+    run: (testServers, binary) => olderJoins(testServers, asReference(binary)),
+  },
+  {
+    title: "a cluster with a member of 3.4 has version 3.4 until that member is upgraded",
+    run: (testServers, binary) => upgrade(testServers, asReference(binary)),
+  },
   {
     title: "a removed member that is started again reports it and exits; the cluster is not disturbed",
     run: removedReturns,
@@ -58,8 +64,8 @@ async function olderJoins(testServers: TestServers, binary: ServerBinary): Promi
   const leader = await cluster.leader();
   await versionDecided(leader, "3.5.0");
   await leader.client.put("before", "1");
-  const memberConfig = await testServers.memberConfig("older");
-  const added = await leader.client.call("MemberAdd", { peerURLs: [`http://127.0.0.1:${memberConfig.peerPort}`] });
+  const memberConfig = await cluster.memberConfig("older");
+  const added = await leader.client.call("MemberAdd", { peerURLs: [peerUrl(memberConfig)] });
   await cluster.settled();
   const { exit, log } = await runToEnd(older(), memberConfig, {
     founding: {

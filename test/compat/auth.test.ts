@@ -4,7 +4,7 @@ import { generateKeyPairSync, type KeyPairKeyObjectResult } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { etcd, reference, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
+import { asReference, etcd, reference, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
 import { AuthAdmin, authPath, authRequest, CHEAP_PASSWORDS, describeAuthAnswer } from "../support/auth.js";
 import { runToEnd, TestServers, type Server } from "../support/servers.js";
 import { describeMessage, encode } from "../support/messages.js";
@@ -17,7 +17,7 @@ test("every call by every kind of caller gets the same answer as from etcd", { s
   const testServers = TestServers.for(t);
   const [expectedTable, foundTable] = await Promise.all([
     tableOf(testServers, reference()),
-    tableOf(testServers, underTest()),
+    tableOf(testServers, asReference(underTest())),
   ]);
   const cells = ROWS.flatMap((row) => CALLERS.map((caller) => cellName(row, caller)));
   const differences: string[] = [];
@@ -161,7 +161,7 @@ test(
   { skip: skipReason() },
   async (t) => {
     const seed = chooseSeed(process.env["WALNUT_SEED"]);
-    const result = await compareServices({ seed, requests: REQUESTS }, reference(), underTest());
+    const result = await compareServices({ seed, requests: REQUESTS }, reference(), asReference(underTest()));
     t.diagnostic(
       `seed ${seed}: ${result.requests} requests, ${result.errors.size} different errors, ${result.withAuth} succeeded while authentication was enabled`,
     );
@@ -223,7 +223,7 @@ test("Walnut accepts etcd's signed tokens, and etcd accepts Walnut's", { skip: s
     const testServers = TestServers.for(t);
     const keys = keysFor(testServers.folder, makePair?.());
     const flags = [...CHEAP_PASSWORDS, "--auth-token", `jwt,sign-method=${method},${keys}`];
-    const [etcdServer, testedServer] = await testServers.startPair(reference(), underTest(), { flags });
+    const [etcdServer, testedServer] = await testServers.startPair(reference(), asReference(underTest()), { flags });
     const tokens: (string | undefined)[] = [];
     for (const server of [etcdServer, testedServer]) {
       const admin = new AuthAdmin(server.client);

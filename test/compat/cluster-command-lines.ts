@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { ServerBinary } from "../support/binaries.js";
 import { startCluster } from "../support/clusters.js";
 import type { Message } from "../support/messages.js";
-import type { MemberConfig, Server, TestServers } from "../support/servers.js";
+import { peerUrl, type MemberConfig, type Server, type TestServers } from "../support/servers.js";
 import { versionsSettled } from "../support/versions.js";
 import { inAllFormats, line, normalized, type CommandLine, type CommandOutput } from "./command-lines.js";
 
@@ -119,7 +119,7 @@ async function runOne(servers: readonly Server[], each: CommandLine, command: Co
     all: servers.map(({ address }) => address).join(","),
     up: servers[0]!.address,
     down: servers.at(-1)!.address,
-    "used-url": `http://127.0.0.1:${servers[1]!.memberConfig.peerPort}`,
+    "used-url": peerUrl(servers[1]!.memberConfig),
     "follower-endpoint": await followerEndpoint(running, ids),
   };
   const args = each.args.map((word) =>

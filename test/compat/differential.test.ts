@@ -1,7 +1,7 @@
 /** Walnut's answers to KV, lease and other requests are the same as etcd's, byte for byte. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { reference, skipReason, underTest } from "../support/binaries.js";
+import { asReference, reference, skipReason, underTest } from "../support/binaries.js";
 import { METHODS } from "../support/client.js";
 import { describeMessage, encode, type Message } from "../support/messages.js";
 import { chooseSeed, SeededRandom } from "../support/random.js";
@@ -15,7 +15,7 @@ test(
   { skip: skipReason() },
   async (t) => {
     const seed = chooseSeed(process.env["WALNUT_SEED"]);
-    const result = await compareFresh({ seed, requests: REQUESTS }, reference(), underTest());
+    const result = await compareFresh({ seed, requests: REQUESTS }, reference(), asReference(underTest()));
     t.diagnostic(
       `seed ${seed}: ${result.requests} requests, ${result.rejected} rejected with ${result.errors.size} different errors, revision ${result.revision}`,
     );
@@ -88,7 +88,7 @@ test(
 
 test("an unknown method is rejected with the same error as by etcd", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
-  const [etcdServer, testedServer] = await testServers.startPair(reference(), underTest());
+  const [etcdServer, testedServer] = await testServers.startPair(reference(), asReference(underTest()));
   for (const path of ["/etcdserverpb.KV/Nut", "/etcdserverpb.Nut/Range"]) {
     const [expected, found] = await Promise.all([
       etcdServer.client.send(path, new Uint8Array()),

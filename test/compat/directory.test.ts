@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { AuthAdmin } from "../support/auth.js";
-import { etcd, reference, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, reference, skipReason, underTest } from "../support/binaries.js";
 import { METHODS, type EtcdClient, type Method } from "../support/client.js";
 import { decode, describeMessage, encode, type Message } from "../support/messages.js";
 import { TestServers, type Server } from "../support/servers.js";
@@ -144,7 +144,7 @@ test(
       expected.join("\n"),
     );
     let turn = 0;
-    for (const binary of [underTest(), reference(), underTest(), etcd("3.5.16")]) {
+    for (const binary of [asReference(underTest()), reference(), asReference(underTest()), etcd("3.5.16")]) {
       await server.stop();
       server = await testServers.start(binary, memberConfig);
       inspection = new Inspection(server);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { etcd, reference, skipReason, underTest, type EtcdRelease } from "../support/binaries.js";
+import { asReference, etcd, reference, skipReason, underTest, type EtcdRelease } from "../support/binaries.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";
 
@@ -131,7 +131,7 @@ for (const version of ["3.5.16", "newest"] as const) {
 async function compareOutput(t: TestContext, tool: EtcdRelease): Promise<void> {
   const testServers = TestServers.for(t);
   const etcdServer = await testServers.start(reference(), await testServers.memberConfig());
-  const testedServer = await testServers.start(underTest(), await testServers.memberConfig());
+  const testedServer = await testServers.start(asReference(underTest()), await testServers.memberConfig());
   const differences: string[] = [];
   let succeeded = 0;
   for (const { args, input } of LINES) {
@@ -151,7 +151,7 @@ async function compareOutput(t: TestContext, tool: EtcdRelease): Promise<void> {
 test("etcdctl saves a snapshot of Walnut, and etcdutl accepts it", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
   const results = [];
-  for (const binary of [reference(), underTest()]) {
+  for (const binary of [reference(), asReference(underTest())]) {
     const server = await testServers.start(binary, await testServers.memberConfig());
     for (let i = 0; i < 200; i++) await server.client.put(`key/${i % 70}`, `value ${i}`);
     await server.client.call("DeleteRange", { key: Buffer.from("key/7") });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
 import { WebSocket } from "ws";
-import { reference, skipReason, underTest } from "../support/binaries.js";
+import { asReference, reference, skipReason, underTest } from "../support/binaries.js";
 import { askGateway, describeGatewayAnswer, describeJson, type GatewayRequest } from "../support/gateway.js";
 import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
@@ -18,7 +18,7 @@ const describeRequest = ({ method = "POST", path, headers, body = "" }: (typeof 
   `${method} ${path} ${headers === undefined ? "" : JSON.stringify(headers)} ${JSON.stringify(String(body).slice(0, 120))}`;
 
 async function pair(testServers: TestServers, flags: readonly string[] = []): Promise<[Server, Server]> {
-  const servers = await testServers.startPair(reference(), underTest(), { flags });
+  const servers = await testServers.startPair(reference(), asReference(underTest()), { flags });
   await versionsSettled(servers);
   return servers;
 }

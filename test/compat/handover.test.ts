@@ -1,7 +1,7 @@
 /** Walnut opens etcd's data directories, and etcd opens Walnut's. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { etcd, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
 import { handover, type HandoverOptions } from "./handover.js";
 
@@ -40,7 +40,7 @@ test("no data is lost either if each server is killed while it writes", { skip: 
   const options = {
     ...small(),
     stop: "kill",
-    chain: [underTest(), etcd("newest"), underTest(), etcd("3.5.16")],
+    chain: [asReference(underTest()), etcd("newest"), asReference(underTest()), etcd("3.5.16")],
   } as const;
   t.diagnostic(`seed ${options.seed}`);
   const steps = await handover(options, (text) => t.diagnostic(text));

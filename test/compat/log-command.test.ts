@@ -14,7 +14,7 @@ import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { asBytes, revisionOf, type EtcdClient } from "../support/client.js";
 import type { Message } from "../support/messages.js";
-import { SeededRandom } from "../support/random.js";
+import { chooseSeed, SeededRandom } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 
 const d = { ...nodePlatform({ log: { level: "error" } }), timesOf: fileTimes };
@@ -100,7 +100,7 @@ for (const [name, binary] of [
   test(`the history of keys on a directory of ${name} is exact`, { skip: skipReason() }, async (t) => {
     const testServers = TestServers.for(t);
     const server = await testServers.start(binary(), await testServers.memberConfig());
-    const seed = Math.floor(Math.random() * 2 ** 32);
+    const seed = chooseSeed(process.env["WALNUT_SEED"]);
     t.diagnostic(`seed ${seed}`);
     const changes = await load(server.client, new SeededRandom(seed));
     const compacted = (await server.client.hashKV()).compactRevision;

@@ -1,7 +1,7 @@
 /** Automatic compaction, downgrades, alarms, limits and changes of members behave as in etcd, with the same responses and messages. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { etcd, type ServerBinary, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
 import { type EtcdClient, type Method, METHODS } from "../support/client.js";
 import { all, eventually } from "../support/cluster.js";
 import { decode, encode, type Message } from "../support/messages.js";
@@ -21,7 +21,7 @@ async function compareWithEtcd<Result>(
     if (server.running) await server.stop();
     return result;
   };
-  const [expected, found] = await all([outcomeOn(etcd("newest")), outcomeOn(underTest())]);
+  const [expected, found] = await all([outcomeOn(etcd("newest")), outcomeOn(asReference(underTest()))]);
   assert.deepEqual(found, expected);
 }
 
@@ -166,7 +166,7 @@ test(
   async (t) => {
     const testServers = TestServers.for(t);
     const memberConfig = await testServers.memberConfig();
-    for (const binary of [underTest(), etcd("newest"), underTest(), etcd("newest")]) {
+    for (const binary of [asReference(underTest()), etcd("newest"), asReference(underTest()), etcd("newest")]) {
       const server = await testServers.start(binary, memberConfig);
       await enableDowngrade(server.client);
       assert.equal(await downgrade(server.client, { action: CANCEL }), "applied");

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { etcd, PROJECT, type ServerBinary, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, PROJECT, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
 import type { EtcdClient } from "../support/client.js";
 import { Cluster, eventually } from "../support/cluster.js";
 import { askGateway } from "../support/gateway.js";
@@ -79,7 +79,7 @@ async function onBoth<T>(
   const testServers = TestServers.for(t);
   const run = async (binary: ServerBinary): Promise<T> =>
     work(await testServers.start(binary, await testServers.memberConfig(), { flags }));
-  return Promise.all([run(etcd("newest")), run(underTest())]);
+  return Promise.all([run(etcd("newest")), run(asReference(underTest()))]);
 }
 
 /** Waits for the cluster version: before it is decided, a few series are missing. */
@@ -271,7 +271,7 @@ const hasSeries = (page: MetricsPage, name: string, labels: readonly string[]): 
 test("members of a cluster have the same metrics about their peers as etcd", { skip }, async (t) => {
   const testServers = TestServers.for(t);
   const theirs = await clusterPages(testServers, etcd("newest"));
-  const ours = await clusterPages(testServers, underTest());
+  const ours = await clusterPages(testServers, asReference(underTest()));
   for (const role of ["leader", "follower"] as const) {
     assertSameShape(theirs[role], ours[role], dependsOnStart);
     const versions = [...ours[role].series].filter(

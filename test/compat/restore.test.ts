@@ -9,7 +9,7 @@ import test, { after } from "node:test";
 import { etcd, reference, skipReason, walnut } from "../support/binaries.js";
 import { clusterSeats, initialCluster, startCluster } from "../support/clusters.js";
 import { asBytes, CallError, type EtcdClient, type KeyValue } from "../support/client.js";
-import { filesBelow, TestServers } from "../support/servers.js";
+import { filesBelow, peerUrl, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { fingerprint } from "../support/tree.js";
 import { inAllFormats, line, normalized, runInProcess } from "./command-lines.js";
@@ -151,8 +151,9 @@ test("three members restored from one snapshot form a cluster", { skip: skipReas
   const testServers = TestServers.for(t);
   const { file, ...source } = await snapshot();
   const memberConfigs = await clusterSeats(testServers, 3);
-  for (const { name, dataDir, peerPort } of memberConfigs) {
-    const own = `--initial-advertise-peer-urls=http://127.0.0.1:${peerPort}`;
+  for (const memberConfig of memberConfigs) {
+    const { name, dataDir } = memberConfig;
+    const own = `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`;
     await restore([file, `--data-dir=${dataDir}`, `--name=${name}`, initialCluster(memberConfigs), own]);
   }
   const servers = await startCluster(testServers, [etcd("3.5.16"), etcd("newest")], memberConfigs);

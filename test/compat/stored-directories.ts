@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { etcd, underTest } from "../support/binaries.js";
+import { asReference, etcd, underTest } from "../support/binaries.js";
 import type { Message } from "../support/messages.js";
 import type { MemberConfig, Server, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
@@ -37,7 +37,7 @@ export async function serveInTurn(
   expected: Figures,
 ): Promise<void> {
   let { revision, keys } = expected;
-  for (const binary of [underTest(), etcd("newest"), underTest()]) {
+  for (const binary of [asReference(underTest()), etcd("newest"), asReference(underTest())]) {
     const server = await testServers.start(binary, memberConfig);
     const found = await figuresOf(server);
     const hash = revision === expected.revision ? expected.hash : found.hash;

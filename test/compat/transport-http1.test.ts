@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { etcd, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
 import { exchange } from "../support/raw-http1.js";
 import { TestServers } from "../support/servers.js";
@@ -74,7 +74,7 @@ test(
   async (t) => {
     const testServers = TestServers.for(t);
     const addresses: string[][] = [];
-    for (const binary of [etcd("newest"), underTest()]) {
+    for (const binary of [etcd("newest"), asReference(underTest())]) {
       const metrics = `127.0.0.1:${await freePort()}`;
       const server = await testServers.start(binary, await testServers.memberConfig(), {
         flags: ["--listen-metrics-urls", `http://${metrics}`],
@@ -95,7 +95,7 @@ const NOT_COMPARED_ON_PEER_PORT = ["an unknown method"];
 
 test("the peer port accepts and rejects the same requests as etcd's", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
-  const servers = await testServers.startPair(etcd("newest"), underTest());
+  const servers = await testServers.startPair(etcd("newest"), asReference(underTest()));
   const [etcdAddress = "", testedAddress = ""] = servers.map(
     ({ memberConfig }) => `127.0.0.1:${memberConfig.peerPort}`,
   );
@@ -117,7 +117,7 @@ test(
     const testServers = TestServers.for(t);
     const body = '{"key":"YQ==","value":"Yg=="}';
     const lines = `${HOST}Expect: 100-continue\r\nContent-Length: ${body.length}\r\n\r\n`;
-    for (const binary of [etcd("newest"), underTest()]) {
+    for (const binary of [etcd("newest"), asReference(underTest())]) {
       const { address } = await testServers.start(binary, await testServers.memberConfig());
       assert.equal(
         await exchange(address, `POST /v3/kv/put HTTP/1.1\r\n${lines}${body}`, 2),

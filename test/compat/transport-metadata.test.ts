@@ -8,7 +8,7 @@ import { frameMessage } from "../../src/grpc/framing.js";
 import { RawClient } from "../../src/grpc/testing/raw-client.js";
 import { Flag, FrameType } from "../../src/http2/frames.js";
 import { data, frame, joined, literalBlock, REQUEST } from "../../src/http2/testing/peer.js";
-import { etcd, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest } from "../support/binaries.js";
 import { encode } from "../support/messages.js";
 import { TestServers, type Server } from "../support/servers.js";
 
@@ -113,5 +113,8 @@ async function outcomes(t: test.TestContext, server: Server): Promise<Record<str
 test("metadata is accepted and rejected as by etcd", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
   const expected = await outcomes(t, await testServers.start(etcd("newest"), await testServers.memberConfig()));
-  assert.deepEqual(await outcomes(t, await testServers.start(underTest(), await testServers.memberConfig())), expected);
+  assert.deepEqual(
+    await outcomes(t, await testServers.start(asReference(underTest()), await testServers.memberConfig())),
+    expected,
+  );
 });

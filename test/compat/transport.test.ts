@@ -7,7 +7,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import test from "node:test";
 import { gzipSync } from "node:zlib";
-import { etcd, skipReason, underTest } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest } from "../support/binaries.js";
 import { encode } from "../support/messages.js";
 import { TestServers, type Server } from "../support/servers.js";
 
@@ -113,7 +113,7 @@ test(
     const testServers = TestServers.for(t);
     const etcdServer = await testServers.start(etcd("newest"), await testServers.memberConfig());
     const expected = await answersOf(etcdServer);
-    const testedServer = await testServers.start(underTest(), await testServers.memberConfig());
+    const testedServer = await testServers.start(asReference(underTest()), await testServers.memberConfig());
     assert.deepEqual(await answersOf(testedServer), expected);
   },
 );

@@ -22,10 +22,9 @@ export function realEtcd(version: EtcdVersion): EtcdRelease {
 
 /** @param version undefined for that of the cluster */
 export function walnutAs(version: EtcdVersion | undefined): ServerBinary {
-  const { command } = walnut();
   return {
+    ...walnut(),
     name: version === undefined ? "walnut" : `walnut-${version}`,
-    family: "walnut",
-    command: ["env", `WALNUT_EMULATE=${version ?? ""}`, ...command],
+    env: { WALNUT_EMULATE: version ?? "" },
   };
 }

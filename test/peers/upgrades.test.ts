@@ -8,7 +8,7 @@ import test from "node:test";
 import type { EtcdVersion } from "../../src/versions/index.js";
 import type { ServerBinary } from "../support/binaries.js";
 import { eventually, type ClusterMember } from "../support/cluster.js";
-import { peerUrl, TestServers } from "../support/servers.js";
+import { getFromPeerPort, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { versionReached } from "../support/versions.js";
 import { LoadedCluster } from "./loaded-cluster.js";
@@ -40,7 +40,7 @@ async function replaceAll(
 
 async function downgradeEnded({ memberConfig }: ClusterMember): Promise<void> {
   await eventually("the downgrade to end", DOWNGRADE_WITHIN_MS, async () => {
-    const text = await (await fetch(`${peerUrl(memberConfig)}/downgrade/enabled`)).text();
+    const text = await getFromPeerPort(memberConfig, "/downgrade/enabled");
     return text === "false" ? true : text;
   });
 }

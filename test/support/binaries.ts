@@ -3,16 +3,16 @@
  *
  * `WALNUT_UNDER_TEST` selects the server under test: `walnut` (the default), or `etcd` / `etcd-3.5.30` to check the tests themselves with
  * real etcd on both sides. `WALNUT_ETCD_DIR` is the folder of real etcd; default: `.cache/etcd`.
+ *
+ * Walnut runs as it ships: on the Node of the packages and without `--emulate`. A test that needs the version of real etcd uses `asReference`.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { testedNode } from "./runtime.js";
 
 /** The project's folder. Compiled tests are in `dist/test/support` below it. */
 export const PROJECT = join(import.meta.dirname, "..", "..", "..");
-
-// Tests compare with etcd 3.5, unless they name another version. All processes of Walnut inherit the variable.
-process.env["WALNUT_EMULATE"] ??= "3.5";
 
 /** A server that can be started. */
 export interface ServerBinary {
@@ -21,6 +21,8 @@ export interface ServerBinary {
   readonly family: "etcd" | "walnut";
   /** The command and its first arguments. etcd's flags follow. */
   readonly command: readonly string[];
+  /** Variables with which the server is started. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** A release of real etcd with its tools. */
@@ -90,7 +92,7 @@ export function etcd(name: EtcdName): EtcdRelease {
 export function walnut(nodeFlags: readonly string[] = []): ServerBinary {
   if (!existsSync(walnutMain)) throw new Error("Walnut is not built: run 'npm run build'");
   ownFlags ??= flagsOf(walnutMain);
-  return { name: "walnut", family: "walnut", command: [process.execPath, ...ownFlags, ...nodeFlags, walnutMain] };
+  return { name: "walnut", family: "walnut", command: [testedNode(), ...ownFlags, ...nodeFlags, walnutMain] };
 }
 
 /** Where the command is in a checkout, newest form first. */
@@ -101,7 +103,7 @@ function walnutIn(checkout: string): ServerBinary {
   const folder = resolve(checkout);
   const main = MAINS.map((path) => join(folder, path)).find((path) => existsSync(path));
   if (main === undefined) throw new Error(`no built Walnut in ${folder}: run 'npm ci' there`);
-  return { name: basename(folder), family: "walnut", command: [process.execPath, ...flagsOf(main), main] };
+  return { name: basename(folder), family: "walnut", command: [testedNode(), ...flagsOf(main), main] };
 }
 
 let ownFlags: readonly string[] | undefined;
@@ -137,6 +139,12 @@ export function underTest(): ServerBinary {
 /** The server to compare with: the release whose behaviour Walnut implements. */
 export function reference(): EtcdRelease {
   return etcd("newest");
+}
+
+/** Walnut as the version of `reference()`, for what differs between versions. Real etcd is returned as it is. */
+export function asReference(binary: ServerBinary): ServerBinary {
+  if (binary.family === "etcd") return binary;
+  return { ...binary, env: { ...binary.env, WALNUT_EMULATE: reference().version.split(".").slice(0, 2).join(".") } };
 }
 
 /** Selects a server by its name on the command line; a name with a slash is a checkout. */

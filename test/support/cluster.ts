@@ -2,14 +2,16 @@
  * A cluster of server processes. Members can be killed, stopped, restarted, added and removed, and can change to another server program on
  * the same ports and data directory. The cluster reports its leader and compares the data of its members.
  *
- * A member can be any server of `binaries.ts`.
+ * A member can be any server of `binaries.ts`. Members talk to each other over TLS.
  */
 import type { ServerBinary } from "./binaries.js";
 import { CallError, idOf, type EtcdClient, type MemberStatus } from "./client.js";
 import { contents, differences, type Contents } from "./contents.js";
 import type { Message } from "./messages.js";
+import type { PeerTls } from "./peer-tls.js";
 import {
   describeExit,
+  getFromPeerPort,
   peerUrl,
   type Founding,
   type MemberConfig,
@@ -19,6 +21,8 @@ import {
 } from "./servers.js";
 
 export interface ClusterOptions extends Omit<StartOptions, "founding"> {
+  /** The members' certificates; by default new ones for 127.0.0.1. `false` for a test that reads or writes the peer protocol itself. */
+  readonly peerTls?: PeerTls | false;
   /** Additional options of one member's process, such as its network namespace. Called before each start. */
   readonly placement?: (
     memberConfig: MemberConfig,
@@ -97,12 +101,14 @@ export class ClusterMember {
 export class Cluster {
   readonly #testServers: TestServers;
   readonly #options: ClusterOptions;
+  readonly #peerTls: PeerTls | undefined;
   #members: ClusterMember[] = [];
   #names = 0;
 
   private constructor(testServers: TestServers, options: ClusterOptions) {
     this.#testServers = testServers;
     this.#options = options;
+    this.#peerTls = options.peerTls === false ? undefined : (options.peerTls ?? testServers.peerTls());
   }
 
   /** Starts a new cluster with one member for each of `binaries`, all together. Resolves when it has a leader. */
@@ -113,7 +119,7 @@ export class Cluster {
   ): Promise<Cluster> {
     const cluster = new Cluster(testServers, options);
     const memberConfigs: MemberConfig[] = [];
-    for (const _ of binaries) memberConfigs.push(await cluster.#memberConfig());
+    for (const _ of binaries) memberConfigs.push(await cluster.memberConfig());
     const founding: Founding = { memberConfigs, state: "new" };
     const placed: StartOptions[] = [];
     for (const memberConfig of memberConfigs) placed.push(await cluster.#startOptions(memberConfig, founding));
@@ -203,7 +209,7 @@ export class Cluster {
 
   /** Adds a voter and starts it. Resolves when it is ready. */
   async add(binary: ServerBinary): Promise<ClusterMember> {
-    const memberConfig = await this.#memberConfig();
+    const memberConfig = await this.memberConfig();
     const added = await this.#change("MemberAdd", { peerURLs: [peerUrl(memberConfig)] });
     const founding: Founding = { memberConfigs: [...this.#founding().memberConfigs, memberConfig], state: "existing" };
     const server = await this.#testServers.start(
@@ -278,12 +284,13 @@ export class Cluster {
     });
   }
 
-  async #memberConfig(): Promise<MemberConfig> {
-    return this.#testServers.memberConfig(`m${++this.#names}`);
+  /** Returns a name, a folder, ports and certificates for a member that is not in the cluster yet. */
+  async memberConfig(name = `m${++this.#names}`): Promise<MemberConfig> {
+    return this.#testServers.memberConfig(name, this.#peerTls);
   }
 
   async #startOptions(memberConfig: MemberConfig, founding: Founding): Promise<StartOptions> {
-    const { placement, ...common } = this.#options;
+    const { placement, peerTls: _, ...common } = this.#options;
     const placed = await placement?.(memberConfig, founding);
     return { ...common, founding, ...placed, flags: [...(common.flags ?? []), ...(placed?.flags ?? [])] };
   }
@@ -321,8 +328,9 @@ const TEMPORARY_CODES = new Set([4, 14]);
 /** Waits until the member reports this cluster version on its peer port. */
 export async function versionDecided(member: ClusterMember, expected: string): Promise<void> {
   await eventually(`${member.describe} to report cluster version ${expected}`, DECIDED_WITHIN_MS, async () => {
-    const response = await fetch(`http://127.0.0.1:${member.memberConfig.peerPort}/version`);
-    const { etcdcluster } = (await response.json()) as { etcdcluster: string };
+    const { etcdcluster } = JSON.parse(await getFromPeerPort(member.memberConfig, "/version")) as {
+      etcdcluster: string;
+    };
     return etcdcluster === expected ? true : `it reports ${etcdcluster}`;
   });
 }

@@ -1,18 +1,19 @@
 /** Starts clusters of several server processes. */
 import type { ServerBinary } from "./binaries.js";
-import type { MemberConfig, Server, TestServers, StartOptions } from "./servers.js";
+import { peerUrl, type MemberConfig, type Server, type StartOptions, type TestServers } from "./servers.js";
 
-/** Seats named `a`, `b`, `c`, … */
+/** Seats named `a`, `b`, `c`, …, with TLS between them. */
 export async function clusterSeats(testServers: TestServers, count: number): Promise<MemberConfig[]> {
   const memberConfigs: MemberConfig[] = [];
+  const peerTls = testServers.peerTls();
   for (let at = 0; at < count; at++)
-    memberConfigs.push(await testServers.memberConfig(String.fromCharCode("a".charCodeAt(0) + at)));
+    memberConfigs.push(await testServers.memberConfig(String.fromCharCode("a".charCodeAt(0) + at), peerTls));
   return memberConfigs;
 }
 
 /** The flag that lists all members. It overrides the one from `seatFlags`. */
 export function initialCluster(memberConfigs: readonly MemberConfig[]): string {
-  const members = memberConfigs.map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`);
+  const members = memberConfigs.map((each) => `${each.name}=${peerUrl(each)}`);
   return `--initial-cluster=${members.join(",")}`;
 }
 

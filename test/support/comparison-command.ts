@@ -1,6 +1,6 @@
 /** Command line of the tests that send the same requests to two servers: `[--seed N] [--requests N] [--left SERVER] [--right SERVER]`. */
 import { parseArgs } from "node:util";
-import { reference, serverNamed, underTest, type ServerBinary } from "./binaries.js";
+import { asReference, reference, serverNamed, type ServerBinary } from "./binaries.js";
 import { chooseSeed } from "./random.js";
 
 /** Two servers responded differently. */
@@ -51,7 +51,7 @@ export async function runComparison(
     seed: chooseSeed(given["seed"] ?? process.env["WALNUT_SEED"]),
     requests: Number(given["requests"] ?? defaults.requests),
     left: given["left"] === undefined ? reference() : serverNamed(given["left"]),
-    right: given["right"] === undefined ? underTest() : serverNamed(given["right"]),
+    right: asReference(serverNamed(given["right"] ?? "under-test")),
     own: (name) => given[name] ?? defaults.own![name]!,
   };
   const { seed, requests, left, right } = comparison;

@@ -11,7 +11,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Founding, MemberConfig, StartOptions } from "./servers.js";
+import { peerUrl, type Founding, type MemberConfig, type StartOptions } from "./servers.js";
 import { ProxyProcess, TcpProxy } from "./tcp-proxy.js";
 import { run } from "./tools.js";
 
@@ -21,6 +21,12 @@ const PROXY_OFFSET = 100;
 const BRIDGE_HOST = 254;
 /** Prefix of the namespaces' names, followed by the PID of the process that created them. */
 const NAME = "walnut";
+
+/** The addresses at which this many members are reached, or from which they connect. Their certificate must name them all. */
+export function networkAddresses(members: number): string[] {
+  const numbers = Array.from({ length: members }, (_, at) => [at + 1, PROXY_OFFSET + at + 1]);
+  return [...numbers.flat(), BRIDGE_HOST].map((number) => `${SUBNET}.${number}`);
+}
 
 /** Why these tests cannot run here, for the `skip` option of a test. Where `CI` is set, nothing is skipped. */
 export function skipNamespaces(): string | false {
@@ -86,7 +92,7 @@ export class MemberNetwork {
   ): Promise<Pick<StartOptions, "flags" | "wrap">> => {
     for (const each of founding.memberConfigs) await this.#host(each);
     const host = await this.#host(memberConfig);
-    const listen = `http://${host.address}:${memberConfig.peerPort}`;
+    const listen = peerUrl(memberConfig, host.address);
     const others = founding.memberConfigs.map((each) => `${each.name}=${this.#peerUrl(each)}`).join(",");
     return {
       wrap: ["ip", "netns", "exec", host.namespace],
@@ -162,7 +168,7 @@ export class MemberNetwork {
 
   #peerUrl(memberConfig: MemberConfig): string {
     const { number } = this.#hosts.get(memberConfig.name)!;
-    return `http://${SUBNET}.${this.#wiring === "proxied" ? PROXY_OFFSET + number : number}:${memberConfig.peerPort}`;
+    return peerUrl(memberConfig, `${SUBNET}.${this.#wiring === "proxied" ? PROXY_OFFSET + number : number}`);
   }
 
   /** Creates a member's namespace and its relays on the first call. */

@@ -12,6 +12,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServerBinary } from "./binaries.js";
 import { EtcdClient } from "./client.js";
+import { getAsPeer, makePeerTls, peerTlsFlags, type PeerTls } from "./peer-tls.js";
 import { freePort } from "./ports.js";
 
 /** Log message of etcd and Walnut when a server is ready for clients. */
@@ -36,6 +37,8 @@ export interface MemberConfig {
   readonly dataDir: string;
   readonly clientPort: number;
   readonly peerPort: number;
+  /** Without it, the peer port speaks plain HTTP. */
+  readonly peerTls?: PeerTls | undefined;
 }
 
 /** The initial cluster that a member gets at its first start, itself included. */
@@ -72,9 +75,16 @@ export class StartError extends Error {
 }
 
 /** URL on which other members reach this one. */
-export const peerUrl = (memberConfig: MemberConfig): string => `http://127.0.0.1:${memberConfig.peerPort}`;
+export const peerUrl = ({ peerTls, peerPort }: MemberConfig, host = "127.0.0.1"): string =>
+  `${peerTls === undefined ? "http" : "https"}://${host}:${peerPort}`;
 
-/** The flags that set a server's name, folder, ports and initial cluster. */
+/** The body of the response to a GET request on a member's peer port. */
+export async function getFromPeerPort(memberConfig: MemberConfig, path: string): Promise<string> {
+  const url = peerUrl(memberConfig) + path;
+  return memberConfig.peerTls === undefined ? (await fetch(url)).text() : getAsPeer(url, memberConfig.peerTls);
+}
+
+/** The flags that set a server's name, folder, ports, initial cluster and peer certificates. */
 export function seatFlags(
   memberConfig: MemberConfig,
   founding: Founding = { memberConfigs: [memberConfig], state: "new" },
@@ -91,7 +101,7 @@ export function seatFlags(
     "--initial-cluster": founding.memberConfigs.map((each) => `${each.name}=${peerUrl(each)}`).join(","),
     "--initial-cluster-state": founding.state,
   };
-  return Object.entries(flags).flat();
+  return [...Object.entries(flags).flat(), ...(memberConfig.peerTls ? peerTlsFlags(memberConfig.peerTls) : [])];
 }
 
 /** The end of a log, preceded by the reason if a Go process panicked. */
@@ -197,7 +207,7 @@ function launch(binary: ServerBinary, memberConfig: MemberConfig, options: Start
     [...first, ...seatFlags(memberConfig, options.founding), ...snapshotCount, ...(options.flags ?? [])],
     {
       stdio: ["ignore", "pipe", "pipe"],
-      env: { ...process.env, ...options.env },
+      env: { ...process.env, ...binary.env, ...options.env },
     },
   );
   const log: string[] = [];
@@ -268,6 +278,7 @@ interface Teardown {
 export class TestServers {
   readonly folder = mkdtempSync(join(tmpdir(), "walnut-test-"));
   readonly #servers: Server[] = [];
+  readonly #cleanUps: (() => unknown)[] = [];
   #memberConfigs = 0;
 
   /** Creates an instance that is cleared when the test ends. */
@@ -293,10 +304,15 @@ export class TestServers {
     return found;
   }
 
+  /** Creates the certificates for the members of one cluster. @param hosts their addresses besides 127.0.0.1 */
+  peerTls(hosts: readonly string[] = []): PeerTls {
+    return makePeerTls({ after: (cleanUp) => this.#cleanUps.push(cleanUp) }, hosts);
+  }
+
   /** Returns a name, a new folder and free ports for a member. */
-  async memberConfig(name = "m1"): Promise<MemberConfig> {
+  async memberConfig(name = "m1", peerTls?: PeerTls): Promise<MemberConfig> {
     const dataDir = join(this.folder, `${++this.#memberConfigs}.etcd`);
-    return { name, dataDir, clientPort: await freePort(), peerPort: await freePort() };
+    return { name, dataDir, clientPort: await freePort(), peerPort: await freePort(), peerTls };
   }
 
   async start(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions = {}): Promise<Server> {
@@ -334,6 +350,7 @@ export class TestServers {
     for (const port of ports) {
       if (await listens(port)) errors.push(`all servers have exited, but port ${port} still accepts connections`);
     }
+    for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     if (process.env["WALNUT_KEEP"] === "1") console.error(`folder kept: ${this.folder}`);
     else rmSync(this.folder, { recursive: true, force: true });
     if (errors.length > 0) throw new Error(errors.join("\n"));

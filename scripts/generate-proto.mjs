@@ -45,6 +45,9 @@ const CHANGES = [
   [/(?<=reader\.begin\(length\);\n)[\s\S]*?return message;/g, (body) => body.replace(/^ {2}/gm, "")],
   [/if \(tag !== (\d+)\) \{\s*break;\s*\}\n/g, "if (tag !== $1) reader.wrongWireType(tag);"],
   [/if \(\(tag & 7\) === 4 \|\| tag === 0\) \{\s*break;\s*\}\s*reader\.skip\(tag & 7\);/g, "reader.skip(tag);"],
+  // Tags and sizes are not cut to 32 bits.
+  [/const tag = reader\.uint32\(\)/g, "const tag = reader.tag()"],
+  [/(?<=decode\(reader, |const end2 = )reader\.uint32\(\)/g, "reader.size()"],
   [/new Uint8Array\(0\)/g, "EMPTY_BYTES"],
   // The name of an enum value that the definitions do not have is its number, as in Go. Clients may send any number.
   [

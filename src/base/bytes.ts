@@ -136,6 +136,17 @@ export class WireWriter {
   }
 }
 
+/**
+ * The tag that etcd reads from a varint that ends at byte `at`: the field number is a signed 32-bit integer, and higher bits are dropped.
+ *
+ * @throws WireError `WIRE_MALFORMED` for a field number below 1
+ */
+export function tagOfVarint(varint: bigint, at: number): number {
+  const tag = Number(BigInt.asIntN(35, varint));
+  if (tag < 8) throw new WireError("WIRE_MALFORMED", `field number ${Math.floor(tag / 8)} at byte ${at}`);
+  return tag;
+}
+
 /** Reads protobuf fields from a span of bytes. Never reads past the span; never allocates more than its size. */
 export class WireReader {
   readonly #bytes: Uint8Array;
@@ -156,11 +167,16 @@ export class WireReader {
     return this.#at >= this.#end;
   }
 
-  /** The next tag as `field * 8 + wireType`. */
+  /** The next tag as `field * 8 + wireType`, below 2^34. */
   tag(): number {
-    const tag = this.varint();
-    if (tag < 8) throw new WireError("WIRE_MALFORMED", `field number 0 at byte ${this.#at}`);
-    return tag;
+    const start = this.#at;
+    // Tags of one or two bytes, which are all that etcd writes, need no bigint.
+    if (this.#bytes[start]! < 0x80 || this.#bytes[start + 1]! < 0x80) {
+      const tag = this.varint();
+      if (tag >= 8) return tag;
+      this.#at = start;
+    }
+    return tagOfVarint(this.varint64(), this.#at);
   }
 
   /** An unsigned integer up to 2^53-1. */

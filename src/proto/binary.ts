@@ -12,7 +12,7 @@
  *   codecs (`fast/`, `wal.ts`, `raft.ts`), which throw.
  */
 import { Arena } from "../base/arena.js";
-import { EMPTY_BYTES, plainView, WireError } from "../base/bytes.js";
+import { EMPTY_BYTES, plainView, tagOfVarint, WireError } from "../base/bytes.js";
 import { TXN_LEVELS_MAX } from "../base/limits.js";
 import { latin1FromBytes, textFromUtf8, utf8FromText } from "../base/text.js";
 import { bigintOf, requestIdOf } from "./request-id.js";
@@ -24,6 +24,9 @@ const DEPTH_MAX = 2 * TXN_LEVELS_MAX + 10;
 const KEPT_BYTES_MAX = 65_536;
 
 const TWO_32 = 0x1_0000_0000;
+
+/** The tag of the highest field number that fits into 32 bits, without a wire type. No message has this field. */
+const LAST_FIELD_TAG = 0xffff_fff8;
 
 let keptBuffer: Uint8Array | undefined;
 
@@ -212,6 +215,22 @@ export class BinaryReader {
     throw new WireError("WIRE_MALFORMED", `wire type ${tag & 7} for field ${tag >>> 3} before byte ${this.pos}`);
   }
 
+  /** The next tag. The generated code takes it apart with 32-bit operators, so a larger one is changed to another unknown field's. */
+  tag(): number {
+    const start = this.pos;
+    const low = this.uint32();
+    if (this.pos - start < 5) return low;
+    const tag = tagOfVarint(bigintOf({ high: this.#high | 0, low: low | 0 }), this.pos);
+    return tag < TWO_32 ? tag : LAST_FIELD_TAG + (tag % 8);
+  }
+
+  /** The size of a length-delimited value in bytes. Unlike `uint32`, it keeps the upper bits, so a size beyond the input is noticed. */
+  size(): number {
+    const start = this.pos;
+    const low = this.uint32();
+    return this.pos - start < 5 ? low : this.#high * TWO_32 + low;
+  }
+
   uint32(): number {
     const bytes = this.#bytes;
     const first = bytes[this.pos];
@@ -253,7 +272,7 @@ export class BinaryReader {
 
   /** A view of the input. */
   bytes(): Uint8Array {
-    const size = this.uint32();
+    const size = this.size();
     const start = this.pos;
     const bytes = this.#bytes;
     if (size > bytes.length - start) {
@@ -280,7 +299,7 @@ export class BinaryReader {
         this.#advance(8);
         return;
       case 2:
-        this.#advance(this.uint32());
+        this.#advance(this.size());
         return;
       case 5:
         this.#advance(4);

@@ -137,11 +137,40 @@ test("for any bytes, both codecs of key-value pairs return an error or the same 
       const generated = outcome(() => KeyValue.decode(input));
       // The generated codec changes integers over 2^53-1, the fast one rejects them.
       if (fast === "WIRE_OUT_OF_RANGE") return;
-      // A tag may be padded or over 32 bits: the fast codec treats it as an unknown field, if it is well-formed.
-      if (typeof fast !== typeof generated) return;
+      assert.equal(typeof fast, typeof generated);
       if (typeof fast === "object") assert.deepEqual(fast, generated);
     }),
     { numRuns: 2000 },
+  );
+});
+
+test("both codecs read a tag or a size over 32 bits as etcd does", () => {
+  const field = (tag: bigint, size = 1n): Uint8Array =>
+    Uint8Array.of(...new BinaryWriter().uint64(tag).uint64(size).finish(), 7);
+  const [empty, withKey] = [KeyValue.create(), KeyValue.create({ key: Uint8Array.of(7) })];
+  const cases = [
+    ["an unknown field whose lower bits are the key's", field(2n ** 32n + 0x0an), empty],
+    ["an unknown field whose lower bits are 0", field(2n ** 33n + 0x02n), empty],
+    ["a negative field number", field(2n ** 34n + 0x0an), "WIRE_MALFORMED"],
+    ["the key, with bits above its field number", field(2n ** 35n + 0x0an), withKey],
+    ["the key, with the highest bit", field(2n ** 63n + 0x0an), withKey],
+    [
+      "the version, with bit 38, after two revisions",
+      bytesOf("108080808080808001188080808008a080808080082a"),
+      KeyValue.create({ createRevision: 2 ** 49, modRevision: 2 ** 31, version: 42 }),
+    ],
+    ["field number 0, with bits above it", field(2n ** 35n + 0x02n), "WIRE_MALFORMED"],
+    ["a key of 2^32 + 1 bytes", field(0x0an, 2n ** 32n + 1n), "WIRE_TRUNCATED"],
+    ["an unknown field of 2^32 + 1 bytes", field(0x7an, 2n ** 32n + 1n), "WIRE_TRUNCATED"],
+  ] as const;
+  for (const [what, input, expected] of cases) {
+    const found = [outcome(() => decodeKeyValue(input)), outcome(() => KeyValue.decode(input))];
+    assert.deepEqual(found, [expected, expected], what);
+  }
+  assert.throws(
+    () => RangeResponse.decode(bytesOf("128080808010")),
+    { code: "WIRE_TRUNCATED" },
+    "a pair of 2^32 bytes",
   );
 });
 

@@ -277,7 +277,7 @@ function readConfState(reader: WireReader): ConfState {
   let autoLeave = false;
   while (!reader.done) {
     const tag = reader.tag();
-    const list = lists[(tag >> 3) - 1];
+    const list = lists[Math.floor(tag / 8) - 1];
     if (list !== undefined && tag % 8 === 0) list.push(reader.varint64());
     else if (list !== undefined && tag % 8 === 2) {
       const packed = reader.message();

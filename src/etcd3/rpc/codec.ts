@@ -105,7 +105,7 @@ function readMessage(type: MessageType, reader: BinaryReader, size: number | und
   const end = reader.begin(size);
   const message = emptyMessage(type);
   while (reader.pos < end) {
-    const tag = reader.uint32();
+    const tag = reader.tag();
     const field = type.byNumber.get(tag >>> 3);
     if (field === undefined) {
       reader.skip(tag);
@@ -126,7 +126,7 @@ const isLengthDelimited = ({ kind }: Field): boolean => kind === "message" || ki
 function readValue(field: Field, reader: BinaryReader): unknown {
   switch (field.kind) {
     case "message":
-      return readMessage(field.message, reader, reader.uint32());
+      return readMessage(field.message, reader, reader.size());
     case "enum":
       return enumName(field.values, reader.int32());
     case "bool":

@@ -87,7 +87,7 @@ export const UserAddOptions: MessageFns<UserAddOptions> = {
     const end = reader.begin(length);
     const message = createBaseUserAddOptions();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -149,7 +149,7 @@ export const User: MessageFns<User> = {
     const end = reader.begin(length);
     const message = createBaseUser();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -168,7 +168,7 @@ export const User: MessageFns<User> = {
         }
         case 4: {
           if (tag !== 34) reader.wrongWireType(tag);
-          message.options = UserAddOptions.decode(reader, reader.uint32());
+          message.options = UserAddOptions.decode(reader, reader.size());
           continue;
         }
       }
@@ -242,7 +242,7 @@ export const Permission: MessageFns<Permission> = {
     const end = reader.begin(length);
     const message = createBasePermission();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -320,7 +320,7 @@ export const Role: MessageFns<Role> = {
     const end = reader.begin(length);
     const message = createBaseRole();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -329,7 +329,7 @@ export const Role: MessageFns<Role> = {
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.keyPermission.push(Permission.decode(reader, reader.uint32()));
+          message.keyPermission.push(Permission.decode(reader, reader.size()));
           continue;
         }
       }

@@ -179,7 +179,7 @@ export const AuthEnableRequest: MessageFns<AuthEnableRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthEnableRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -223,11 +223,11 @@ export const AuthEnableResponse: MessageFns<AuthEnableResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthEnableResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -275,7 +275,7 @@ export const AuthDisableRequest: MessageFns<AuthDisableRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthDisableRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -319,11 +319,11 @@ export const AuthDisableResponse: MessageFns<AuthDisableResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthDisableResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -371,7 +371,7 @@ export const AuthStatusRequest: MessageFns<AuthStatusRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthStatusRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -421,11 +421,11 @@ export const AuthStatusResponse: MessageFns<AuthStatusResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthStatusResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -501,7 +501,7 @@ export const AuthenticateRequest: MessageFns<AuthenticateRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthenticateRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -569,11 +569,11 @@ export const AuthenticateResponse: MessageFns<AuthenticateResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthenticateResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -645,7 +645,7 @@ export const AuthUserAddRequest: MessageFns<AuthUserAddRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserAddRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -659,7 +659,7 @@ export const AuthUserAddRequest: MessageFns<AuthUserAddRequest> = {
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.options = UserAddOptions.decode(reader, reader.uint32());
+          message.options = UserAddOptions.decode(reader, reader.size());
           continue;
         }
         case 4: {
@@ -732,11 +732,11 @@ export const AuthUserAddResponse: MessageFns<AuthUserAddResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserAddResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -787,7 +787,7 @@ export const AuthUserGetRequest: MessageFns<AuthUserGetRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserGetRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -843,11 +843,11 @@ export const AuthUserGetResponse: MessageFns<AuthUserGetResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserGetResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -907,7 +907,7 @@ export const AuthUserListRequest: MessageFns<AuthUserListRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserListRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -954,11 +954,11 @@ export const AuthUserListResponse: MessageFns<AuthUserListResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserListResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1021,7 +1021,7 @@ export const AuthUserDeleteRequest: MessageFns<AuthUserDeleteRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserDeleteRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1074,11 +1074,11 @@ export const AuthUserDeleteResponse: MessageFns<AuthUserDeleteResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserDeleteResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1135,7 +1135,7 @@ export const AuthUserChangePasswordRequest: MessageFns<AuthUserChangePasswordReq
     const end = reader.begin(length);
     const message = createBaseAuthUserChangePasswordRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1210,11 +1210,11 @@ export const AuthUserChangePasswordResponse: MessageFns<AuthUserChangePasswordRe
     const end = reader.begin(length);
     const message = createBaseAuthUserChangePasswordResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1268,7 +1268,7 @@ export const AuthUserGrantRoleRequest: MessageFns<AuthUserGrantRoleRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthUserGrantRoleRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1333,11 +1333,11 @@ export const AuthUserGrantRoleResponse: MessageFns<AuthUserGrantRoleResponse> = 
     const end = reader.begin(length);
     const message = createBaseAuthUserGrantRoleResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1391,7 +1391,7 @@ export const AuthUserRevokeRoleRequest: MessageFns<AuthUserRevokeRoleRequest> = 
     const end = reader.begin(length);
     const message = createBaseAuthUserRevokeRoleRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1456,11 +1456,11 @@ export const AuthUserRevokeRoleResponse: MessageFns<AuthUserRevokeRoleResponse> 
     const end = reader.begin(length);
     const message = createBaseAuthUserRevokeRoleResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1511,7 +1511,7 @@ export const AuthRoleAddRequest: MessageFns<AuthRoleAddRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleAddRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1564,11 +1564,11 @@ export const AuthRoleAddResponse: MessageFns<AuthRoleAddResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleAddResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1619,7 +1619,7 @@ export const AuthRoleGetRequest: MessageFns<AuthRoleGetRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleGetRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1675,16 +1675,16 @@ export const AuthRoleGetResponse: MessageFns<AuthRoleGetResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleGetResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.perm.push(Permission.decode(reader, reader.uint32()));
+          message.perm.push(Permission.decode(reader, reader.size()));
           continue;
         }
       }
@@ -1739,7 +1739,7 @@ export const AuthRoleListRequest: MessageFns<AuthRoleListRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleListRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -1786,11 +1786,11 @@ export const AuthRoleListResponse: MessageFns<AuthRoleListResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleListResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1853,7 +1853,7 @@ export const AuthRoleDeleteRequest: MessageFns<AuthRoleDeleteRequest> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleDeleteRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1906,11 +1906,11 @@ export const AuthRoleDeleteResponse: MessageFns<AuthRoleDeleteResponse> = {
     const end = reader.begin(length);
     const message = createBaseAuthRoleDeleteResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1964,7 +1964,7 @@ export const AuthRoleGrantPermissionRequest: MessageFns<AuthRoleGrantPermissionR
     const end = reader.begin(length);
     const message = createBaseAuthRoleGrantPermissionRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1973,7 +1973,7 @@ export const AuthRoleGrantPermissionRequest: MessageFns<AuthRoleGrantPermissionR
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.perm = Permission.decode(reader, reader.uint32());
+          message.perm = Permission.decode(reader, reader.size());
           continue;
         }
       }
@@ -2031,11 +2031,11 @@ export const AuthRoleGrantPermissionResponse: MessageFns<AuthRoleGrantPermission
     const end = reader.begin(length);
     const message = createBaseAuthRoleGrantPermissionResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -2092,7 +2092,7 @@ export const AuthRoleRevokePermissionRequest: MessageFns<AuthRoleRevokePermissio
     const end = reader.begin(length);
     const message = createBaseAuthRoleRevokePermissionRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -2167,11 +2167,11 @@ export const AuthRoleRevokePermissionResponse: MessageFns<AuthRoleRevokePermissi
     const end = reader.begin(length);
     const message = createBaseAuthRoleRevokePermissionResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }

@@ -91,7 +91,7 @@ export const Member: MessageFns<Member> = {
     const end = reader.begin(length);
     const message = createBaseMember();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -191,7 +191,7 @@ export const MemberAddRequest: MessageFns<MemberAddRequest> = {
     const end = reader.begin(length);
     const message = createBaseMemberAddRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -262,21 +262,21 @@ export const MemberAddResponse: MessageFns<MemberAddResponse> = {
     const end = reader.begin(length);
     const message = createBaseMemberAddResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.member = Member.decode(reader, reader.uint32());
+          message.member = Member.decode(reader, reader.size());
           continue;
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.members.push(Member.decode(reader, reader.uint32()));
+          message.members.push(Member.decode(reader, reader.size()));
           continue;
         }
       }
@@ -341,7 +341,7 @@ export const MemberRemoveRequest: MessageFns<MemberRemoveRequest> = {
     const end = reader.begin(length);
     const message = createBaseMemberRemoveRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -397,16 +397,16 @@ export const MemberRemoveResponse: MessageFns<MemberRemoveResponse> = {
     const end = reader.begin(length);
     const message = createBaseMemberRemoveResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.members.push(Member.decode(reader, reader.uint32()));
+          message.members.push(Member.decode(reader, reader.size()));
           continue;
         }
       }
@@ -467,7 +467,7 @@ export const MemberUpdateRequest: MessageFns<MemberUpdateRequest> = {
     const end = reader.begin(length);
     const message = createBaseMemberUpdateRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -535,16 +535,16 @@ export const MemberUpdateResponse: MessageFns<MemberUpdateResponse> = {
     const end = reader.begin(length);
     const message = createBaseMemberUpdateResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.members.push(Member.decode(reader, reader.uint32()));
+          message.members.push(Member.decode(reader, reader.size()));
           continue;
         }
       }
@@ -602,7 +602,7 @@ export const MemberListRequest: MessageFns<MemberListRequest> = {
     const end = reader.begin(length);
     const message = createBaseMemberListRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -658,16 +658,16 @@ export const MemberListResponse: MessageFns<MemberListResponse> = {
     const end = reader.begin(length);
     const message = createBaseMemberListResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.members.push(Member.decode(reader, reader.uint32()));
+          message.members.push(Member.decode(reader, reader.size()));
           continue;
         }
       }
@@ -725,7 +725,7 @@ export const MemberPromoteRequest: MessageFns<MemberPromoteRequest> = {
     const end = reader.begin(length);
     const message = createBaseMemberPromoteRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -781,16 +781,16 @@ export const MemberPromoteResponse: MessageFns<MemberPromoteResponse> = {
     const end = reader.begin(length);
     const message = createBaseMemberPromoteResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.members.push(Member.decode(reader, reader.uint32()));
+          message.members.push(Member.decode(reader, reader.size()));
           continue;
         }
       }

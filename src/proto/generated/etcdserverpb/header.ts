@@ -39,7 +39,7 @@ export const ResponseHeader: MessageFns<ResponseHeader> = {
     const end = reader.begin(length);
     const message = createBaseResponseHeader();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);

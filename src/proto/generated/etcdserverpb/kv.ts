@@ -389,7 +389,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
     const end = reader.begin(length);
     const message = createBaseRangeRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -573,16 +573,16 @@ export const RangeResponse: MessageFns<RangeResponse> = {
     const end = reader.begin(length);
     const message = createBaseRangeResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.kvs.push(KeyValue.decode(reader, reader.uint32()));
+          message.kvs.push(KeyValue.decode(reader, reader.size()));
           continue;
         }
         case 3: {
@@ -660,11 +660,11 @@ export const RangeStreamResponse: MessageFns<RangeStreamResponse> = {
     const end = reader.begin(length);
     const message = createBaseRangeStreamResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.rangeResponse = RangeResponse.decode(reader, reader.uint32());
+          message.rangeResponse = RangeResponse.decode(reader, reader.size());
           continue;
         }
       }
@@ -737,7 +737,7 @@ export const PutRequest: MessageFns<PutRequest> = {
     const end = reader.begin(length);
     const message = createBasePutRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -845,16 +845,16 @@ export const PutResponse: MessageFns<PutResponse> = {
     const end = reader.begin(length);
     const message = createBasePutResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.prevKv = KeyValue.decode(reader, reader.uint32());
+          message.prevKv = KeyValue.decode(reader, reader.size());
           continue;
         }
       }
@@ -920,7 +920,7 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
     const end = reader.begin(length);
     const message = createBaseDeleteRangeRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -1001,11 +1001,11 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
     const end = reader.begin(length);
     const message = createBaseDeleteRangeResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1015,7 +1015,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.prevKvs.push(KeyValue.decode(reader, reader.uint32()));
+          message.prevKvs.push(KeyValue.decode(reader, reader.size()));
           continue;
         }
       }
@@ -1104,7 +1104,7 @@ export const Compare: MessageFns<Compare> = {
     const end = reader.begin(length);
     const message = createBaseCompare();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -1279,29 +1279,29 @@ export const RequestOp: MessageFns<RequestOp> = {
     const end = reader.begin(length);
     const message = createBaseRequestOp();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.request = { $case: "requestRange", value: RangeRequest.decode(reader, reader.uint32()) };
+          message.request = { $case: "requestRange", value: RangeRequest.decode(reader, reader.size()) };
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.request = { $case: "requestPut", value: PutRequest.decode(reader, reader.uint32()) };
+          message.request = { $case: "requestPut", value: PutRequest.decode(reader, reader.size()) };
           continue;
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
           message.request = {
             $case: "requestDeleteRange",
-            value: DeleteRangeRequest.decode(reader, reader.uint32()),
+            value: DeleteRangeRequest.decode(reader, reader.size()),
           };
           continue;
         }
         case 4: {
           if (tag !== 34) reader.wrongWireType(tag);
-          message.request = { $case: "requestTxn", value: TxnRequest.decode(reader, reader.uint32()) };
+          message.request = { $case: "requestTxn", value: TxnRequest.decode(reader, reader.size()) };
           continue;
         }
       }
@@ -1405,29 +1405,29 @@ export const ResponseOp: MessageFns<ResponseOp> = {
     const end = reader.begin(length);
     const message = createBaseResponseOp();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.response = { $case: "responseRange", value: RangeResponse.decode(reader, reader.uint32()) };
+          message.response = { $case: "responseRange", value: RangeResponse.decode(reader, reader.size()) };
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.response = { $case: "responsePut", value: PutResponse.decode(reader, reader.uint32()) };
+          message.response = { $case: "responsePut", value: PutResponse.decode(reader, reader.size()) };
           continue;
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
           message.response = {
             $case: "responseDeleteRange",
-            value: DeleteRangeResponse.decode(reader, reader.uint32()),
+            value: DeleteRangeResponse.decode(reader, reader.size()),
           };
           continue;
         }
         case 4: {
           if (tag !== 34) reader.wrongWireType(tag);
-          message.response = { $case: "responseTxn", value: TxnResponse.decode(reader, reader.uint32()) };
+          message.response = { $case: "responseTxn", value: TxnResponse.decode(reader, reader.size()) };
           continue;
         }
       }
@@ -1526,21 +1526,21 @@ export const TxnRequest: MessageFns<TxnRequest> = {
     const end = reader.begin(length);
     const message = createBaseTxnRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.compare.push(Compare.decode(reader, reader.uint32()));
+          message.compare.push(Compare.decode(reader, reader.size()));
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.success.push(RequestOp.decode(reader, reader.uint32()));
+          message.success.push(RequestOp.decode(reader, reader.size()));
           continue;
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.failure.push(RequestOp.decode(reader, reader.uint32()));
+          message.failure.push(RequestOp.decode(reader, reader.size()));
           continue;
         }
       }
@@ -1607,11 +1607,11 @@ export const TxnResponse: MessageFns<TxnResponse> = {
     const end = reader.begin(length);
     const message = createBaseTxnResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1621,7 +1621,7 @@ export const TxnResponse: MessageFns<TxnResponse> = {
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.responses.push(ResponseOp.decode(reader, reader.uint32()));
+          message.responses.push(ResponseOp.decode(reader, reader.size()));
           continue;
         }
       }
@@ -1689,7 +1689,7 @@ export const CompactionRequest: MessageFns<CompactionRequest> = {
     const end = reader.begin(length);
     const message = createBaseCompactionRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -1754,11 +1754,11 @@ export const CompactionResponse: MessageFns<CompactionResponse> = {
     const end = reader.begin(length);
     const message = createBaseCompactionResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }

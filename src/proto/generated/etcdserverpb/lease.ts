@@ -99,7 +99,7 @@ export const LeaseGrantRequest: MessageFns<LeaseGrantRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseGrantRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -173,11 +173,11 @@ export const LeaseGrantResponse: MessageFns<LeaseGrantResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseGrantResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -260,7 +260,7 @@ export const LeaseRevokeRequest: MessageFns<LeaseRevokeRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseRevokeRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -313,11 +313,11 @@ export const LeaseRevokeResponse: MessageFns<LeaseRevokeResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseRevokeResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -368,7 +368,7 @@ export const LeaseKeepAliveRequest: MessageFns<LeaseKeepAliveRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseKeepAliveRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -427,11 +427,11 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseKeepAliveResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -507,7 +507,7 @@ export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseTimeToLiveRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -584,11 +584,11 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseTimeToLiveResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -678,7 +678,7 @@ export const LeaseLeasesRequest: MessageFns<LeaseLeasesRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseLeasesRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -722,7 +722,7 @@ export const LeaseStatus: MessageFns<LeaseStatus> = {
     const end = reader.begin(length);
     const message = createBaseLeaseStatus();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -778,16 +778,16 @@ export const LeaseLeasesResponse: MessageFns<LeaseLeasesResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseLeasesResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.leases.push(LeaseStatus.decode(reader, reader.uint32()));
+          message.leases.push(LeaseStatus.decode(reader, reader.size()));
           continue;
         }
       }
@@ -848,7 +848,7 @@ export const LeaseCheckpoint: MessageFns<LeaseCheckpoint> = {
     const end = reader.begin(length);
     const message = createBaseLeaseCheckpoint();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -913,11 +913,11 @@ export const LeaseCheckpointRequest: MessageFns<LeaseCheckpointRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseCheckpointRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.checkpoints.push(LeaseCheckpoint.decode(reader, reader.uint32()));
+          message.checkpoints.push(LeaseCheckpoint.decode(reader, reader.size()));
           continue;
         }
       }
@@ -970,11 +970,11 @@ export const LeaseCheckpointResponse: MessageFns<LeaseCheckpointResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseCheckpointResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }

@@ -260,7 +260,7 @@ export const AlarmRequest: MessageFns<AlarmRequest> = {
     const end = reader.begin(length);
     const message = createBaseAlarmRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -338,7 +338,7 @@ export const AlarmMember: MessageFns<AlarmMember> = {
     const end = reader.begin(length);
     const message = createBaseAlarmMember();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -406,16 +406,16 @@ export const AlarmResponse: MessageFns<AlarmResponse> = {
     const end = reader.begin(length);
     const message = createBaseAlarmResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.alarms.push(AlarmMember.decode(reader, reader.uint32()));
+          message.alarms.push(AlarmMember.decode(reader, reader.size()));
           continue;
         }
       }
@@ -470,7 +470,7 @@ export const StatusRequest: MessageFns<StatusRequest> = {
     const end = reader.begin(length);
     const message = createBaseStatusRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -564,11 +564,11 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     const end = reader.begin(length);
     const message = createBaseStatusResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -628,7 +628,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         }
         case 13: {
           if (tag !== 106) reader.wrongWireType(tag);
-          message.downgradeInfo = DowngradeInfo.decode(reader, reader.uint32());
+          message.downgradeInfo = DowngradeInfo.decode(reader, reader.size());
           continue;
         }
       }
@@ -746,7 +746,7 @@ export const DowngradeInfo: MessageFns<DowngradeInfo> = {
     const end = reader.begin(length);
     const message = createBaseDowngradeInfo();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -808,7 +808,7 @@ export const DefragmentRequest: MessageFns<DefragmentRequest> = {
     const end = reader.begin(length);
     const message = createBaseDefragmentRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -852,11 +852,11 @@ export const DefragmentResponse: MessageFns<DefragmentResponse> = {
     const end = reader.begin(length);
     const message = createBaseDefragmentResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -904,7 +904,7 @@ export const HashRequest: MessageFns<HashRequest> = {
     const end = reader.begin(length);
     const message = createBaseHashRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -951,11 +951,11 @@ export const HashResponse: MessageFns<HashResponse> = {
     const end = reader.begin(length);
     const message = createBaseHashResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1018,7 +1018,7 @@ export const HashKVRequest: MessageFns<HashKVRequest> = {
     const end = reader.begin(length);
     const message = createBaseHashKVRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -1080,11 +1080,11 @@ export const HashKVResponse: MessageFns<HashKVResponse> = {
     const end = reader.begin(length);
     const message = createBaseHashKVResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1164,7 +1164,7 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
     const end = reader.begin(length);
     const message = createBaseSnapshotRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -1217,11 +1217,11 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
     const end = reader.begin(length);
     const message = createBaseSnapshotResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -1304,7 +1304,7 @@ export const MoveLeaderRequest: MessageFns<MoveLeaderRequest> = {
     const end = reader.begin(length);
     const message = createBaseMoveLeaderRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -1357,11 +1357,11 @@ export const MoveLeaderResponse: MessageFns<MoveLeaderResponse> = {
     const end = reader.begin(length);
     const message = createBaseMoveLeaderResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -1415,7 +1415,7 @@ export const DowngradeRequest: MessageFns<DowngradeRequest> = {
     const end = reader.begin(length);
     const message = createBaseDowngradeRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -1483,11 +1483,11 @@ export const DowngradeResponse: MessageFns<DowngradeResponse> = {
     const end = reader.begin(length);
     const message = createBaseDowngradeResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {

@@ -115,7 +115,7 @@ export const RequestHeader: MessageFns<RequestHeader> = {
     const end = reader.begin(length);
     const message = createBaseRequestHeader();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -320,7 +320,7 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     const end = reader.begin(length);
     const message = createBaseInternalRaftRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -334,157 +334,157 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.range = RangeRequest.decode(reader, reader.uint32());
+          message.range = RangeRequest.decode(reader, reader.size());
           continue;
         }
         case 4: {
           if (tag !== 34) reader.wrongWireType(tag);
-          message.put = PutRequest.decode(reader, reader.uint32());
+          message.put = PutRequest.decode(reader, reader.size());
           continue;
         }
         case 5: {
           if (tag !== 42) reader.wrongWireType(tag);
-          message.deleteRange = DeleteRangeRequest.decode(reader, reader.uint32());
+          message.deleteRange = DeleteRangeRequest.decode(reader, reader.size());
           continue;
         }
         case 6: {
           if (tag !== 50) reader.wrongWireType(tag);
-          message.txn = TxnRequest.decode(reader, reader.uint32());
+          message.txn = TxnRequest.decode(reader, reader.size());
           continue;
         }
         case 7: {
           if (tag !== 58) reader.wrongWireType(tag);
-          message.compaction = CompactionRequest.decode(reader, reader.uint32());
+          message.compaction = CompactionRequest.decode(reader, reader.size());
           continue;
         }
         case 8: {
           if (tag !== 66) reader.wrongWireType(tag);
-          message.leaseGrant = LeaseGrantRequest.decode(reader, reader.uint32());
+          message.leaseGrant = LeaseGrantRequest.decode(reader, reader.size());
           continue;
         }
         case 9: {
           if (tag !== 74) reader.wrongWireType(tag);
-          message.leaseRevoke = LeaseRevokeRequest.decode(reader, reader.uint32());
+          message.leaseRevoke = LeaseRevokeRequest.decode(reader, reader.size());
           continue;
         }
         case 10: {
           if (tag !== 82) reader.wrongWireType(tag);
-          message.alarm = AlarmRequest.decode(reader, reader.uint32());
+          message.alarm = AlarmRequest.decode(reader, reader.size());
           continue;
         }
         case 11: {
           if (tag !== 90) reader.wrongWireType(tag);
-          message.leaseCheckpoint = LeaseCheckpointRequest.decode(reader, reader.uint32());
+          message.leaseCheckpoint = LeaseCheckpointRequest.decode(reader, reader.size());
           continue;
         }
         case 100: {
           if (tag !== 802) reader.wrongWireType(tag);
-          message.header = RequestHeader.decode(reader, reader.uint32());
+          message.header = RequestHeader.decode(reader, reader.size());
           continue;
         }
         case 1000: {
           if (tag !== 8002) reader.wrongWireType(tag);
-          message.authEnable = AuthEnableRequest.decode(reader, reader.uint32());
+          message.authEnable = AuthEnableRequest.decode(reader, reader.size());
           continue;
         }
         case 1011: {
           if (tag !== 8090) reader.wrongWireType(tag);
-          message.authDisable = AuthDisableRequest.decode(reader, reader.uint32());
+          message.authDisable = AuthDisableRequest.decode(reader, reader.size());
           continue;
         }
         case 1012: {
           if (tag !== 8098) reader.wrongWireType(tag);
-          message.authenticate = InternalAuthenticateRequest.decode(reader, reader.uint32());
+          message.authenticate = InternalAuthenticateRequest.decode(reader, reader.size());
           continue;
         }
         case 1013: {
           if (tag !== 8106) reader.wrongWireType(tag);
-          message.authStatus = AuthStatusRequest.decode(reader, reader.uint32());
+          message.authStatus = AuthStatusRequest.decode(reader, reader.size());
           continue;
         }
         case 1100: {
           if (tag !== 8802) reader.wrongWireType(tag);
-          message.authUserAdd = AuthUserAddRequest.decode(reader, reader.uint32());
+          message.authUserAdd = AuthUserAddRequest.decode(reader, reader.size());
           continue;
         }
         case 1101: {
           if (tag !== 8810) reader.wrongWireType(tag);
-          message.authUserDelete = AuthUserDeleteRequest.decode(reader, reader.uint32());
+          message.authUserDelete = AuthUserDeleteRequest.decode(reader, reader.size());
           continue;
         }
         case 1102: {
           if (tag !== 8818) reader.wrongWireType(tag);
-          message.authUserGet = AuthUserGetRequest.decode(reader, reader.uint32());
+          message.authUserGet = AuthUserGetRequest.decode(reader, reader.size());
           continue;
         }
         case 1103: {
           if (tag !== 8826) reader.wrongWireType(tag);
-          message.authUserChangePassword = AuthUserChangePasswordRequest.decode(reader, reader.uint32());
+          message.authUserChangePassword = AuthUserChangePasswordRequest.decode(reader, reader.size());
           continue;
         }
         case 1104: {
           if (tag !== 8834) reader.wrongWireType(tag);
-          message.authUserGrantRole = AuthUserGrantRoleRequest.decode(reader, reader.uint32());
+          message.authUserGrantRole = AuthUserGrantRoleRequest.decode(reader, reader.size());
           continue;
         }
         case 1105: {
           if (tag !== 8842) reader.wrongWireType(tag);
-          message.authUserRevokeRole = AuthUserRevokeRoleRequest.decode(reader, reader.uint32());
+          message.authUserRevokeRole = AuthUserRevokeRoleRequest.decode(reader, reader.size());
           continue;
         }
         case 1106: {
           if (tag !== 8850) reader.wrongWireType(tag);
-          message.authUserList = AuthUserListRequest.decode(reader, reader.uint32());
+          message.authUserList = AuthUserListRequest.decode(reader, reader.size());
           continue;
         }
         case 1107: {
           if (tag !== 8858) reader.wrongWireType(tag);
-          message.authRoleList = AuthRoleListRequest.decode(reader, reader.uint32());
+          message.authRoleList = AuthRoleListRequest.decode(reader, reader.size());
           continue;
         }
         case 1200: {
           if (tag !== 9602) reader.wrongWireType(tag);
-          message.authRoleAdd = AuthRoleAddRequest.decode(reader, reader.uint32());
+          message.authRoleAdd = AuthRoleAddRequest.decode(reader, reader.size());
           continue;
         }
         case 1201: {
           if (tag !== 9610) reader.wrongWireType(tag);
-          message.authRoleDelete = AuthRoleDeleteRequest.decode(reader, reader.uint32());
+          message.authRoleDelete = AuthRoleDeleteRequest.decode(reader, reader.size());
           continue;
         }
         case 1202: {
           if (tag !== 9618) reader.wrongWireType(tag);
-          message.authRoleGet = AuthRoleGetRequest.decode(reader, reader.uint32());
+          message.authRoleGet = AuthRoleGetRequest.decode(reader, reader.size());
           continue;
         }
         case 1203: {
           if (tag !== 9626) reader.wrongWireType(tag);
-          message.authRoleGrantPermission = AuthRoleGrantPermissionRequest.decode(reader, reader.uint32());
+          message.authRoleGrantPermission = AuthRoleGrantPermissionRequest.decode(reader, reader.size());
           continue;
         }
         case 1204: {
           if (tag !== 9634) reader.wrongWireType(tag);
-          message.authRoleRevokePermission = AuthRoleRevokePermissionRequest.decode(reader, reader.uint32());
+          message.authRoleRevokePermission = AuthRoleRevokePermissionRequest.decode(reader, reader.size());
           continue;
         }
         case 1300: {
           if (tag !== 10402) reader.wrongWireType(tag);
-          message.clusterVersionSet = ClusterVersionSetRequest.decode(reader, reader.uint32());
+          message.clusterVersionSet = ClusterVersionSetRequest.decode(reader, reader.size());
           continue;
         }
         case 1301: {
           if (tag !== 10410) reader.wrongWireType(tag);
-          message.clusterMemberAttrSet = ClusterMemberAttrSetRequest.decode(reader, reader.uint32());
+          message.clusterMemberAttrSet = ClusterMemberAttrSetRequest.decode(reader, reader.size());
           continue;
         }
         case 1302: {
           if (tag !== 10418) reader.wrongWireType(tag);
-          message.downgradeInfoSet = DowngradeInfoSetRequest.decode(reader, reader.uint32());
+          message.downgradeInfoSet = DowngradeInfoSetRequest.decode(reader, reader.size());
           continue;
         }
         case 9900: {
           if (tag !== 79202) reader.wrongWireType(tag);
-          message.downgradeVersionTest = DowngradeVersionTestRequest.decode(reader, reader.uint32());
+          message.downgradeVersionTest = DowngradeVersionTestRequest.decode(reader, reader.size());
           continue;
         }
       }
@@ -780,7 +780,7 @@ export const DowngradeVersionTestRequest: MessageFns<DowngradeVersionTestRequest
     const end = reader.begin(length);
     const message = createBaseDowngradeVersionTestRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -830,7 +830,7 @@ export const EmptyResponse: MessageFns<EmptyResponse> = {
     const end = reader.begin(length);
     const message = createBaseEmptyResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -880,7 +880,7 @@ export const InternalAuthenticateRequest: MessageFns<InternalAuthenticateRequest
     const end = reader.begin(length);
     const message = createBaseInternalAuthenticateRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);

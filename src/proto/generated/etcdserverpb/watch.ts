@@ -116,13 +116,13 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     const end = reader.begin(length);
     const message = createBaseWatchRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
           message.requestUnion = {
             $case: "createRequest",
-            value: WatchCreateRequest.decode(reader, reader.uint32()),
+            value: WatchCreateRequest.decode(reader, reader.size()),
           };
           continue;
         }
@@ -130,7 +130,7 @@ export const WatchRequest: MessageFns<WatchRequest> = {
           if (tag !== 18) reader.wrongWireType(tag);
           message.requestUnion = {
             $case: "cancelRequest",
-            value: WatchCancelRequest.decode(reader, reader.uint32()),
+            value: WatchCancelRequest.decode(reader, reader.size()),
           };
           continue;
         }
@@ -138,7 +138,7 @@ export const WatchRequest: MessageFns<WatchRequest> = {
           if (tag !== 26) reader.wrongWireType(tag);
           message.requestUnion = {
             $case: "progressRequest",
-            value: WatchProgressRequest.decode(reader, reader.uint32()),
+            value: WatchProgressRequest.decode(reader, reader.size()),
           };
           continue;
         }
@@ -262,7 +262,7 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
     const end = reader.begin(length);
     const message = createBaseWatchCreateRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -292,7 +292,7 @@ export const WatchCreateRequest: MessageFns<WatchCreateRequest> = {
           }
 
           if (tag === 42) {
-            const end2 = reader.uint32() + reader.pos;
+            const end2 = reader.size() + reader.pos;
             while (reader.pos < end2) {
               message.filters.push(reader.int32() as any);
             }
@@ -402,7 +402,7 @@ export const WatchCancelRequest: MessageFns<WatchCancelRequest> = {
     const end = reader.begin(length);
     const message = createBaseWatchCancelRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -452,7 +452,7 @@ export const WatchProgressRequest: MessageFns<WatchProgressRequest> = {
     const end = reader.begin(length);
     const message = createBaseWatchProgressRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -526,11 +526,11 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     const end = reader.begin(length);
     const message = createBaseWatchResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -565,7 +565,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
         }
         case 11: {
           if (tag !== 90) reader.wrongWireType(tag);
-          message.events.push(Event.decode(reader, reader.uint32()));
+          message.events.push(Event.decode(reader, reader.size()));
           continue;
         }
       }

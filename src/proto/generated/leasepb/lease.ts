@@ -44,7 +44,7 @@ export const Lease: MessageFns<Lease> = {
     const end = reader.begin(length);
     const message = createBaseLease();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -119,11 +119,11 @@ export const LeaseInternalRequest: MessageFns<LeaseInternalRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaseInternalRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.LeaseTimeToLiveRequest = LeaseTimeToLiveRequest.decode(reader, reader.uint32());
+          message.LeaseTimeToLiveRequest = LeaseTimeToLiveRequest.decode(reader, reader.size());
           continue;
         }
       }
@@ -179,11 +179,11 @@ export const LeaseInternalResponse: MessageFns<LeaseInternalResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaseInternalResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.LeaseTimeToLiveResponse = LeaseTimeToLiveResponse.decode(reader, reader.uint32());
+          message.LeaseTimeToLiveResponse = LeaseTimeToLiveResponse.decode(reader, reader.size());
           continue;
         }
       }

@@ -55,7 +55,7 @@ export const RaftAttributes: MessageFns<RaftAttributes> = {
     const end = reader.begin(length);
     const message = createBaseRaftAttributes();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -125,7 +125,7 @@ export const Attributes: MessageFns<Attributes> = {
     const end = reader.begin(length);
     const message = createBaseAttributes();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -198,7 +198,7 @@ export const Member: MessageFns<Member> = {
     const end = reader.begin(length);
     const message = createBaseMember();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -207,12 +207,12 @@ export const Member: MessageFns<Member> = {
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.raftAttributes = RaftAttributes.decode(reader, reader.uint32());
+          message.raftAttributes = RaftAttributes.decode(reader, reader.size());
           continue;
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.memberAttributes = Attributes.decode(reader, reader.uint32());
+          message.memberAttributes = Attributes.decode(reader, reader.size());
           continue;
         }
       }
@@ -277,7 +277,7 @@ export const ClusterVersionSetRequest: MessageFns<ClusterVersionSetRequest> = {
     const end = reader.begin(length);
     const message = createBaseClusterVersionSetRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -333,7 +333,7 @@ export const ClusterMemberAttrSetRequest: MessageFns<ClusterMemberAttrSetRequest
     const end = reader.begin(length);
     const message = createBaseClusterMemberAttrSetRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -342,7 +342,7 @@ export const ClusterMemberAttrSetRequest: MessageFns<ClusterMemberAttrSetRequest
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.memberAttributes = Attributes.decode(reader, reader.uint32());
+          message.memberAttributes = Attributes.decode(reader, reader.size());
           continue;
         }
       }
@@ -403,7 +403,7 @@ export const DowngradeInfoSetRequest: MessageFns<DowngradeInfoSetRequest> = {
     const end = reader.begin(length);
     const message = createBaseDowngradeInfoSetRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);

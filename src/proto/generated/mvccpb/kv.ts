@@ -95,7 +95,7 @@ export const KeyValue: MessageFns<KeyValue> = {
     const end = reader.begin(length);
     const message = createBaseKeyValue();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -206,7 +206,7 @@ export const Event: MessageFns<Event> = {
     const end = reader.begin(length);
     const message = createBaseEvent();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -215,12 +215,12 @@ export const Event: MessageFns<Event> = {
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.kv = KeyValue.decode(reader, reader.uint32());
+          message.kv = KeyValue.decode(reader, reader.size());
           continue;
         }
         case 3: {
           if (tag !== 26) reader.wrongWireType(tag);
-          message.prevKv = KeyValue.decode(reader, reader.uint32());
+          message.prevKv = KeyValue.decode(reader, reader.size());
           continue;
         }
       }

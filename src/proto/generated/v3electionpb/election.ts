@@ -79,7 +79,7 @@ export const LeaderKey: MessageFns<LeaderKey> = {
     const end = reader.begin(length);
     const message = createBaseLeaderKey();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -170,7 +170,7 @@ export const CampaignRequest: MessageFns<CampaignRequest> = {
     const end = reader.begin(length);
     const message = createBaseCampaignRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -248,16 +248,16 @@ export const CampaignResponse: MessageFns<CampaignResponse> = {
     const end = reader.begin(length);
     const message = createBaseCampaignResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.leader = LeaderKey.decode(reader, reader.uint32());
+          message.leader = LeaderKey.decode(reader, reader.size());
           continue;
         }
       }
@@ -320,11 +320,11 @@ export const ProclaimRequest: MessageFns<ProclaimRequest> = {
     const end = reader.begin(length);
     const message = createBaseProclaimRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.leader = LeaderKey.decode(reader, reader.uint32());
+          message.leader = LeaderKey.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -387,11 +387,11 @@ export const ProclaimResponse: MessageFns<ProclaimResponse> = {
     const end = reader.begin(length);
     const message = createBaseProclaimResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }
@@ -442,7 +442,7 @@ export const LeaderRequest: MessageFns<LeaderRequest> = {
     const end = reader.begin(length);
     const message = createBaseLeaderRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -498,16 +498,16 @@ export const LeaderResponse: MessageFns<LeaderResponse> = {
     const end = reader.begin(length);
     const message = createBaseLeaderResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.kv = KeyValue.decode(reader, reader.uint32());
+          message.kv = KeyValue.decode(reader, reader.size());
           continue;
         }
       }
@@ -565,11 +565,11 @@ export const ResignRequest: MessageFns<ResignRequest> = {
     const end = reader.begin(length);
     const message = createBaseResignRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.leader = LeaderKey.decode(reader, reader.uint32());
+          message.leader = LeaderKey.decode(reader, reader.size());
           continue;
         }
       }
@@ -620,11 +620,11 @@ export const ResignResponse: MessageFns<ResignResponse> = {
     const end = reader.begin(length);
     const message = createBaseResignResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }

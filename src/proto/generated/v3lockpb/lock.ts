@@ -49,7 +49,7 @@ export const LockRequest: MessageFns<LockRequest> = {
     const end = reader.begin(length);
     const message = createBaseLockRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -117,11 +117,11 @@ export const LockResponse: MessageFns<LockResponse> = {
     const end = reader.begin(length);
     const message = createBaseLockResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
         case 2: {
@@ -184,7 +184,7 @@ export const UnlockRequest: MessageFns<UnlockRequest> = {
     const end = reader.begin(length);
     const message = createBaseUnlockRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -237,11 +237,11 @@ export const UnlockResponse: MessageFns<UnlockResponse> = {
     const end = reader.begin(length);
     const message = createBaseUnlockResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.header = ResponseHeader.decode(reader, reader.uint32());
+          message.header = ResponseHeader.decode(reader, reader.size());
           continue;
         }
       }

@@ -95,7 +95,7 @@ export const HealthCheckRequest: MessageFns<HealthCheckRequest> = {
     const end = reader.begin(length);
     const message = createBaseHealthCheckRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -148,7 +148,7 @@ export const HealthCheckResponse: MessageFns<HealthCheckResponse> = {
     const end = reader.begin(length);
     const message = createBaseHealthCheckResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 8) reader.wrongWireType(tag);
@@ -198,7 +198,7 @@ export const HealthListRequest: MessageFns<HealthListRequest> = {
     const end = reader.begin(length);
     const message = createBaseHealthListRequest();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
       }
       reader.skip(tag);
@@ -242,11 +242,11 @@ export const HealthListResponse: MessageFns<HealthListResponse> = {
     const end = reader.begin(length);
     const message = createBaseHealthListResponse();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
-          message.statuses.push(HealthListResponse_Service.decode(reader, reader.uint32()));
+          message.statuses.push(HealthListResponse_Service.decode(reader, reader.size()));
           continue;
         }
       }
@@ -302,7 +302,7 @@ export const HealthListResponse_Service: MessageFns<HealthListResponse_Service> 
     const end = reader.begin(length);
     const message = createBaseHealthListResponse_Service();
     while (reader.pos < end) {
-      const tag = reader.uint32();
+      const tag = reader.tag();
       switch (tag >>> 3) {
         case 1: {
           if (tag !== 10) reader.wrongWireType(tag);
@@ -311,7 +311,7 @@ export const HealthListResponse_Service: MessageFns<HealthListResponse_Service> 
         }
         case 2: {
           if (tag !== 18) reader.wrongWireType(tag);
-          message.value = HealthCheckResponse.decode(reader, reader.uint32());
+          message.value = HealthCheckResponse.decode(reader, reader.size());
           continue;
         }
       }

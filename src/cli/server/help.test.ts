@@ -21,13 +21,16 @@ test("the help lists every command with its summary", () => {
   for (const name of commandNames()) assert.match(entryOf(name, help) ?? "", new RegExp(`^${name} +[A-Z].{10,}`), name);
 });
 
-test("the help lists every flag that has an effect with its default, and the names of the others", () => {
+test("the help lists every flag that has an effect with its default and unit, and the names of the others", () => {
   const help = serverHelp();
   for (const name of Object.keys(SERVER_FLAGS) as FlagName[]) {
-    const { help: text, default: usual } = flagDescription(name);
+    const { help: text, default: usual, unit } = flagDescription(name);
     const entry = entryOf(`--${name}`, help);
     assert.equal(entry !== undefined, text !== undefined, name);
-    if (entry !== undefined && usual !== "") assert.ok(entry.slice(entry.lastIndexOf(" [")).includes(usual), entry);
+    if (entry !== undefined && usual !== "") {
+      const shown = unit === undefined || usual === "0" ? usual : `${usual} ${unit}`;
+      assert.ok(entry.endsWith(` [${shown.replace(/^(1 \w+)s$/, "$1").replace(/^default$/, '"default"')}]`), entry);
+    }
     assert.ok(help.includes(`--${name}`), name);
   }
 });

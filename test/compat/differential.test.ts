@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { asReference, reference, skipReason, underTest } from "../support/binaries.js";
 import { METHODS } from "../support/client.js";
-import { describeMessage, encode, type Message } from "../support/messages.js";
+import { decode, describeMessage, encode, type Message } from "../support/messages.js";
 import { chooseSeed, SeededRandom } from "../support/random.js";
-import { TestServers } from "../support/servers.js";
+import { TestServers, type Server } from "../support/servers.js";
 import { compareFresh } from "./differential.js";
 
 const REQUESTS = Number(process.env["WALNUT_REQUESTS"] ?? 2_000);
@@ -85,6 +85,49 @@ test(
     assert.equal(await server.client.put("k", "2"), 3);
   },
 );
+
+test(
+  "a key that a transaction deletes and puts again survives a compaction at that revision, which terminates etcd",
+  { skip: skipReason() },
+  async (t) => {
+    const servers = await TestServers.for(t).startPair(reference(), underTest());
+    const key = Buffer.from("k");
+    const success = [
+      { request_delete_range: { key: Buffer.from("a"), range_end: Buffer.from("\0") } },
+      { request_put: { key, value: Buffer.from("2") } },
+    ];
+    const pairs = async ({ client }: Server): Promise<string> =>
+      describeMessage((await client.call("Range", { key }))["kvs"]);
+    for (const { client } of servers) {
+      await client.put("k", "1");
+      await client.call("Txn", { success });
+    }
+    const expected = await pairs(servers[0]);
+    assert.equal(await pairs(servers[1]), expected);
+    for (const server of servers) {
+      await server.client.call("Compact", { revision: 3, physical: true });
+      if (server.binary.family === "walnut") assert.equal(await pairs(server), expected);
+      else {
+        await assert.rejects(pairs(server), { code: 14 }, "etcd's process exits");
+        await server.exited();
+      }
+    }
+  },
+);
+
+test("a tag or a size over 32 bits is read as by etcd", { skip: skipReason() }, async (t) => {
+  const servers = await TestServers.for(t).startPair(reference(), underTest());
+  // After the key "k": `count_only` with bit 32, 34 or 35 set in its tag, and a range end of 2^32 + 1 bytes.
+  for (const field of ["c88080801001", "c88080804001", "c8808080800101", "1281808080107a"]) {
+    const outcomes = servers.map(async ({ client }) => {
+      await client.put("k", "1");
+      const answer = await client.send(METHODS.Range.path, Buffer.from(`0a016b${field}`, "hex"));
+      return answer.kind === "error" ? answer.code : describeMessage(decode("RangeResponse", answer.bytes)["kvs"]);
+    });
+    const [expected, found] = await Promise.all(outcomes);
+    assert.equal(found, expected, field);
+  }
+});
 
 test("an unknown method is rejected with the same error as by etcd", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);

@@ -43,25 +43,28 @@ export function nextRequest(random: SeededRandom, view: StoreView): Request {
 }
 
 /**
- * Whether a transaction has a put with `ignore_value` or `ignore_lease` and deletes a range without an end. etcd rejects a put of a key
- * that the same transaction deletes, except in such a range. The put then does not find the key, and the process exits.
+ * Whether a transaction deletes a range without an end and puts a key in it. etcd rejects a put of a key that the same transaction deletes,
+ * except in such a range. With `ignore_value` or `ignore_lease` the put does not find the key, and the process exits. Any other put is lost if
+ * its revision is compacted, and the process exits at the next read of the key.
  */
 function mayTerminateEtcd(txn: Message): boolean {
-  const operations = operationsOf(txn);
-  const deletesWithoutEnd = operations.some(({ request_delete_range: range }) => {
-    const end = (range as Message | undefined)?.["range_end"] as Uint8Array | undefined;
-    return end?.length === 1 && end[0] === 0;
-  });
-  const keeps = ({ request_put: put }: Message): boolean =>
-    put !== undefined && ((put as Message)["ignore_value"] === true || (put as Message)["ignore_lease"] === true);
-  return deletesWithoutEnd && operations.some(keeps);
+  const deletedFrom: Uint8Array[] = [];
+  for (const operation of operationsOf(txn)) {
+    const { request_delete_range: range, request_put: put } = operation as Record<string, KeyRange | undefined>;
+    if (range?.range_end?.length === 1 && range.range_end[0] === 0) deletedFrom.push(range.key);
+    if (put !== undefined && deletedFrom.some((first) => Buffer.compare(first, put.key) <= 0)) return true;
+  }
+  return false;
 }
 
-/** The operations of both branches, and of nested transactions. */
+type KeyRange = { readonly key: Uint8Array; readonly range_end?: Uint8Array };
+
+/** The operations of both branches and of nested transactions, in their order. */
 function operationsOf(txn: Message): Message[] {
   const own = [txn["success"], txn["failure"]].flatMap((branch) => (branch ?? []) as readonly Message[]);
-  const nested = own.flatMap(({ request_txn: inner }) => (inner === undefined ? [] : operationsOf(inner as Message)));
-  return [...own, ...nested];
+  return own.flatMap((each) =>
+    each["request_txn"] === undefined ? [each] : operationsOf(each["request_txn"] as Message),
+  );
 }
 
 function anyRequest(random: SeededRandom, view: StoreView): Request {

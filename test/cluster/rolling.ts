@@ -8,7 +8,7 @@
  * After each step, the hashes of all members and all acknowledged puts are checked.
  */
 import { parseArgs } from "node:util";
-import { serverNamed, walnut, type ServerBinary } from "../support/binaries.js";
+import { asReference, serverNamed, walnut, type ServerBinary } from "../support/binaries.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { PutLedger } from "../support/ledger.js";
 import { PutLoad } from "../support/load.js";
@@ -46,7 +46,9 @@ export async function roll(options: RollingOptions, print: (text: string) => voi
   const begin = performance.now();
   return TestServers.with(async (testServers) => {
     const random = new SeededRandom(options.seed);
-    const binaries = Array.from({ length: options.members }, () => options.from);
+    // Real etcd takes over only a cluster of its version. Walnut comes back without a setting, and keeps that version.
+    const founder = options.to.family === "etcd" ? asReference(options.from) : options.from;
+    const binaries = Array.from({ length: options.members }, () => founder);
     const cluster = await Cluster.start(testServers, binaries, { snapshotCount: options.snapshotCount });
     const ledger = new PutLedger("rolling/");
     const load = new PutLoad(ledger, { addresses: () => cluster.addresses, clients: CLIENTS, inFlight: IN_FLIGHT });

@@ -144,7 +144,7 @@ test(
       expected.join("\n"),
     );
     let turn = 0;
-    for (const binary of [asReference(underTest()), reference(), asReference(underTest()), etcd("3.5.16")]) {
+    for (const binary of [asReference(underTest()), reference(), underTest(), etcd("3.5.16")]) {
       await server.stop();
       server = await testServers.start(binary, memberConfig);
       inspection = new Inspection(server);

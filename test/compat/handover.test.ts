@@ -40,7 +40,7 @@ test("no data is lost either if each server is killed while it writes", { skip: 
   const options = {
     ...small(),
     stop: "kill",
-    chain: [asReference(underTest()), etcd("newest"), asReference(underTest()), etcd("3.5.16")],
+    chain: [asReference(underTest()), etcd("newest"), underTest(), etcd("3.5.16")],
   } as const;
   t.diagnostic(`seed ${options.seed}`);
   const steps = await handover(options, (text) => t.diagnostic(text));

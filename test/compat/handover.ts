@@ -12,7 +12,7 @@
  */
 import { cpSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
+import { asReference, etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { contents, differences, type Contents } from "../support/contents.js";
 import { chooseSeed, SeededRandom } from "../support/random.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
@@ -166,7 +166,7 @@ async function main(): Promise<void> {
       keyBytes: Number(values["key-bytes"]),
       valueBytes: 256,
       inFlight: Number(values["in-flight"]),
-      chain: values.chain.split(",").map(serverNamed),
+      chain: values.chain.split(",").map((name, at) => (at === 0 ? asReference(serverNamed(name)) : serverNamed(name))),
       swaps: Number(values.swaps),
       stop,
       snapshotCount: Number(values["snapshot-count"]),

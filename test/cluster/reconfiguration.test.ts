@@ -11,7 +11,6 @@ import { freePort } from "../support/ports.js";
 import { TestServers } from "../support/servers.js";
 
 const WITHIN_MS = 60_000;
-const ANSWER_WITHIN_MS = 5_000;
 const UNHEALTHY = "etcdserver: unhealthy cluster";
 
 /** Maximum number of members that may be down when a member is added, by the number of voters. */
@@ -33,19 +32,21 @@ async function expectResult(leader: ClusterMember, isLearner: boolean, expected:
 
 /** Returns the response to a change, or the error text. */
 async function change(
-  { client }: ClusterMember,
+  { client, binary }: ClusterMember,
   method: "MemberAdd" | "MemberRemove",
   request: Message,
 ): Promise<Message | string> {
+  // etcd drops a change that immediately follows another one, without a response. A request for the alarms goes through the log between them.
+  if (binary.family === "etcd") await client.call("Alarm", {});
   try {
-    return await client.call(method, request, ANSWER_WITHIN_MS);
+    return await client.call(method, request, WITHIN_MS);
   } catch (error) {
     if (error instanceof CallError) return error.message.replace(/^\w+: code \d+: /, "");
     throw error;
   }
 }
 
-/** etcd drops a change that immediately follows another one, without a response, so the request is repeated. */
+/** Waits until the cluster allows the removal. */
 async function remove(leader: ClusterMember, id: bigint): Promise<void> {
   await eventually("a member that is down to be removed", WITHIN_MS, async () => {
     const found = await change(leader, "MemberRemove", { ID: id });

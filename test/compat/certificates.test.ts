@@ -195,7 +195,8 @@ interface Dialing {
   readonly stop: () => unknown;
 }
 
-const ATTEMPTS_MAX = 5;
+/** So long that a client does not give up before the end of the handshake, also on a busy machine. */
+const DIAL_MS = 60_000;
 
 /** Whether a client accepts this certificate: it then sends the HTTP/2 preface. */
 async function isAccepted(server: Issued, dial: (url: string) => Dialing): Promise<boolean> {
@@ -218,16 +219,13 @@ async function isAccepted(server: Issued, dial: (url: string) => Dialing): Promi
   listener.listen(0, "127.0.0.1");
   await once(listener, "listening");
   const url = `https://127.0.0.1:${(listener.address() as AddressInfo).port}`;
+  const dialing = dial(url);
   try {
-    // On a busy machine a client may give up before the end of the handshake.
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const dialing = dial(url);
-      const accepted = await Promise.race([seen, dialing.ended.then(() => undefined)]);
-      await dialing.stop();
-      if (accepted !== undefined) return accepted;
-    }
-    throw new Error(`no handshake was completed in ${ATTEMPTS_MAX} attempts`);
+    await Promise.race([seen, dialing.ended]);
+    assert.ok(sockets.size > 0, "the client has ended without connecting");
+    return await seen;
   } finally {
+    await dialing.stop();
     listener.close();
     for (const socket of sockets) socket.destroy(); // a client that waits for an answer to its preface would keep the server open
   }
@@ -237,11 +235,18 @@ test("Walnut's client accepts the same server certificates as etcdctl", { skip }
   const { trusted, presented } = certificatesFor("serverAuth");
   const ca = readFileSync(trusted.path);
   const walnutClient = (url: string): Dialing => {
-    const client = new Client({ endpoints: [url], dialTimeoutMs: 10_000, callTimeoutMs: 10_000, tls: { ca } });
+    const client = new Client({ endpoints: [url], dialTimeoutMs: DIAL_MS, callTimeoutMs: DIAL_MS, tls: { ca } });
     return { ended: client.status(url).catch(() => undefined), stop: () => client.close() };
   };
   const etcdctl = (url: string): Dialing => {
-    const child = spawn(reference().etcdctl, [`--endpoints=${url}`, `--cacert=${trusted.path}`, "get", "a"]);
+    const timeouts = [`--dial-timeout=${DIAL_MS}ms`, `--command-timeout=${DIAL_MS}ms`];
+    const child = spawn(reference().etcdctl, [
+      `--endpoints=${url}`,
+      `--cacert=${trusted.path}`,
+      ...timeouts,
+      "get",
+      "a",
+    ]);
     const ended = once(child, "close");
     const stop = (): Promise<unknown> => {
       child.kill("SIGKILL");

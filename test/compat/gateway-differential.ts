@@ -8,7 +8,7 @@
  */
 import type { ServerBinary } from "../support/binaries.js";
 import { DifferenceError, runComparison } from "../support/comparison-command.js";
-import { askGateway, describeGatewayAnswer, type GatewayRequest } from "../support/gateway.js";
+import { askToCompare, describeGatewayAnswer, type GatewayRequest } from "../support/gateway.js";
 import { SeededRandom } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 
@@ -28,7 +28,7 @@ export async function compareGateways(
   const statuses = new Map<number, number>();
   for (let number = 1; number <= options.requests; number++) {
     const request = nextGatewayRequest(random);
-    const answers = await Promise.all([askGateway(left, request), askGateway(right, request)]);
+    const answers = await askToCompare(left, right, request);
     const [expected, found] = answers.map((answer) => describeGatewayAnswer(answer, request.masked));
     if (expected !== found) {
       const body = JSON.stringify(Buffer.from(request.body ?? "").toString("latin1")).slice(0, 2_000);

@@ -4,15 +4,18 @@ import { createHash } from "node:crypto";
 import test from "node:test";
 import { WebSocket } from "ws";
 import { asReference, reference, skipReason, underTest } from "../support/binaries.js";
-import { askGateway, describeGatewayAnswer, describeJson, type GatewayRequest } from "../support/gateway.js";
+import {
+  askGateway,
+  askToCompare,
+  describeGatewayAnswer,
+  describeJson,
+  type GatewayRequest,
+} from "../support/gateway.js";
 import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { versionsSettled } from "../support/versions.js";
 import { compareGateways } from "./gateway-differential.js";
 import { GATEWAY_TABLE } from "./gateway-table.js";
-
-/** Walnut's message for calls that it does not support. */
-const UNSUPPORTED = /is not served yet/;
 
 const describeRequest = ({ method = "POST", path, headers, body = "" }: (typeof GATEWAY_TABLE)[number]): string =>
   `${method} ${path} ${headers === undefined ? "" : JSON.stringify(headers)} ${JSON.stringify(String(body).slice(0, 120))}`;
@@ -26,24 +29,15 @@ async function pair(testServers: TestServers, flags: readonly string[] = []): Pr
 test("requests to every path get the same answers as from etcd", { skip: skipReason() }, async (t) => {
   const [etcdServer, testedServer] = await pair(TestServers.for(t));
   const differences: string[] = [];
-  const unsupported = new Set<string>();
   const statuses = new Map<number, number>();
   for (const row of GATEWAY_TABLE) {
-    const [first, second] = await Promise.all([
-      askGateway(etcdServer.address, row),
-      askGateway(testedServer.address, row),
-    ]);
-    if (UNSUPPORTED.test(second.body)) {
-      unsupported.add(row.path);
-      continue;
-    }
+    const [first, second] = await askToCompare(etcdServer.address, testedServer.address, row);
     if (first.status === 0 || second.status === 0) differences.push(`${describeRequest(row)}: no answer`);
     statuses.set(first.status, (statuses.get(first.status) ?? 0) + 1);
     const [expected, found] = [first, second].map((answer) => describeGatewayAnswer(answer, row.masked));
     if (expected !== found) differences.push(`${describeRequest(row)}\n  etcd:  ${expected}\n  found: ${found}`);
   }
   t.diagnostic(`${GATEWAY_TABLE.length} requests; by status: ${JSON.stringify(Object.fromEntries(statuses))}`);
-  if (unsupported.size > 0) t.diagnostic(`not supported, so not compared: ${[...unsupported].join(", ")}`);
   assert.equal(differences.length, 0, `${differences.length} differences\n${differences.join("\n")}`);
 });
 

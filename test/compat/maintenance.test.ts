@@ -342,12 +342,8 @@ test(
       const outcomes: unknown[] = [];
       const call = async (method: Method, request: Message): Promise<void> => {
         // etcd answers a change before raft has recorded that it is applied. It drops a change that arrives before that, and its caller waits.
-        const attempts = family === "etcd" ? 4 : 1;
-        let answer: unknown;
-        for (let attempt = 1; attempt <= attempts; attempt++) {
-          answer = await outcome(client, method, request, CHANGED_WITHIN_MS);
-          if (!String(answer).startsWith("4 Deadline exceeded")) break;
-        }
+        if (family === "etcd") await client.call("Alarm", {}); // goes through the log
+        const answer = await outcome(client, method, request, CHANGED_WITHIN_MS);
         // IDs and ports are random.
         outcomes.push([method, typeof answer === "string" ? answer : shapeOf(answer as Message)]);
       };

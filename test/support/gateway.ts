@@ -22,6 +22,19 @@ export interface GatewayAnswer {
 /** Time after which a server that sends nothing is considered not to respond, which is reported as status 0. */
 const SILENCE_MS = 5_000;
 
+/** Sends a request to the reference and to the server under test. */
+export async function askToCompare(
+  reference: string,
+  tested: string,
+  request: GatewayRequest,
+): Promise<[GatewayAnswer, GatewayAnswer]> {
+  // etcd answers a change of members before raft has recorded that it is applied, and drops a change that arrives before that.
+  // A request for the alarms goes through the log, so it returns later.
+  if (request.path.includes("/cluster/member/"))
+    await askGateway(reference, { path: "/v3/maintenance/alarm", body: "{}" });
+  return Promise.all([askGateway(reference, request), askGateway(tested, request)]);
+}
+
 /** @param leaveAfter number of lines of the body after which this side closes the connection, for streams that do not end */
 export async function askGateway(
   address: string,

@@ -43,6 +43,7 @@ export async function openPeerPort(
     readonly peerTimeouts?: PeerTimeouts | undefined;
     readonly dialFromAdvertisedAddress?: boolean | undefined;
     readonly dataDir: string;
+    readonly electionMs?: number | undefined;
   },
   advertiseUrls: readonly string[] | undefined,
   dependencies: Platform & { readonly metrics: PeerMetrics },
@@ -63,6 +64,7 @@ export async function openPeerPort(
       ...(advertiseUrls === undefined ? {} : { advertiseUrls }),
       tls,
       localAddress,
+      electionMs: options.electionMs,
       ...(peerTimeouts === undefined ? {} : { timeouts: { connectionMs: peerTimeouts.readMs } }),
     },
     dependencies,

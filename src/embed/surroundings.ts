@@ -88,7 +88,14 @@ export class Surroundings {
     });
     const credentials = await credentialsOf(options, platform);
     const peerPort = await openPeerPort(
-      { listenPeerUrls, peerTls, peerTimeouts, dialFromAdvertisedAddress, dataDir },
+      {
+        listenPeerUrls,
+        peerTls,
+        peerTimeouts,
+        dialFromAdvertisedAddress,
+        dataDir,
+        electionMs: options.member?.electionMs,
+      },
       options.member?.initialAdvertisePeerUrls,
       { ...platform, metrics },
     );

@@ -6,6 +6,7 @@ import { silentLog } from "../platform/index.js";
 import { NodeClock } from "../platform/node/clock.js";
 import { loadClientTls } from "../tls/index.js";
 import { Dialer } from "./dialer.js";
+import { peerTimeouts } from "./timeouts.js";
 
 test("connections come from the local address that is set", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
@@ -14,7 +15,7 @@ test("connections come from the local address that is set", async (t) => {
   const tls = loadClientTls({}, silentLog);
   const dialer = new Dialer({
     clock: new NodeClock(),
-    dialTimeoutMs: 10_000,
+    timeouts: peerTimeouts(),
     tls,
     hasCertificate: false,
     localAddress: "127.0.0.2",

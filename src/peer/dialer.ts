@@ -1,19 +1,20 @@
 /**
  * Opens connections to the peer ports of other members, and tracks all sockets, so that `close()` can close them.
  *
- * Streams, snapshots and small requests each use a connection of their own; the pipeline reuses a few.
+ * A snapshot uses a connection of its own; other requests reuse theirs.
  */
 import * as http from "node:http";
 import * as https from "node:https";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { PIPELINE_REQUESTS_MAX, TCP_KEEP_ALIVE_MS } from "../base/limits.js";
-import type { Clock } from "../platform/index.js";
+import { TCP_KEEP_ALIVE_MS } from "../base/limits.js";
+import type { Clock, Timer } from "../platform/index.js";
 import { type ConnectionSetup, plainAgent, secureAgent } from "./agents.js";
 import { PeerError } from "./errors.js";
 import { connectToHost } from "../platform/node/host-connection.js";
 import type { ClientTls } from "../tls/index.js";
 import { RefusedHosts } from "./refused-hosts.js";
+import { afterSilence, type PeerTimeouts } from "./timeouts.js";
 import { isEncrypted, peerAddress } from "./urls.js";
 
 export interface DialOptions {
@@ -21,13 +22,14 @@ export interface DialOptions {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** Reuses idle connections; without it, a new connection is opened. */
-  readonly pool?: ConnectionPool;
+  readonly pool?: ConnectionPool | undefined;
+  /** Called when the request has an established connection. From then on, the caller must limit its time. */
+  readonly onConnected?: () => void;
 }
 
 export interface DialerDependencies {
   readonly clock: Clock;
-  /** Timeout for connecting, including the TLS handshake. */
-  readonly dialTimeoutMs: number;
+  readonly timeouts: Pick<PeerTimeouts, "dialMs" | "handshakeMs">;
   readonly tls: ClientTls;
   /** Whether this member has a certificate; without one, `unixs` URLs are dialed as `unix`. */
   readonly hasCertificate: boolean;
@@ -46,13 +48,13 @@ export class ConnectionPool {
   }
 
   /**
-   * The pipeline's connections to one member.
+   * Connections to one member. The other side may close an idle one at any time, so the user must be able to repeat a
+   * request; it also limits their number.
    *
-   * @param idleMs when to close idle connections: earlier than the other side, so that no request is sent on a
-   * closing one
+   * @param idleMs when to close idle connections
    */
   static keeping(idleMs: number): ConnectionPool {
-    return new ConnectionPool({ keepAlive: true, maxSockets: PIPELINE_REQUESTS_MAX, timeout: idleMs });
+    return new ConnectionPool({ keepAlive: true, keepAliveMsecs: TCP_KEEP_ALIVE_MS, timeout: idleMs });
   }
 
   /** For requests whose connection is not reused. */
@@ -76,7 +78,7 @@ export class ConnectionPool {
 
 export class Dialer {
   readonly #clock: Clock;
-  readonly #dialTimeoutMs: number;
+  readonly #timeouts: DialerDependencies["timeouts"];
   readonly #tls: ClientTls;
   readonly #hasCertificate: boolean;
   readonly #source: { readonly localAddress?: string };
@@ -87,9 +89,9 @@ export class Dialer {
   #closed = false;
   #onEmpty: (() => void) | undefined;
 
-  constructor({ clock, dialTimeoutMs, tls, hasCertificate, localAddress }: DialerDependencies) {
+  constructor({ clock, timeouts, tls, hasCertificate, localAddress }: DialerDependencies) {
     this.#clock = clock;
-    this.#dialTimeoutMs = dialTimeoutMs;
+    this.#timeouts = timeouts;
     this.#tls = tls;
     this.#hasCertificate = hasCertificate;
     this.#source = localAddress === undefined ? {} : { localAddress };
@@ -100,7 +102,7 @@ export class Dialer {
    * Starts a request; the caller writes and ends its body, and must listen for `error` in the same turn. @throws
    * PeerError
    */
-  request(url: string, { method, path, headers, pool }: DialOptions): http.ClientRequest {
+  request(url: string, { method, path, headers, pool, onConnected }: DialOptions): http.ClientRequest {
     if (this.#closed) throw new PeerError("PEER_CLOSED", `no request to ${url}: this member's peer port is closed`);
     const address = peerAddress(url);
     const { host, port, socketPath } = address;
@@ -121,7 +123,7 @@ export class Dialer {
     this.#requests.add(request);
     request.once("close", () => this.#requests.delete(request));
     endWith(request, opening);
-    this.#limitDialing(request, secure, where);
+    this.#limitDialing(request, where, onConnected);
     return request;
   }
 
@@ -142,20 +144,25 @@ export class Dialer {
     return socket;
   }
 
-  /** Destroys a request whose connection is not established in time, including the TLS handshake. */
-  #limitDialing(request: http.ClientRequest, secure: boolean, where: string): void {
-    const timer = this.#clock.after(this.#dialTimeoutMs, () => {
-      request.destroy(new PeerError("PEER_TIMEOUT", `no connection to ${where} within ${this.#dialTimeoutMs} ms`));
-    });
+  /** Destroys a request whose connection or TLS handshake takes too long. Each has its own timeout. */
+  #limitDialing(request: http.ClientRequest, where: string, onConnected?: () => void): void {
+    const limit = (what: string, limitMs: number): Timer =>
+      afterSilence(this.#clock, limitMs, () => {
+        request.destroy(new PeerError("PEER_TIMEOUT", `no ${what} ${where} within ${limitMs} ms`));
+      });
+    let timer = limit("connection to", this.#timeouts.dialMs);
     request.once("close", () => timer.cancel());
     request.once("socket", (socket) => {
-      if (!(secure && isShakingHands(socket as TLSSocket))) {
-        timer.cancel();
+      timer.cancel();
+      if (!isShakingHands(socket)) {
+        onConnected?.();
         return;
       }
+      timer = limit("TLS handshake with", this.#timeouts.handshakeMs);
       socket.once("secureConnect", () => {
         timer.cancel();
         this.#refused.watch(socket as TLSSocket, request, where);
+        onConnected?.();
       });
     });
   }
@@ -184,6 +191,6 @@ function endWith(request: http.ClientRequest, opening: AbortController): void {
 }
 
 /** The property is missing in Node's types. */
-function isShakingHands(socket: TLSSocket & { readonly secureConnecting?: boolean }): boolean {
+function isShakingHands(socket: Socket & { readonly secureConnecting?: boolean }): boolean {
   return socket.secureConnecting === true;
 }

@@ -37,6 +37,9 @@ export function identityHeaders(
   };
 }
 
+/** Walnut's addition to an answer of 500, in which etcd's protocol has no place for the reason. */
+export const ERROR_CODE_HEADER = "x-walnut-error";
+
 /** etcd's texts; the client side compares them. */
 export const INCOMPATIBLE_VERSION = "incompatible version";
 export const CLUSTER_ID_MISMATCH = "cluster ID mismatch";

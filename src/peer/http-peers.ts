@@ -16,12 +16,7 @@
  * call; after `stop()` no socket, timer or promise is left.
  */
 import { invariant } from "../base/errors.js";
-import {
-  PEER_CONNECTION_TIMEOUT_MS,
-  PEER_CONNECTIONS_MAX,
-  PEER_MESSAGE_BYTES_MAX,
-  PEER_REMOTES_MAX,
-} from "../base/limits.js";
+import { PEER_CONNECTIONS_MAX, PEER_MESSAGE_BYTES_MAX, PEER_REMOTES_MAX } from "../base/limits.js";
 import type { ResponseStream } from "../http/index.js";
 import { memberIdText, type Member } from "../membership/index.js";
 import type { Clock, Log, Timer } from "../platform/index.js";
@@ -51,7 +46,8 @@ import { StreamReader } from "./stream-reader.js";
 import { type StreamKind, StreamWriter } from "./stream-writer.js";
 import { type ClientTls, loadClientTls, type ServerTls } from "../tls/index.js";
 import { isPeerUrl, peerAddress, UrlPicker } from "./urls.js";
-import type { PeerTimeouts, TransportContext } from "./transport-context.js";
+import { type PeerTimeouts, peerTimeouts } from "./timeouts.js";
+import type { TransportContext } from "./transport-context.js";
 
 export interface HttpPeersOptions {
   /** `http://HOST:PORT` or `https://HOST:PORT`; port 0 lets the system choose. */
@@ -62,6 +58,8 @@ export interface HttpPeersOptions {
   readonly tls?: { readonly server?: ServerTls; readonly client?: ClientTls };
   /** Source IP address of the connections to other members; by default the system chooses it. */
   readonly localAddress?: string | undefined;
+  /** The election timeout of the member in milliseconds, on which the default timeouts depend; 1000 by default. */
+  readonly electionMs?: number | undefined;
   readonly timeouts?: Partial<PeerTimeouts>;
   /** Largest accepted raft message; must be larger than the largest request. */
   readonly messageBytesMax?: number;
@@ -78,17 +76,6 @@ export interface HttpPeersDependencies {
 /** The oldest version of another member that is accepted (etcd's value). */
 const MIN_CLUSTER_VERSION = "3.0.0";
 
-/**
- * etcd's timeouts: 1 s and an election timeout (1 s) for dialing; 5 s and two election timeouts for requests that
- * need consensus.
- */
-const DEFAULT_TIMEOUTS: PeerTimeouts = {
-  dialMs: 2_000,
-  connectionMs: PEER_CONNECTION_TIMEOUT_MS,
-  requestMs: 3_000,
-  consensusMs: 7_000,
-};
-
 export class HttpPeers implements PeerTransport {
   /** The bound URLs, with the actual ports. */
   readonly listenUrls: readonly string[];
@@ -100,13 +87,13 @@ export class HttpPeers implements PeerTransport {
 
   private constructor(port: PeerPort, options: HttpPeersOptions, dependencies: HttpPeersDependencies) {
     const { clock, log, metrics = noPeerMetrics } = dependencies;
-    const timeouts = { ...DEFAULT_TIMEOUTS, ...options.timeouts };
+    const timeouts = timeoutsOf(options);
     this.#port = port;
     this.listenUrls = port.urls;
     const tls = options.tls?.client ?? loadClientTls({}, log);
     this.#dialer = new Dialer({
       clock,
-      dialTimeoutMs: timeouts.dialMs,
+      timeouts,
       tls,
       hasCertificate: options.tls?.server !== undefined,
       localAddress: options.localAddress,
@@ -129,7 +116,7 @@ export class HttpPeers implements PeerTransport {
     const port = await PeerPort.listen({
       listenUrls: options.listenUrls,
       tls: options.tls?.server,
-      connectionTimeoutMs: options.timeouts?.connectionMs ?? DEFAULT_TIMEOUTS.connectionMs,
+      timeouts: timeoutsOf(options),
       connectionsMax: options.connectionsMax ?? PEER_CONNECTIONS_MAX,
       clock: dependencies.clock,
       log: dependencies.log,
@@ -146,8 +133,12 @@ export class HttpPeers implements PeerTransport {
     return transport;
   }
 
-  fetchCluster(urls: readonly string[]): Promise<RemoteCluster | undefined> {
-    return this.#client.fetchCluster(urls);
+  fetchCluster(
+    urls: readonly string[],
+    _local?: LocalIdentity,
+    timeoutMs?: number,
+  ): Promise<RemoteCluster | undefined> {
+    return this.#client.fetchCluster(urls, timeoutMs);
   }
 
   fetchVersions(urls: readonly string[]): Promise<PeerVersions | undefined> {
@@ -191,6 +182,10 @@ export class HttpPeers implements PeerTransport {
   async #closePorts(): Promise<void> {
     await Promise.all([this.#port.close(), this.#dialer.close()]);
   }
+}
+
+function timeoutsOf({ electionMs, timeouts }: HttpPeersOptions): PeerTimeouts {
+  return { ...peerTimeouts(electionMs, timeouts?.connectionMs), ...timeouts };
 }
 
 /** A member of the cluster with all its connections. */

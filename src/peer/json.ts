@@ -154,8 +154,23 @@ export function hashKvError(status: number, text: string): PeerRefusal | PeerErr
   return errorOf(HASH_KV_REFUSALS, status, text) ?? refused(status, text);
 }
 
-/** Converts another member's rejection of a promotion. There, 404 always means an unknown member. */
-export function promoteError(status: number, text: string): PeerRefusal | PeerError {
+/** Reasons of a failed promotion that repeating it does not change, and that etcd reports only as status 500. */
+const FINAL_PROMOTE_CODES = [
+  "SERVER_NOT_ENOUGH_STARTED",
+  "AUTH_TOKEN_INVALID",
+  "AUTH_USER_EMPTY",
+  "AUTH_PERMISSION_DENIED",
+  "AUTH_OLD_REVISION",
+] as const;
+
+/**
+ * Converts another member's rejection of a promotion. There, 404 always means an unknown member.
+ *
+ * @param code of the error, which only Walnut sends
+ */
+export function promoteError(status: number, text: string, code?: string): PeerRefusal | PeerError {
+  const final = FINAL_PROMOTE_CODES.find((known) => known === code);
+  if (final !== undefined) return new PeerRefusal(final, "the leader rejects the promotion");
   if (status === 408) return new PeerRefusal("SERVER_TIMEOUT", "the promotion timed out on the leader");
   if (status === 404) return new PeerRefusal("MEMBER_NOT_FOUND", text.trimEnd());
   return errorOf(PROMOTE_REFUSALS, status, text) ?? refused(status, text);

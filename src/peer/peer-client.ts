@@ -1,8 +1,7 @@
 /** Small requests to other members, besides raft. URLs are tried in order; the result is undefined if none answers. */
 import { describeError } from "../base/errors.js";
-import { textFromUtf8 } from "../base/text.js";
 import { type Member, memberIdText } from "../membership/index.js";
-import type { Clock, Log } from "../platform/index.js";
+import type { Log } from "../platform/index.js";
 import {
   type HashKVResponse,
   LeaseKeepAliveRequest,
@@ -11,11 +10,10 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponse,
 } from "../proto/index.js";
-import { readBody } from "./read-body.js";
 import type { LocalIdentity, PeerVersions, RemoteCluster } from "../membership/peer-transport.js";
-import type { Dialer, DialOptions } from "./dialer.js";
+import { type Answer, type Call, Calls, type CallsDependencies } from "./calls.js";
 import { PeerError, PeerRefusal } from "./errors.js";
-import { CLUSTER_ID_HEADER, idFromText } from "./headers.js";
+import { CLUSTER_ID_HEADER, ERROR_CODE_HEADER, idFromText } from "./headers.js";
 import {
   decodeHashKv,
   decodeMembers,
@@ -25,38 +23,22 @@ import {
   leaseError,
   promoteError,
 } from "./json.js";
-import type { PeerTimeouts } from "./transport-context.js";
-
-interface Answer {
-  readonly status: number;
-  readonly bytes: Uint8Array;
-  readonly text: string;
-  readonly clusterId: bigint | undefined;
-}
 
 export class PeerClient {
-  readonly #dialer: Dialer;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #timeouts: PeerTimeouts;
+  readonly #d: CallsDependencies & { readonly log: Log };
+  /** By peer URL. */
+  readonly #calls = new Map<string, Calls>();
 
-  constructor(dependencies: {
-    readonly dialer: Dialer;
-    readonly clock: Clock;
-    readonly log: Log;
-    readonly timeouts: PeerTimeouts;
-  }) {
-    this.#dialer = dependencies.dialer;
-    this.#clock = dependencies.clock;
-    this.#log = dependencies.log;
-    this.#timeouts = dependencies.timeouts;
+  constructor(d: CallsDependencies & { readonly log: Log }) {
+    this.#d = d;
   }
 
-  fetchCluster(urls: readonly string[]): Promise<RemoteCluster | undefined> {
+  fetchCluster(urls: readonly string[], timeoutMs = this.#d.timeouts.requestMs): Promise<RemoteCluster | undefined> {
     return this.#first(urls, async (url) => {
-      const { status, text, clusterId } = await this.#sendRequest(url, { method: "GET", path: "/members" });
-      if (status !== 200) throw refusedBy(url, status, text);
-      const members = decodeMembers(text);
+      const answer = await this.#send(url, { method: "GET", path: "/members", timeoutMs });
+      if (answer.status !== 200) throw refusedBy(url, answer.status, answer.text);
+      const members = decodeMembers(answer.text);
+      const clusterId = idFromText(answer.header(CLUSTER_ID_HEADER) ?? "");
       if (clusterId === undefined || members.length === 0) {
         throw new PeerError("PEER_MALFORMED", `${url} reports a cluster without an ID or without members`);
       }
@@ -66,7 +48,7 @@ export class PeerClient {
 
   fetchVersions(urls: readonly string[]): Promise<PeerVersions | undefined> {
     return this.#first(urls, async (url) => {
-      const { status, text } = await this.#sendRequest(url, { method: "GET", path: "/version" });
+      const { status, text } = await this.#get(url, "/version");
       if (status !== 200) throw refusedBy(url, status, text);
       return decodeVersions(text);
     });
@@ -74,14 +56,13 @@ export class PeerClient {
 
   fetchHashKv(urls: readonly string[], revision: number, local: LocalIdentity): Promise<HashKVResponse | undefined> {
     return this.#first(urls, async (url) => {
-      const options: DialOptions = {
+      const { status, text } = await this.#send(url, {
         method: "GET",
         path: "/members/hashkv",
         headers: { "Content-Type": "application/json", "X-Etcd-Cluster-ID": memberIdText(local.clusterId) },
-      };
-      const { status, text } = await this.#sendRequest(url, options, {
         body: encodeHashKvRequest(revision),
-        timeoutMs: this.#timeouts.consensusMs,
+        once: true, // the other member reads all its keys
+        timeoutMs: this.#d.timeouts.consensusMs,
       });
       if (status !== 200) throw hashKvError(status, text);
       return decodeHashKv(text);
@@ -91,14 +72,16 @@ export class PeerClient {
   /** @param token of the requesting user: the leader checks it, like etcd since 3.5.28 */
   promote(urls: readonly string[], memberId: bigint, token?: string): Promise<readonly Member[] | undefined> {
     return this.#first(urls, async (url) => {
-      const headers = token === undefined ? {} : { Authorization: token };
-      const options: DialOptions = { method: "POST", path: `/members/promote/${memberId}`, headers };
-      const { status, text } = await this.#sendRequest(url, options, {
+      const answer = await this.#send(url, {
+        method: "POST",
+        path: `/members/promote/${memberId}`,
+        headers: token === undefined ? {} : { Authorization: token },
         body: "",
-        timeoutMs: this.#timeouts.consensusMs,
+        once: true,
+        timeoutMs: this.#d.timeouts.consensusMs,
       });
-      if (status !== 200) throw promoteError(status, text);
-      return decodeMembers(text);
+      if (answer.status !== 200) throw promoteError(answer.status, answer.text, answer.header(ERROR_CODE_HEADER));
+      return decodeMembers(answer.text);
     });
   }
 
@@ -130,15 +113,21 @@ export class PeerClient {
   }
 
   async #sendLeaseRequest(url: string, path: string, body: Uint8Array): Promise<Uint8Array> {
-    const options: DialOptions = { method: "POST", path, headers: { "Content-Type": "application/protobuf" } };
-    const { status, bytes } = await this.#sendRequest(url, options, { body, timeoutMs: this.#timeouts.consensusMs });
-    if (status !== 200) throw leaseError(status, textFromUtf8(bytes));
-    return bytes;
+    const headers = { "Content-Type": "application/protobuf" };
+    const answer = await this.#send(url, {
+      method: "POST",
+      path,
+      headers,
+      body,
+      timeoutMs: this.#d.timeouts.consensusMs,
+    });
+    if (answer.status !== 200) throw leaseError(answer.status, answer.text);
+    return answer.bytes;
   }
 
   /** The member's clock in milliseconds since 1970. @throws PeerError if it does not answer */
   async probe(url: string): Promise<number> {
-    const { status, text } = await this.#sendRequest(url, { method: "GET", path: "/raft/probing" });
+    const { status, text } = await this.#get(url, "/raft/probing");
     const now = Date.parse(/"Now":"([^"]*)"/.exec(text)?.[1] ?? "");
     if (status !== 200 || Number.isNaN(now)) throw refusedBy(url, status, text);
     return now;
@@ -152,51 +141,33 @@ export class PeerClient {
       } catch (error) {
         if (error instanceof PeerRefusal) throw error;
         if (!(error instanceof Error)) throw error;
-        this.#log.warn("failed to reach the peer URL", { address: url, error: describeError(error) });
+        this.#d.log[isNotRunning(error) ? "debug" : "warn"]("failed to reach the peer URL", {
+          address: url,
+          error: describeError(error),
+        });
       }
     }
     return undefined;
   }
 
-  #sendRequest(
-    url: string,
-    options: DialOptions,
-    {
-      body,
-      timeoutMs = this.#timeouts.requestMs,
-    }: { readonly body?: string | Uint8Array; readonly timeoutMs?: number } = {},
-  ): Promise<Answer> {
-    const length = body === undefined ? undefined : String(Buffer.byteLength(body));
-    const headers = { ...options.headers, ...(length === undefined ? {} : { "Content-Length": length }) };
-    const request = this.#dialer.request(url, { ...options, headers });
-    const timer = this.#clock.after(timeoutMs, () => {
-      request.destroy(new PeerError("PEER_TIMEOUT", `${url}${options.path} does not answer within ${timeoutMs} ms`));
-    });
-    return new Promise<Answer>((resolve, reject) => {
-      request.on("error", reject);
-      request.once("close", () => reject(new PeerError("PEER_CUT", `${url} closed the connection without an answer`)));
-      request.once("response", (response) => {
-        const header = response.headers[CLUSTER_ID_HEADER];
-        const clusterId = typeof header === "string" ? idFromText(header) : undefined;
-        readBody(response).then(
-          (bytes) =>
-            resolve({
-              status: response.statusCode ?? 0,
-              bytes,
-              get text() {
-                return textFromUtf8(bytes);
-              },
-              clusterId,
-            }),
-          reject,
-        );
-      });
-      request.end(body);
-    }).finally(() => {
-      timer.cancel();
-      request.destroy();
-    });
+  #get(url: string, path: string): Promise<Answer> {
+    return this.#send(url, { method: "GET", path, timeoutMs: this.#d.timeouts.requestMs });
   }
+
+  async #send(url: string, call: Call): Promise<Answer> {
+    if (!this.#calls.has(url)) this.#calls.set(url, new Calls(url, this.#d));
+    const answer = await this.#calls.get(url)!.send(call);
+    if (answer.status === 503) throw new NotServing("PEER_REFUSED", refusedBy(url, 503, answer.text).detail);
+    return answer;
+  }
+}
+
+/** The other member is still reading its data. */
+class NotServing extends PeerError {}
+
+/** Whether one of the two members is starting or stopping. If that lasts, the prober warns of it. */
+function isNotRunning(error: NodeJS.ErrnoException): boolean {
+  return error instanceof NotServing || ["ECONNREFUSED", "ENOENT", "PEER_CLOSED"].includes(error.code ?? "");
 }
 
 function refusedBy(url: string, status: number, text: string): PeerError {

@@ -2,19 +2,20 @@
  * The peer port: limits the number of connections and their idle time. `http/` parses the requests, as on the client
  * port; their meaning is unknown here.
  *
- * Limits: the number of connections (`PEER_CONNECTIONS_MAX`), and one timeout (etcd's 5 s) for the TLS handshake, the
- * head of a request, pauses within a body, and unread answers. Invalid HTTP is rejected and counted.
+ * Limits: the number of connections (`PEER_CONNECTIONS_MAX`), a timeout for the TLS handshake, and one (etcd's 5 s) for
+ * the head of a request, pauses within a body, and unread answers. Invalid HTTP is rejected and counted.
  */
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { listeningHost, remoteHost } from "../base/addresses.js";
-import { PEER_BODY_BYTES_MAX, STREAM_WRITE_BYTES, TCP_KEEP_ALIVE_MS } from "../base/limits.js";
+import { PEER_BODY_BYTES_MAX, PIPELINE_REQUESTS_MAX, STREAM_WRITE_BYTES, TCP_KEEP_ALIVE_MS } from "../base/limits.js";
 import { type HttpHandler, HttpServer, plainAnswer, type StreamedAnswer } from "../http/index.js";
 import type { Clock, Log } from "../platform/index.js";
 import { logRejectedConnection, type ServerTls } from "../tls/index.js";
 import { PeerError } from "./errors.js";
 import type { PeerMetrics } from "./metrics.js";
 import { removeStaleSocket } from "./stale-socket.js";
+import type { PeerTimeouts } from "./timeouts.js";
 import { isEncrypted, type PeerAddress, peerAddress } from "./urls.js";
 
 export type PeerHandler = HttpHandler<StreamedAnswer>;
@@ -23,7 +24,7 @@ export interface PeerPortOptions {
   readonly listenUrls: readonly string[];
   /** Required for https URLs. */
   readonly tls: ServerTls | undefined;
-  readonly connectionTimeoutMs: number;
+  readonly timeouts: Pick<PeerTimeouts, "connectionMs" | "handshakeMs">;
   readonly connectionsMax: number;
   readonly clock: Clock;
   readonly log: Log;
@@ -40,7 +41,8 @@ export class PeerPort {
   #handler: PeerHandler = notServing;
 
   private constructor(options: PeerPortOptions) {
-    const { clock, connectionTimeoutMs: timeoutMs } = options;
+    const { clock } = options;
+    const timeoutMs = options.timeouts.connectionMs;
     this.#options = options;
     this.#http = new HttpServer<StreamedAnswer>(
       {
@@ -126,25 +128,29 @@ export class PeerPort {
    * any HTTP is read.
    */
   #createSecure(common: net.ServerOpts, secure: ServerTls): tls.Server {
-    const { connectionTimeoutMs: handshakeTimeout } = this.#options;
     const server = tls.createServer({
       ...common,
       ALPNProtocols: ["http/1.1"],
       ...secure.options(),
-      handshakeTimeout,
+      handshakeTimeout: this.#options.timeouts.handshakeMs,
     });
     server.prependListener("connection", (socket: net.Socket) => {
       void socket.remoteAddress; // caches the address, so that a rejection can log it after the socket was closed
       secure.refresh(server);
     });
+    let failuresInARow = 0;
     const refuse = (socket: tls.TLSSocket, why: Error | string): void => {
       this.#count(remoteHost(socket));
-      logRejectedConnection(this.#options.log, REFUSED, socket, why);
+      logRejectedConnection(this.#options.log, REFUSED, socket, why, ++failuresInARow > CANCELED_DIALS_MAX);
       socket.destroy();
     };
     const admit = (socket: tls.TLSSocket, why: string | undefined): void => {
-      if (why !== undefined) refuse(socket, why);
-      else if (!socket.destroyed) this.#http.accept(socket);
+      if (why !== undefined) {
+        refuse(socket, why);
+        return;
+      }
+      failuresInARow = 0;
+      if (!socket.destroyed) this.#http.accept(socket);
     };
     server.on("tlsClientError", (error, socket) => refuse(socket, error));
     server.on("secureConnection", (socket) => {
@@ -168,6 +174,9 @@ export class PeerPort {
 
 const REFUSED = "rejected connection on peer endpoint";
 
+/** Handshakes that a stopping member can abandon: two streams, the pipeline, a probe and a call. */
+const CANCELED_DIALS_MAX = 4 + PIPELINE_REQUESTS_MAX;
+
 function bind(server: net.Server, { host, port, secure, socketPath }: PeerAddress, url: string): Promise<string> {
   return new Promise((resolve, reject) => {
     server.once("error", (cause: NodeJS.ErrnoException) => {
@@ -185,5 +194,5 @@ function bind(server: net.Server, { host, port, secure, socketPath }: PeerAddres
   });
 }
 
-/** Used before the member is connected; others retry. */
-const notServing: PeerHandler = () => plainAnswer(503, "member is not serving yet", { connection: "close" });
+/** Used before the member is connected; others retry on the same connection. */
+const notServing: PeerHandler = () => plainAnswer(503, "member is not serving yet");

@@ -12,6 +12,7 @@ import { ConnectionPool } from "./dialer.js";
 import { PeerError } from "./errors.js";
 import { identityHeaders } from "./headers.js";
 import type { PeerStatus } from "./peer-status.js";
+import { afterSilence } from "./timeouts.js";
 import type { UrlPicker } from "./urls.js";
 import type { TransportContext } from "./transport-context.js";
 
@@ -32,7 +33,7 @@ export class Pipeline {
     this.#picker = picker;
     this.#status = status;
     this.#labels = { To: memberIdText(peerId) };
-    this.#pool = ConnectionPool.keeping(context.timeouts.connectionMs * IDLE_SHARE);
+    this.#pool = ConnectionPool.keeping(context.timeouts.connectionMs);
   }
 
   /** Returns false if the queue is full. */
@@ -81,30 +82,36 @@ export class Pipeline {
   }
 
   async #exchange(url: string, bytes: Uint8Array): Promise<IncomingMessage> {
-    const first = this.#sendRequest(url, bytes);
+    const first = this.#sendRequest(url, bytes, this.#pool);
     try {
       return await first.response;
     } catch (error) {
       // The other side closed the idle connection just before this request: it was not processed, so retry on a new one.
-      if (!first.reused() || this.#stopped || (error as NodeJS.ErrnoException).code !== "ECONNRESET") throw error;
+      const { code } = error as NodeJS.ErrnoException;
+      if (!first.reused() || this.#stopped || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
       return this.#sendRequest(url, bytes).response;
     }
   }
 
-  #sendRequest(url: string, bytes: Uint8Array): { response: Promise<IncomingMessage>; reused: () => boolean } {
+  #sendRequest(
+    url: string,
+    bytes: Uint8Array,
+    pool?: ConnectionPool,
+  ): { response: Promise<IncomingMessage>; reused: () => boolean } {
     const { local, versions, advertiseUrls, timeouts, clock, dialer } = this.#context;
     const request = dialer.request(url, {
       method: "POST",
       path: "/raft",
-      pool: this.#pool,
+      pool,
       headers: {
         ...identityHeaders(local, versions, advertiseUrls),
         "Content-Type": "application/protobuf",
         "Content-Length": String(bytes.length),
       },
     });
-    const timer = clock.after(timeouts.connectionMs, () => {
-      request.destroy(new PeerError("PEER_TIMEOUT", `${url} does not answer within ${timeouts.connectionMs} ms`));
+    const limitMs = REQUEST_TIMEOUTS * timeouts.connectionMs;
+    const timer = afterSilence(clock, limitMs, () => {
+      request.destroy(new PeerError("PEER_TIMEOUT", `${url} does not answer within ${limitMs} ms`));
     });
     const response = new Promise<IncomingMessage>((resolve, reject) => {
       request.on("error", reject);
@@ -119,8 +126,11 @@ export class Pipeline {
   }
 }
 
-/** Fraction of the connection timeout after which an idle connection is closed, before the other side closes it. */
-const IDLE_SHARE = 0.8;
+/**
+ * Read timeouts that a request may take. etcd has no limit, so that a large message gets through a slow network;
+ * without any, four lost connections would block the pipeline.
+ */
+const REQUEST_TIMEOUTS = 6;
 
 /** A posted message was accepted if the answer is 204. @throws PeerError */
 export async function assertAccepted(response: IncomingMessage, url: string): Promise<void> {

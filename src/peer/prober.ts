@@ -21,6 +21,7 @@ export class Prober {
   readonly #timer: Timer;
   #isProbing = false;
   #stopped = false;
+  #failedBefore = false;
   #verdict: Verdict = "healthy";
 
   constructor(context: TransportContext, client: PeerClient, id: bigint, picker: UrlPicker) {
@@ -45,13 +46,16 @@ export class Prober {
     const wallBegan = clock.wallNow();
     try {
       const theirs = await this.#client.probe(this.#picker.pick());
+      this.#failedBefore = false;
       const tookMs = clock.now() - began;
       metrics.observe("etcd_network_peer_round_trip_time_seconds", tookMs / 1000, { To: this.#peerId });
       const differenceMs = Math.abs(theirs - (wallBegan + tookMs / 2)) - tookMs / 2;
       const differs = differenceMs > CLOCK_DIFFERENCE_MS;
       this.#report(differs ? "clock differs" : "healthy", { "clock-drift": `${Math.round(differenceMs)}ms` });
     } catch (error) {
-      this.#report("unhealthy", { error: describeError(error) });
+      // One failure is normal while the other member starts.
+      if (this.#failedBefore) this.#report("unhealthy", { error: describeError(error) });
+      this.#failedBefore = true;
     }
     this.#isProbing = false;
   }

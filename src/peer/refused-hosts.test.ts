@@ -11,6 +11,8 @@ import { loadClientTls, loadTls } from "../tls/index.js";
 import { TestAuthority } from "../tls/testing/authority.js";
 import { Dialer } from "./dialer.js";
 import { HttpPeers } from "./http-peers.js";
+import { REFUSALS_BEFORE_PAUSE } from "./refused-hosts.js";
+import { peerTimeouts } from "./timeouts.js";
 import { PeerFixture } from "./testing/fixture.js";
 
 /** The error of a request. */
@@ -25,7 +27,7 @@ async function failureOf(dialer: Dialer, url: string): Promise<string> {
   }
 }
 
-test("a host with a rejected certificate gets no request, and is dialed again after a second", async (t) => {
+test("a host with a rejected certificate gets no request, and after several attempts is dialed once a second", async (t) => {
   const authority = TestAuthority.for(t);
   const { certificate, key } = authority.issue({ hosts: ["10.0.0.1"] });
   const received = { connections: 0, bytes: 0 };
@@ -42,16 +44,16 @@ test("a host with a rejected certificate gets no request, and is dialed again af
   const clock = new SimClock(0);
   const { trustedAuthority } = authority;
   const dialing = loadClientTls({ trustedAuthority }, silentLog);
-  const dialer = new Dialer({ clock, dialTimeoutMs: 10_000, tls: dialing, hasCertificate: false });
+  const dialer = new Dialer({ clock, timeouts: peerTimeouts(), tls: dialing, hasCertificate: false });
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const why =
     /_REFUSED: tls: failed to verify certificate: x509: certificate is valid for 10\.0\.0\.1, not 127\.0\.0\.1$/;
-  for (let count = 0; count < 10; count++) assert.match(await failureOf(dialer, url), why);
-  assert.equal(received.connections, 1);
+  for (let count = 0; count < 2 * REFUSALS_BEFORE_PAUSE; count++) assert.match(await failureOf(dialer, url), why);
+  assert.equal(received.connections, REFUSALS_BEFORE_PAUSE);
   clock.advance(1_000);
   assert.match(await failureOf(dialer, url), why);
   await dialer.close();
-  assert.deepEqual(received, { connections: 2, bytes: 0 });
+  assert.deepEqual(received, { connections: REFUSALS_BEFORE_PAUSE + 1, bytes: 0 });
 });
 
 test("a member whose certificate is rejected by others logs the reason", async (t) => {
@@ -66,7 +68,8 @@ test("a member whose certificate is rejected by others logs the reason", async (
   );
   fixture.onCleanup(() => refused.close());
   const other = await fixture.openPort({ tls: { client: loadClientTls(authority, silentLog) } });
-  assert.equal(await other.fetchVersions(refused.listenUrls), undefined);
+  for (let count = 0; count < REFUSALS_BEFORE_PAUSE; count++)
+    assert.equal(await other.fetchVersions(refused.listenUrls), undefined);
   await fixture.until(() => logged.length > 0, "a line in the log");
   assert.match(String(logged[0]), /bad certificate/);
 });

@@ -22,6 +22,7 @@ import { PeerError } from "./errors.js";
 import {
   CLUSTER_ID_HEADER,
   CLUSTER_ID_MISMATCH,
+  ERROR_CODE_HEADER,
   idFromText,
   peerUrlsOf,
   receiverOf,
@@ -70,6 +71,9 @@ class RejectedRequest extends Error {
   }
 }
 
+/** The answer to a valid request, such as "lease not found". It is no fault of either member, and the connection stays open. */
+class NegativeAnswer extends RejectedRequest {}
+
 export class Routes {
   readonly #context: TransportContext;
   readonly #inbound: InboundPeers;
@@ -90,6 +94,7 @@ export class Routes {
       const answer = await this.#route(request, headers);
       return { ...answer, headers: { ...headers, ...answer.headers } };
     } catch (error) {
+      if (error instanceof NegativeAnswer) return plainAnswer(error.status, error.message, headers);
       return this.#refuse(request, headers, error);
     }
   }
@@ -164,7 +169,7 @@ export class Routes {
       // It may have joined after the last entry that this member has applied.
       const urls = peerUrlsOf(request);
       if (urls.length > 0) this.#inbound.addRemote(from, urls);
-      throw new RejectedRequest(404, "error sender not found");
+      throw new NegativeAnswer(404, "error sender not found");
     }
     if (receiverOf(request) !== memberIdText(this.#context.local.memberId)) {
       throw new RejectedRequest(412, "to field mismatch");
@@ -349,8 +354,9 @@ export class Routes {
       return json(encodeMembers(await this.#context.receiver.promote(BigInt(idText), authorization)));
     } catch (cause) {
       const refusal = promoteRefusal(cause);
-      if (refusal !== undefined) throw new RejectedRequest(refusal.status, refusal.text, { cause });
+      if (refusal !== undefined) throw new NegativeAnswer(refusal.status, refusal.text, { cause });
       if (!(cause instanceof CodedError)) throw cause;
+      headers[ERROR_CODE_HEADER] = String(cause.code);
       throw new RejectedRequest(500, "Internal Server Error", { json: true, cause });
     }
   }
@@ -375,7 +381,7 @@ export class Routes {
     } catch (cause) {
       if (!(cause instanceof CodedError)) throw cause;
       const { status, text } = hashKvRefusal(cause);
-      throw new RejectedRequest(status, text, { cause });
+      throw new NegativeAnswer(status, text, { cause });
     }
   }
 
@@ -403,7 +409,7 @@ export class Routes {
     // etcd crashes on a request without the inner message.
     if (question === undefined) throw new RejectedRequest(400, "error unmarshalling request");
     const answer = await this.#leaseAnswer(this.#context.receiver.leaseTimeToLive(question));
-    if (answer.TTL === -1 && answer.grantedTTL === 0) throw new RejectedRequest(404, "lease not found");
+    if (answer.TTL === -1 && answer.grantedTTL === 0) throw new NegativeAnswer(404, "lease not found");
     const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
     return message(leasepb.LeaseInternalResponse.encode({ LeaseTimeToLiveResponse: { ...answer, header } }).finish());
   }
@@ -423,7 +429,7 @@ export class Routes {
       return await answer;
     } catch (cause) {
       const { status, text } = leaseRefusal(cause);
-      throw new RejectedRequest(status, text, { cause });
+      throw new NegativeAnswer(status, text, { cause });
     }
   }
 

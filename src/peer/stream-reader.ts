@@ -13,6 +13,7 @@ import { memberIdText } from "../membership/index.js";
 import type { Message } from "../proto/raft.js";
 import { AppendDecoder } from "./append-stream.js";
 import { readText } from "./read-body.js";
+import { ConnectionPool } from "./dialer.js";
 import { PeerError } from "./errors.js";
 import {
   CLUSTER_ID_MISMATCH,
@@ -35,10 +36,12 @@ export class StreamReader {
   readonly #picker: UrlPicker;
   readonly #status: PeerStatus;
   readonly #labels: Readonly<Record<string, string>>;
+  /** Keeps the connection after a refusal: a member that is starting should not spend its time on TLS handshakes. */
+  readonly #pool: ConnectionPool;
   #request: ClientRequest | undefined;
   #response: IncomingMessage | undefined;
-  /** When data was last received, or the request was sent. */
-  #readAt = 0;
+  /** When data was last received, or the connection was established. Before that, the dialer limits the time. */
+  #readAt = Infinity;
   #stopped = false;
   #wake: (() => void) | undefined;
   #done: Promise<void> = Promise.resolve();
@@ -50,6 +53,7 @@ export class StreamReader {
     this.#picker = picker;
     this.#status = status;
     this.#labels = { From: memberIdText(peerId) };
+    this.#pool = ConnectionPool.keeping(context.timeouts.connectionMs);
   }
 
   get working(): boolean {
@@ -64,6 +68,7 @@ export class StreamReader {
   stop(): Promise<void> {
     this.#stopped = true;
     this.#request?.destroy();
+    this.#pool.close();
     this.#wake?.();
     return this.#done;
   }
@@ -107,10 +112,10 @@ export class StreamReader {
     const reason = describeError(error);
     this.#status.deactivate({ action: wasOpen ? "read" : "dial", source: STREAM_NAMES[this.#kind] }, reason);
     if (!wasOpen) return;
-    if (!isDisconnection(error)) {
-      this.#context.metrics.count("etcd_network_peer_received_failures_total", 1, this.#labels);
-    }
-    this.#context.log.warn("lost TCP streaming connection with remote peer", { ...this.#fields(), error: reason });
+    // A disconnection is already a warning of the member's status.
+    const level = isDisconnection(error) ? "info" : "warn";
+    if (level === "warn") this.#context.metrics.count("etcd_network_peer_received_failures_total", 1, this.#labels);
+    this.#context.log[level]("lost TCP streaming connection with remote peer", { ...this.#fields(), error: reason });
   }
 
   #pause(delayMs: number): Promise<void> {
@@ -146,9 +151,11 @@ export class StreamReader {
         ...identityHeaders(local, versions, advertiseUrls),
         "X-Raft-To": memberIdText(this.#peerId),
       },
+      pool: this.#pool,
+      onConnected: () => (this.#readAt = this.#context.clock.now()),
     });
     this.#request = request;
-    this.#readAt = this.#context.clock.now();
+    this.#readAt = Infinity;
     return new Promise((resolve, reject) => {
       request.on("error", reject);
       request.once("close", () => reject(new PeerError("PEER_CUT", `${url} closed the connection without an answer`)));

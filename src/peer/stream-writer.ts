@@ -172,7 +172,8 @@ export class StreamWriter {
     this.#writes = 0;
     this.#full = false;
     attached.stream.destroy();
-    this.#context.log.warn("lost TCP streaming connection with remote peer", { ...this.#fields(), error: reason });
+    // A failure is already a warning of the member's status.
+    this.#context.log.info("lost TCP streaming connection with remote peer", { ...this.#fields(), error: reason });
     if (unsent) this.#context.notify.unreachable(this.#peerId);
   }
 

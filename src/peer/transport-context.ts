@@ -4,17 +4,7 @@ import type { LocalIdentity, PeerReceiver } from "../membership/peer-transport.j
 import type { Dialer } from "./dialer.js";
 import type { OwnVersions } from "./headers.js";
 import type { PeerMetrics } from "./metrics.js";
-
-export interface PeerTimeouts {
-  /** Connecting to another member. */
-  readonly dialMs: number;
-  /** Reading from a connection, or a write without progress. */
-  readonly connectionMs: number;
-  /** A small request that is answered immediately. */
-  readonly requestMs: number;
-  /** A request that needs consensus or a computation on the other member. */
-  readonly consensusMs: number;
-}
+import type { PeerTimeouts } from "./timeouts.js";
 
 export interface TransportContext {
   readonly local: LocalIdentity;

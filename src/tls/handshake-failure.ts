@@ -12,7 +12,7 @@ const GO_TEXTS: Readonly<Record<string, string>> = {
 
 export interface HandshakeFailure {
   readonly text: string;
-  /** The client disconnected early, like the periodic probes of a load balancer. */
+  /** The client disconnected early, like the probes of a load balancer and canceled dials. */
   readonly isEarlyDisconnect: boolean;
 }
 
@@ -21,13 +21,13 @@ const DISCONNECTED_AFTER_CERTIFICATE =
   "EOF: the client disconnected after receiving this member's certificate, perhaps as a bad certificate";
 
 /**
- * @param error of the server's `tlsClientError` @param certificateSent whether the client disconnected after the
- * server's first answer
+ * @param error of the server's `tlsClientError` @param suspectsCertificate whether a disconnect is
+ * attributed to the server's certificate
  */
-export function handshakeFailure(error: Error, certificateSent: boolean): HandshakeFailure {
+export function handshakeFailure(error: Error, suspectsCertificate: boolean): HandshakeFailure {
   const { code = "", message, reason = message } = error as NodeJS.ErrnoException & { readonly reason?: string };
   if (code === "ECONNRESET" || code === "EPIPE") {
-    return certificateSent
+    return suspectsCertificate
       ? { text: DISCONNECTED_AFTER_CERTIFICATE, isEarlyDisconnect: false }
       : { text: "EOF", isEarlyDisconnect: true };
   }

@@ -157,12 +157,20 @@ function whyNotFrom(certificate: X509Certificate, socket: TLSSocket): ReturnType
  * Logs a rejected client with etcd's fields.
  *
  * @param error of the handshake, or the reason for rejecting the certificate
+ * @param persists whether handshakes keep failing. A client that disconnects after it has received the certificate
+ * has usually canceled its dial, so this is a warning only then.
  */
-export function logRejectedConnection(log: Log, message: string, socket: TLSSocket, error: Error | string): void {
+export function logRejectedConnection(
+  log: Log,
+  message: string,
+  socket: TLSSocket,
+  error: Error | string,
+  persists = false,
+): void {
   const { text, isEarlyDisconnect } =
     typeof error === "string"
       ? { text: error, isEarlyDisconnect: false }
-      : handshakeFailure(error, hasSentCertificate(socket));
+      : handshakeFailure(error, persists && hasSentCertificate(socket));
   const certificate = socket.destroyed ? undefined : socket.getPeerX509Certificate();
   const { servername } = socket as { readonly servername?: string | false | null };
   const hosts = certificate === undefined ? undefined : hostsOf(certificate);

@@ -116,18 +116,23 @@ export class ClusterRequests {
     return this.#change(ConfChangeType.updateNode, id, encodeMember(member));
   }
 
-  /** Only the leader knows a learner's progress, so other members forward the request to it. */
+  /** Only the leader knows a learner's progress, so other members forward the request to it, until one answers or the request times out. */
   async memberPromote(id: bigint, context?: CallContext): Promise<MembersResponse> {
-    const { lifecycle, leadership, transport, membership, local } = this.#d;
-    lifecycle.assertRunning();
-    if (leadership.isLeader || transport === undefined) return this.#promoteAsLeader(id);
-    const leader = membership.member(leadership.leader);
-    if (leader === undefined) throw new RequestError("SERVER_NO_LEADER", "there is no leader to promote the learner");
-    const members = await transport.promote(leader.peerUrls, id, local, context?.token);
-    if (members === undefined) {
-      throw new RequestError("SERVER_TIMEOUT", `the leader ${memberIdText(leader.id)} does not answer`);
+    const { lifecycle, leadership, transport, membership, local, clock, options } = this.#d;
+    const until = clock.now() + requestTimeoutMs(options);
+    for (;;) {
+      lifecycle.assertRunning();
+      if (leadership.isLeader || transport === undefined) return this.#promoteAsLeader(id);
+      const leader = membership.member(leadership.leader);
+      const members = leader && (await transport.promote(leader.peerUrls, id, local, context?.token));
+      if (members !== undefined) return this.#answerWith([...members]);
+      if (clock.now() >= until || context?.signal?.aborted === true) {
+        throw leader === undefined
+          ? new RequestError("SERVER_NO_LEADER", "there is no leader to promote the learner")
+          : new RequestError("SERVER_TIMEOUT", `the leader ${memberIdText(leader.id)} does not answer`);
+      }
+      await new Promise<void>((resolve) => void clock.after(options.heartbeatMs, resolve, "process"));
     }
-    return this.#answerWith([...members]);
   }
 
   async #promoteAsLeader(id: bigint): Promise<MembersResponse> {

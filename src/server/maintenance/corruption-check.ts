@@ -6,7 +6,7 @@
  *
  * Hashes can only be compared at the same revision and after the same compaction; all others are ignored.
  */
-import { describeError } from "../../base/errors.js";
+import { CodedError, describeError } from "../../base/errors.js";
 import { memberIdText, type Member } from "../../membership/member.js";
 import type { StoredHash } from "../../mvcc/index.js";
 import type { Log } from "../../platform/index.js";
@@ -180,20 +180,23 @@ export class CorruptionCheck {
   async #peerHashes(revision: number): Promise<PeerHash[]> {
     const { transport, local, log } = this.#d;
     if (transport === undefined) return [];
-    const hashes: PeerHash[] = [];
-    for (const { id, peerUrls } of this.#d.members()) {
-      if (id === local.memberId) continue;
+    const others = this.#d.members().filter(({ id }) => id !== local.memberId);
+    const hashes = others.map(async ({ id, peerUrls }): Promise<PeerHash[]> => {
       try {
         const answer = await transport.fetchHashKv(peerUrls, revision, local);
-        if (answer !== undefined) hashes.push({ id, answer });
+        return answer === undefined ? [] : [{ id, answer }];
       } catch (error) {
-        log.warn("cannot fetch hash from remote peer", {
+        // Members are often at different revisions, above all after a restart.
+        const isElsewhere =
+          error instanceof CodedError && ["MVCC_COMPACTED", "MVCC_FUTURE_REVISION"].includes(String(error.code));
+        log[isElsewhere ? "info" : "warn"]("cannot fetch hash from remote peer", {
           "remote-peer-id": memberIdText(id),
           error: describeError(error),
         });
+        return [];
       }
-    }
-    return hashes;
+    });
+    return (await Promise.all(hashes)).flat();
   }
 }
 

@@ -13,6 +13,8 @@ import { type AddressOf, asWritten, haveSameUrls, type Resolved } from "../clust
 import type { PeerTransport, RemoteCluster } from "../../membership/peer-transport.js";
 
 const VERSION_MIN = "3.0.0";
+/** How long a member that hangs may delay the first start of another one (etcd: 1 s). */
+const BOOTSTRAP_CHECK_MS = 3_000;
 
 /** The cluster to join, with this member's ID in it. */
 export interface Joined {
@@ -38,7 +40,7 @@ export async function checkNotBootstrapped(
 ): Promise<void> {
   const urls = otherPeerUrls(options);
   if (urls.length === 0) return;
-  const remote = await transport.fetchCluster(urls);
+  const remote = await transport.fetchCluster(urls, undefined, BOOTSTRAP_CHECK_MS);
   if (remote !== undefined && wasStarted(remote, ownId)) throw alreadyBootstrapped(ownId);
 }
 

@@ -3,7 +3,7 @@
  * `NODE_DEBUG=walnut` shows whether V8 accepts that code; V8's flags in `NODE_OPTIONS` make it compile the files again.
  */
 import { createRequire } from "node:module";
-import { basename, relative } from "node:path";
+import { relative } from "node:path";
 import { getRawAsset } from "node:sea";
 import { debuglog } from "node:util";
 import { Script } from "node:vm";
@@ -15,15 +15,9 @@ import { loadLibrary } from "./native-library.js";
 
 /** The folder of the bundle in stack traces. It does not exist. */
 const FOLDER = "/walnut";
-/** The image has links with these names. */
-const CLIENT_NAMES = ["etcdctl", "etcdutl"];
 
 const debug = debuglog("walnut");
 const asset = (name: string): Buffer => Buffer.from(getRawAsset(name) as ArrayBuffer);
-
-// Without a command, Walnut would start a server.
-const hasCommand = process.argv.slice(2).some((word) => !word.startsWith("-"));
-if (!hasCommand && CLIENT_NAMES.includes(basename(process.argv0))) process.argv.splice(2, Infinity, "help");
 
 const role = roleOf(process.argv.slice(2));
 setFlagsOf(role);

@@ -3,7 +3,7 @@
 // 2>/dev/null; export WALNUT_IGNORED_SIGNALS="$hup $int"; case "$1" in [a-z]*) exec node --max-semi-space-size=8 "$0" "$@";; esac
 // 2>/dev/null; exec node --max-semi-space-size=32 "$0" "$@"
 /**
- * The `walnut` command: with flags or without arguments it starts a server, otherwise it runs a command.
+ * The `walnut` command: it runs the command in its arguments, or else starts a server. Under the names `etcdctl` and `etcdutl` it never starts one.
  *
  * The lines above are comments for Node and commands for the shell. The shell finds out which signals are ignored, since it cannot trap those, and
  * then executes Node (`ignored-signals.ts` says why).
@@ -13,10 +13,17 @@
  * The young generation of a server's heap has 32 MB instead of Node's 16: under load fewer objects of calls in progress survive a collection. It
  * takes about 30 MB more memory for it (`docs/performance.md`). Commands have 8 MB, which saves up to 100 MB of memory.
  */
+import { basename } from "node:path";
 import { CodedError, describeError } from "../base/errors.js";
-import { isClientCommand, unknownCommand } from "./commands/argument-order.js";
+import {
+  arrangeArguments,
+  commandWords,
+  firstLocalFlag,
+  isClientCommand,
+  unknownCommand,
+} from "./commands/argument-order.js";
 import { describeUnknown, resolveCommand } from "./commands/command-names.js";
-import { afterEmulateFlag, commandVersion } from "./commands/command-version.js";
+import { commandVersion, emulateFlagIn } from "./commands/command-version.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
 import { isOfflineCommand } from "./offline/is-offline-command.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
@@ -29,7 +36,7 @@ import { clientVersions, serverVersions } from "./versions.js";
 const EXIT_OUTPUT_LOST = { offline: 1, client: 0 } as const;
 
 async function main(args: readonly string[]): Promise<void> {
-  const [first, ...rest] = afterEmulateFlag(args);
+  const [first, ...rest] = commandWords(args);
   endOnOutputFailure(isOfflineCommand(first) ? EXIT_OUTPUT_LOST.offline : EXIT_OUTPUT_LOST.client);
   if (first === "help") {
     await help(rest);
@@ -41,7 +48,7 @@ async function main(args: readonly string[]): Promise<void> {
   } else if (isOfflineCommand(first)) {
     rejectRawBytes(args);
     const { runOfflineCommand } = await import("./offline/program.js");
-    process.exitCode = await runOfflineCommand(args);
+    process.exitCode = await runOfflineCommand(arrangeArguments(args));
   } else if (isClientCommand(args)) {
     // Node warns of every TLS connection to an IP address.
     process.noDeprecation = true;
@@ -50,6 +57,8 @@ async function main(args: readonly string[]): Promise<void> {
   } else if (unknownCommand(args) !== undefined) {
     process.stderr.write(describeUnknown(unknownCommand(args)!));
     process.exitCode = 1;
+  } else if (hasNameOfClient()) {
+    await answerWithoutCommand(args);
   } else {
     const commandLine = parseArguments(args);
     if (commandLine.asked === "help") return printHelp();
@@ -59,6 +68,30 @@ async function main(args: readonly string[]): Promise<void> {
     }
     const { runServer } = await import("./server/run.js");
     await runServer(commandLine);
+  }
+}
+
+/** Whether the program was started through a link such as `etcdctl`. The executable has that name in `argv0`, a script after Node's. */
+function hasNameOfClient(): boolean {
+  return [process.argv0, process.argv[1] ?? ""].some((path) => /^etcd(ctl|utl)/.test(basename(path)));
+}
+
+/** What etcdctl and etcdutl do without a command. */
+async function answerWithoutCommand(args: readonly string[]): Promise<void> {
+  const [word] = commandWords(args);
+  const flag = firstLocalFlag(args);
+  if (word !== undefined) {
+    process.stderr.write(describeUnknown(word));
+    process.exitCode = 1;
+  } else if (flag === undefined || ["--help", "-h", "--"].includes(flag)) {
+    await printHelp();
+  } else if (flag === "--version") {
+    writeOutput(clientVersions(commandVersion(emulateFlagIn(args), process.env)));
+  } else {
+    process.stderr.write(
+      `Error: unknown flag: ${flag}\nwalnut: a command is missing; \`walnut --help\` lists them. Only \`walnut\` and \`etcd\` start a server\n`,
+    );
+    process.exitCode = 1;
   }
 }
 

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { arrangeArguments, isClientCommand, unknownCommand } from "./argument-order.js";
+import { Command } from "commander";
+import { offlineProgram } from "../offline/program.js";
+import { arrangeArguments, commandWords, isClientCommand, unknownCommand } from "./argument-order.js";
 import { describeUnknown, resolveCommand, resolveInGroup, similarCommands } from "./command-names.js";
+import { registerClientCommands } from "./index.js";
 
 test("a command may be abbreviated to an unambiguous beginning of its name", () => {
   assert.equal(resolveCommand("get"), "get");
@@ -52,4 +55,44 @@ test("an unknown command is distinguished from a server's flags, and similar com
     describeUnknown("xxxxxxxx"),
     `Error: unknown command "xxxxxxxx" for "walnut"\nRun 'walnut --help' for usage.\n`,
   );
+});
+
+test("every flag of every command may stand before the command's words, and between them", () => {
+  const client = new Command();
+  registerClientCommands(client);
+  const commands = [client, offlineProgram(() => undefined)].flatMap((program) =>
+    program.commands.flatMap((first) =>
+      first.commands.length === 0
+        ? [{ path: [first.name()], command: first }]
+        : first.commands.map((command) => ({ path: [first.name(), command.name()], command })),
+    ),
+  );
+  let count = 0;
+  for (const { path, command } of commands) {
+    for (const { long, short, required } of command.options) {
+      if (long!.startsWith("--not-")) continue; // made by arrangeArguments
+      // The value and the argument are names of commands, too.
+      const forms = [long!, ...(short === undefined ? [] : [short])].map((flag) => (required ? [flag, "get"] : [flag]));
+      for (const flag of required ? [...forms, [`${long!}=get`]] : forms) {
+        const expected = arrangeArguments([...path, ...flag, "list"]);
+        assert.deepEqual(expected.slice(0, path.length), path);
+        for (const at of path.keys()) {
+          const args = [...path.toSpliced(at, 0, ...flag), "list"];
+          assert.deepEqual(arrangeArguments(args), expected, args.join(" "));
+          count++;
+        }
+      }
+    }
+  }
+  assert.ok(count > 1000, `only ${count} command lines were tried`);
+});
+
+test("the value of a flag is not changed, and an argument of `archive` is not taken for its command", () => {
+  assert.deepEqual(arrangeArguments(["--password", "-p=1", "get", "a"]), ["get", "--password", "-p=1", "a"]);
+  assert.deepEqual(arrangeArguments(["--to", "verify", "archive", "d"]), ["archive", "--to", "verify", "d"]);
+});
+
+test("no word of a server's command line is taken for a command", () => {
+  const lines = ["--name get", "-name get", "-data-dir d", "-wal-dir w", "--pre-vote --name get", "--pre-vote t"];
+  for (const line of lines) assert.deepEqual(commandWords(line.split(" ")), [], line);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { offlineProgram } from "../offline/program.js";
-import { afterEmulateFlag } from "./command-version.js";
+import { commandWords } from "./argument-order.js";
 import { runClientCommand, type CommandIo } from "./index.js";
 
 /** The exit code and the output of a command line that needs no server. */
@@ -28,7 +28,7 @@ test("commands without the global flags accept it, before and after their name",
     ["--emulate", "3.7", ...check],
     [...check, "--emulate=3.7"],
   ]) {
-    assert.equal(afterEmulateFlag(args)[0], "db");
+    assert.equal(commandWords(args)[0], "db");
     await assert.rejects(offlineProgram(() => undefined).parseAsync(args, { from: "user" }), {
       code: "INSPECT_NOT_FOUND",
     });

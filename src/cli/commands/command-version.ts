@@ -19,12 +19,6 @@ export function emulateFlagIn(args: readonly string[]): string | undefined {
   return args[at] === EMULATE_FLAG ? args[at + 1] : args[at]!.slice(EMULATE_FLAG.length + 1);
 }
 
-/** The command line without an `--emulate` at its beginning. */
-export function afterEmulateFlag(args: readonly string[]): readonly string[] {
-  const [first = ""] = args;
-  return isEmulateFlag(first) ? args.slice(first === EMULATE_FLAG ? 2 : 1) : args;
-}
-
 function isEmulateFlag(word: string): boolean {
   return word === EMULATE_FLAG || word.startsWith(`${EMULATE_FLAG}=`);
 }

@@ -4,6 +4,7 @@
  */
 import { parsePeerUrls } from "../base/peer-urls.js";
 import { compareIds, computeClusterId, computeMemberId, type Member } from "../membership/index.js";
+import { asWritten, differingUrls, haveSameUrls, type Resolved } from "../membership/peer-addresses.js";
 import { RestoreError } from "./errors.js";
 
 export interface ClusterOptions {
@@ -21,12 +22,19 @@ export interface NewCluster {
   readonly self: Member;
 }
 
+/** The URLs whose addresses `newCluster` needs. @throws RestoreError `RESTORE_CLUSTER_INVALID` */
+export function urlsToResolve(options: ClusterOptions): string[] {
+  const { own, advertised } = parseUrls(options);
+  return own.length === advertised.length ? differingUrls(own, advertised) : [];
+}
+
 /** @throws RestoreError `RESTORE_CLUSTER_INVALID` */
-export function newCluster(options: ClusterOptions): NewCluster {
-  const advertised = urlsOf(options.initialAdvertisePeerUrls);
-  const urlsByName = new Map<string, readonly string[]>();
-  for (const [name, urls] of parseInitialCluster(options.initialCluster)) urlsByName.set(name, urlsOf(urls));
-  checkSelf(options.name, advertised, urlsByName);
+export function newCluster(
+  options: ClusterOptions,
+  resolved: Resolved = { addressOf: asWritten, failure: undefined },
+): NewCluster {
+  const { own, advertised, urlsByName } = parseUrls(options);
+  checkSelf(options.name, own, advertised, resolved);
   const all = [...urlsByName.values()].flat();
   if (new Set(all).size !== all.length) refuse(`initial cluster ${clusterText(urlsByName)} has duplicate url`);
   const members = [...urlsByName]
@@ -38,8 +46,19 @@ export function newCluster(options: ClusterOptions): NewCluster {
       clientUrls: [],
     }))
     .sort((a, b) => compareIds(a.id, b.id));
-  const self = members.find(({ name }) => name === options.name)!; // checkSelf found it
+  const self = members.find(({ name }) => name === options.name)!; // parseUrls found it
   return { clusterId: computeClusterId(members.map(({ id }) => id)), members, self };
+}
+
+function parseUrls({ name, initialCluster, initialAdvertisePeerUrls }: ClusterOptions): {
+  readonly own: readonly string[];
+  readonly advertised: readonly string[];
+  readonly urlsByName: ReadonlyMap<string, readonly string[]>;
+} {
+  const advertised = urlsOf(initialAdvertisePeerUrls);
+  const urlsByName = new Map([...parseInitialCluster(initialCluster)].map(([each, urls]) => [each, urlsOf(urls)]));
+  const own = urlsByName.get(name) ?? refuse(`couldn't find local name "${name}" in the initial cluster configuration`);
+  return { own, advertised, urlsByName };
 }
 
 /** Empty parts are ignored; a part without `=` is a name without URLs, which fails later. */
@@ -60,19 +79,15 @@ function urlsOf(texts: readonly string[]): readonly string[] {
   return "fault" in parsed ? refuse(parsed.fault) : parsed.urls;
 }
 
-function checkSelf(
-  name: string,
-  advertised: readonly string[],
-  urlsByName: ReadonlyMap<string, readonly string[]>,
-): void {
-  const own = urlsByName.get(name);
-  if (own === undefined) return refuse(`couldn't find local name "${name}" in the initial cluster configuration`);
+function checkSelf(name: string, own: readonly string[], advertised: readonly string[], resolved: Resolved): void {
+  const { addressOf, failure } = resolved;
+  if (haveSameUrls(own, advertised, addressOf)) return;
   const unannounced = own.filter((url) => !advertised.includes(url));
   if (unannounced.length > 0) {
-    const quoted = (urls: readonly string[]): string => urls.map((url) => JSON.stringify(url)).join(" ");
+    const quoted = (urls: readonly string[]): string => urls.map((url) => JSON.stringify(addressOf(url))).join(" ");
     refuse(
       `--initial-cluster has ${unannounced.map((url) => `${name}=${url}`).join(",")} but missing from ` +
-        `--initial-advertise-peer-urls=${advertised.join(",")} (resolved urls: ${quoted(advertised)} != ${quoted(own)})`,
+        `--initial-advertise-peer-urls=${advertised.join(",")} (${failure ?? `resolved urls: ${quoted(advertised)} != ${quoted(own)}`})`,
     );
   }
   const unknown = advertised.filter((url) => !own.includes(url));

@@ -231,3 +231,24 @@ test("the status is that of the bolt file in the snapshot; a damaged file is rej
   disk.writeAll("/backup/worse", disk.readAll("/backup/db").fill(0xff, 2 * 1024)); // all except the meta pages
   await assert.rejects(snapshotStatus(d, "/backup/worse"), /BOLT_PAGE_ID/);
 });
+
+test("the advertised URL may be another name or spelling of the address in --initial-cluster", async (t) => {
+  const network = { resolve: (host: string) => Promise.resolve(host === "m1" ? "127.0.0.1" : "127.0.0.2") };
+  const restore = async (listed: string, advertised: string): ReturnType<typeof restoreSnapshot> =>
+    restoreSnapshot(
+      { ...dependenciesOf(await diskWithSnapshot(t)), network, sha256: () => createHash("sha256") },
+      { ...usual, name: "m1", initialCluster: `m1=${listed}`, initialAdvertisePeerUrls: [advertised] },
+    );
+  for (const [listed, advertised] of [
+    ["http://127.0.0.1:2380", "http://m1:2380"],
+    ["http://m1:2380", "http://127.0.0.1:2380"],
+    ["http://[::1]:2380", "http://[0:0:0:0:0:0:0:1]:2380"],
+  ] as const) {
+    assert.deepEqual(await restore(listed, advertised), await restore(listed, listed));
+  }
+  await assert.rejects(restore("http://127.0.0.1:2380", "http://m2:2380"), {
+    code: "RESTORE_CLUSTER_INVALID",
+    message: /resolved urls: "http:\/\/127.0.0.2:2380" != "http:\/\/127.0.0.1:2380"/,
+  });
+  await assert.rejects(restore("http://127.0.0.1:2380", "http://localhost:2380"), { code: "RESTORE_CLUSTER_INVALID" });
+});

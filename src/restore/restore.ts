@@ -26,15 +26,16 @@ import {
   CLUSTER_BUCKET,
   prepareRestoredVersion,
 } from "../membership/index.js";
+import { resolvePeerUrls } from "../membership/peer-addresses.js";
 import { BUCKETS, mainOf, revisionBytes } from "../mvcc/index.js";
-import { joinPath, parentPath, type Clock, type Disk, type Log } from "../platform/index.js";
+import { joinPath, parentPath, type Clock, type Disk, type Log, type Network } from "../platform/index.js";
 import { makeFolders } from "../platform/make-folders.js";
 import { ConfChangeType, encodeConfChange, EntryType, type ConfState, type Entry } from "../proto/raft.js";
 import { encodeWalMetadata } from "../proto/wal.js";
 import { SnapshotStore, V2Store } from "../snap/index.js";
 import type { EtcdVersion } from "../versions/index.js";
 import { createWal, type WalDependencies } from "../wal/index.js";
-import { newCluster, type ClusterOptions, type NewCluster } from "./cluster.js";
+import { newCluster, urlsToResolve, type ClusterOptions, type NewCluster } from "./cluster.js";
 import { RestoreError } from "./errors.js";
 import { copyDatabase, type Digest } from "./snapshot-file.js";
 
@@ -43,6 +44,8 @@ export interface RestoreDependencies extends WalDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly sha256: () => Digest;
+  /** Looks up the hosts of peer URLs that differ between the flags. Without it, names equal only themselves. */
+  readonly network?: Pick<Network, "resolve">;
 }
 
 /** etcdutl's flags. Paths are absolute. */
@@ -78,7 +81,10 @@ const SCHEDULED_COMPACTION_KEY = utf8FromText("scheduledCompactRev");
 
 /** @throws RestoreError, or the error of the failed module: no files are left then */
 export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOptions): Promise<Restored> {
-  const cluster = newCluster(options);
+  const cluster = newCluster(
+    options,
+    await resolvePeerUrls({ ...d, network: d.network ?? {} }, urlsToResolve(options)),
+  );
   await checkTargetsUnused(d.disk, options);
   const made: string[] = [];
   try {

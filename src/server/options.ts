@@ -26,7 +26,7 @@ import { LEARNERS_MAX } from "../membership/membership.js";
 import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../versions/index.js";
 import type { AutoCompaction } from "./keys/auto-compaction.js";
 import { MemberError } from "./errors.js";
-import { haveSameUrls, type Resolved } from "./cluster/peer-addresses.js";
+import { differingUrls, haveSameUrls, type Resolved } from "../membership/peer-addresses.js";
 
 /** The options of a member, most of which are flags of etcd. Times are in milliseconds, sizes in bytes. */
 export interface MemberOptions {
@@ -262,7 +262,7 @@ async function differenceOf(
   resolve: (urls: readonly string[]) => Promise<Resolved>,
 ): Promise<string | undefined> {
   if (own.length !== advertised.length) return `${own.length} URLs and ${advertised.length}`;
-  const { addressOf, failure } = await resolve([...own, ...advertised]);
+  const { addressOf, failure } = await resolve(differingUrls(own, advertised));
   if (haveSameUrls(own, advertised, addressOf)) return undefined;
   return failure ?? `resolved urls: ${sorted(advertised.map(addressOf))} != ${sorted(own.map(addressOf))}`;
 }

@@ -14,9 +14,11 @@ function namesOf(records: Records, addresses: Readonly<Record<string, string>>):
       if (found === undefined) return Promise.reject(new Error(`querySrv ENOTFOUND ${name}`));
       return Promise.resolve(found.map(([host, port, priority = 0]) => ({ name: host, port, priority })));
     },
-    address: (host) => {
+    addresses: (host) => {
       const address = addresses[host];
-      return address === undefined ? Promise.reject(new Error(`ENOTFOUND ${host}`)) : Promise.resolve(address);
+      return address === undefined
+        ? Promise.reject(new Error(`ENOTFOUND ${host}`))
+        : Promise.resolve(address.split(" "));
     },
   };
 }
@@ -27,6 +29,8 @@ const ADDRESSES = {
   "m3.x": "10.0.0.3",
   "10.0.0.1": "10.0.0.1",
   m1: "10.0.0.1",
+  "dual.x": "fd00::1 10.0.0.1",
+  "fd00::1": "fd00::1",
 };
 const PLAIN = "_etcd-server._tcp.x";
 const SECURE = "_etcd-server-ssl._tcp.x";
@@ -113,4 +117,9 @@ test("an error says why DNS lists no member, or not this one", async () => {
     discovered({ [PLAIN]: [["m1.x", 2380]] }, ["http://nowhere:2380"]),
     rejected(/ENOTFOUND nowhere/),
   );
+});
+
+test("a host with addresses of both families is found by either", async () => {
+  for (const own of ["http://10.0.0.1:2380", "http://[fd00:0::1]:2380"])
+    assert.deepEqual(await discovered({ [PLAIN]: [["dual.x", 2380]] }, [own]), { me: ["http://dual.x:2380"] }, own);
 });

@@ -9,6 +9,7 @@
  */
 import { lookup } from "node:dns/promises";
 import { describeError } from "../../base/errors.js";
+import { canonicalAddress } from "../../base/ip-address.js";
 import type { Log } from "../../platform/log.js";
 import { lookUpSrv } from "../../platform/node/srv-lookup.js";
 import { ArgumentError } from "./arguments.js";
@@ -23,22 +24,22 @@ export interface SrvDiscovery {
 /** The queries to DNS. */
 export interface NameService {
   srv(name: string): Promise<readonly { readonly name: string; readonly port: number; readonly priority: number }[]>;
-  /** The address of a host. */
-  address(host: string): Promise<string>;
+  /** The addresses of a host, the preferred one first. */
+  addresses(host: string): Promise<readonly string[]>;
 }
 
-/** A record with the address of its host, such as `10.0.0.1:2380`; undefined where the host has none. */
+/** A record with the addresses of its host, such as `10.0.0.1:2380`. */
 export interface FoundRecord {
   readonly scheme: "http" | "https";
   readonly host: string;
   readonly port: number;
-  readonly address: string | undefined;
+  readonly addresses: readonly string[];
 }
 
 /** One of this member's own peer URLs. */
 interface OwnUrl {
   readonly scheme: string;
-  readonly address: string;
+  readonly addresses: readonly string[];
 }
 
 type Cluster = Map<string, string[]>;
@@ -52,9 +53,9 @@ type Cluster = Map<string, string[]>;
 export function clusterOf(records: readonly FoundRecord[], name: string, own: readonly OwnUrl[]): Cluster {
   const cluster: Cluster = new Map();
   let number = 0;
-  for (const { scheme, host, port, address } of records) {
-    if (address === undefined) continue;
-    const self = own.find((url) => url.address === address);
+  for (const { scheme, host, port, addresses } of records) {
+    if (addresses.length === 0) continue;
+    const self = own.find((url) => url.addresses.some((address) => addresses.includes(address)));
     const memberName = self === undefined ? String(number++) : name;
     if (self !== undefined && self.scheme !== scheme) continue;
     const url = `${scheme}://${host}:${port}`;
@@ -106,11 +107,7 @@ async function recordsOf(query: string, scheme: FoundRecord["scheme"], names: Na
   return Promise.all(
     records.map(async ({ name, port }) => {
       const host = name.replace(/\.$/, "");
-      const address = await names.address(host).then(
-        (found) => `${found}:${port}`,
-        () => undefined,
-      );
-      return { scheme, host, port, address };
+      return { scheme, host, port, addresses: await addressesOf(host, port, names).catch(() => []) };
     }),
   );
 }
@@ -119,11 +116,18 @@ function ownUrls(peerUrls: readonly string[], names: NameService): Promise<OwnUr
   return Promise.all(
     peerUrls.map(async (text) => {
       const { protocol, hostname, port } = new URL(text);
-      const address = await names.address(hostname.replace(/^\[|\]$/g, ""));
       const scheme = protocol.slice(0, -1);
-      return { scheme, address: `${address}:${port === "" ? (scheme === "https" ? 443 : 80) : port}` };
+      const number = port === "" ? (scheme === "https" ? 443 : 80) : Number(port);
+      return { scheme, addresses: await addressesOf(hostname.replace(/^\[|\]$/g, ""), number, names) };
     }),
   );
+}
+
+/** The first address of each family. etcd compares the one of IPv4, whichever the system prefers. */
+async function addressesOf(host: string, port: number, names: NameService): Promise<string[]> {
+  const all = (await names.addresses(host)).map((address) => canonicalAddress(address) ?? address);
+  const firsts = [all.find((address) => !address.includes(":")), all.find((address) => address.includes(":"))];
+  return firsts.flatMap((address) => (address === undefined ? [] : `${address}:${port}`));
 }
 
 function invalid(domain: string, detail: string): ArgumentError {
@@ -132,5 +136,5 @@ function invalid(domain: string, detail: string): ArgumentError {
 
 const SYSTEM_NAMES: NameService = {
   srv: (name) => lookUpSrv(name),
-  address: async (host) => (await lookup(host)).address,
+  addresses: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
 };

@@ -37,7 +37,7 @@ import { forceNewCluster } from "./force-new-cluster.js";
 import { checkNotBootstrapped, findCluster } from "./join.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { checkInitialCluster, checkOptions, type MemberOptions } from "../options.js";
-import { resolvePeerUrls, type Resolved } from "../cluster/peer-addresses.js";
+import { resolvePeerUrls, type Resolved } from "../../membership/peer-addresses.js";
 import type { PeerTransport } from "../../membership/peer-transport.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
 import { gatherStartFacts, snapshotIndexes } from "./start-facts.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Member } from "../../membership/member.js";
 import { checkNotBootstrapped, chooseCluster, findCluster, matchMembers, otherPeerUrls } from "./join.js";
 import { defaultOptions, type MemberOptions } from "../options.js";
-import type { Resolved } from "../cluster/peer-addresses.js";
+import type { Resolved } from "../../membership/peer-addresses.js";
 import type { PeerTransport, PeerVersions, RemoteCluster } from "../../membership/peer-transport.js";
 
 const CLUSTER = 0xcafen;

@@ -9,7 +9,13 @@ import { memberIdText, type Member } from "../../membership/member.js";
 import { isOlderVersion, NEWEST_VERSION, type EtcdVersion } from "../../versions/index.js";
 import { MemberError } from "../errors.js";
 import type { MemberOptions } from "../options.js";
-import { type AddressOf, asWritten, haveSameUrls, type Resolved } from "../cluster/peer-addresses.js";
+import {
+  type AddressOf,
+  asWritten,
+  differingUrls,
+  haveSameUrls,
+  type Resolved,
+} from "../../membership/peer-addresses.js";
 import type { PeerTransport, RemoteCluster } from "../../membership/peer-transport.js";
 
 const VERSION_MIN = "3.0.0";
@@ -81,10 +87,10 @@ async function chooseByAddress(
     return chooseCluster(options, remotes);
   } catch (error) {
     const configured = [...options.initialCluster.values()].flat();
-    const reported = remotes.flatMap(({ members }) => members.flatMap(({ peerUrls }) => peerUrls));
-    const hasOthers = reported.some((url) => !configured.includes(url));
+    const lists = remotes.map(({ members }) => members.flatMap(({ peerUrls }) => peerUrls));
+    const hasOthers = lists.flat().some((url) => !configured.includes(url));
     if (!hasOthers || !(error instanceof MemberError) || error.code !== "CLUSTER_MISMATCH") throw error;
-    const { addressOf } = await resolve([...configured, ...reported]);
+    const { addressOf } = await resolve(lists.flatMap((urls) => differingUrls(configured, urls)));
     return chooseCluster(options, remotes, addressOf);
   }
 }

@@ -2,10 +2,12 @@
  * Compares lists of peer URLs by address, because one list may contain a host name and the other its address.
  *
  * Names are only resolved if the URLs differ as text, so that a member with identical flags starts without DNS. As in etcd, `localhost` and unix
- * sockets are compared as text, the first address of a name is used, and a failed lookup is retried for 30 seconds.
+ * sockets are compared as text, the first address of a name is used, and a failed lookup is retried for 30 seconds. etcd 3.5, 3.6 and 3.7
+ * accept the same lists, except that only 3.7 needs no DNS for two spellings of an address.
  */
-import { describeError } from "../../base/errors.js";
-import type { Platform } from "../../platform/index.js";
+import { describeError } from "../base/errors.js";
+import { canonicalAddress } from "../base/ip-address.js";
+import type { Platform } from "../platform/index.js";
 
 const RETRY_MS = 1_000;
 const TIMEOUT_MS = 30_000;
@@ -20,6 +22,31 @@ export function haveSameUrls(a: readonly string[], b: readonly string[], address
   return a.length === b.length && textOf(a) === textOf(b);
 }
 
+/** The URLs that are in only one of the lists, however their addresses are spelled. The others need no lookup. */
+export function differingUrls(a: readonly string[], b: readonly string[]): string[] {
+  const without = (urls: readonly string[], others: readonly string[]): string[] =>
+    urls.filter((url) => !others.map(canonicalUrl).includes(canonicalUrl(url)));
+  return [...without(a, b), ...without(b, a)];
+}
+
+/** The host is without brackets. Undefined for a unix socket, and for `localhost`. */
+function partsOf(url: string): { readonly scheme: string; readonly host: string; readonly port: number } | undefined {
+  const [, scheme, inBrackets, plain, port] = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]:]+)):(\d+)$/.exec(url) ?? [];
+  const host = inBrackets ?? plain;
+  return host === undefined || host === "localhost" ? undefined : { scheme: scheme!, host, port: Number(port) };
+}
+
+/** The URL with one spelling of its port, and of its address if it has one. */
+function canonicalUrl(url: string): string {
+  const parts = partsOf(url);
+  return parts === undefined ? url : urlAt(parts, parts.host);
+}
+
+function urlAt({ scheme, port }: { readonly scheme: string; readonly port: number }, host: string): string {
+  const address = canonicalAddress(host) ?? host;
+  return `${scheme}://${address.includes(":") ? `[${address}]` : address}:${port}`;
+}
+
 /** The result of resolving URLs. */
 export interface Resolved {
   readonly addressOf: AddressOf;
@@ -31,7 +58,7 @@ type Outcome = { readonly address: string } | { readonly failure: string };
 
 /** Resolves the hosts of these URLs, in at most 30 seconds altogether. */
 export async function resolvePeerUrls(
-  { clock, log, network }: Pick<Platform, "clock" | "log" | "network">,
+  { clock, log, network }: Pick<Platform, "clock" | "log"> & { readonly network: Pick<Platform["network"], "resolve"> },
   urls: readonly string[],
 ): Promise<Resolved> {
   const found = new Map<string, string>();
@@ -66,18 +93,16 @@ export async function resolvePeerUrls(
     }
   };
   const resolveUrl = async (url: string): Promise<void> => {
-    const [, scheme, host, port] = /^(https?):\/\/([^[\]:]+):(\d+)$/.exec(url) ?? [];
-    if (host === undefined || host === "localhost" || /^[\d.]+$/.test(host) || network.resolve === undefined) return;
-    const outcome = await outcomeOf(url, host);
+    const parts = partsOf(url);
+    if (parts === undefined || canonicalAddress(parts.host) !== undefined || network.resolve === undefined) return;
+    const outcome = await outcomeOf(url, parts.host);
     if ("failure" in outcome) failures.push(`failed to resolve "${url}" (${outcome.failure})`);
-    else found.set(url, `${scheme}://${bracketed(outcome.address)}:${port}`);
+    else found.set(canonicalUrl(url), urlAt(parts, outcome.address));
   };
   try {
     await Promise.all([...new Set(urls)].map(resolveUrl));
   } finally {
     timer.cancel();
   }
-  return { addressOf: (url) => found.get(url) ?? url, failure: failures[0] };
+  return { addressOf: (url) => found.get(canonicalUrl(url)) ?? canonicalUrl(url), failure: failures[0] };
 }
-
-const bracketed = (address: string): string => (address.includes(":") ? `[${address}]` : address);

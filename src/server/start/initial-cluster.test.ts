@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { recordingLog, SimClock } from "../../../sim/index.js";
 import type { Network } from "../../platform/index.js";
 import { checkInitialCluster, defaultOptions } from "../options.js";
-import { resolvePeerUrls, type Resolved } from "./peer-addresses.js";
+import { resolvePeerUrls, type Resolved } from "../../membership/peer-addresses.js";
 import { timePassesUntil } from "../testing/fixture.js";
 
 const HOSTS: Readonly<Record<string, string>> = { a: "10.0.0.1", b: "10.0.0.2", six: "fd00::1" };
@@ -49,4 +49,16 @@ test("URLs with different addresses are rejected, and names that cannot be resol
   await assert.rejects(checked(["http://a:1"], ["http://a:1", "http://b:1"]), {
     message: /--initial-advertise-peer-urls has http:\/\/b:1 but missing from --initial-cluster=default=http:\/\/a:1/,
   });
+});
+
+test("spellings of one address or port are equal, and a name that both flags have is not looked up", async () => {
+  const began = await checked([], []);
+  for (const [own, advertised] of [
+    ["http://[fd00:0:0::1]:1", "http://[FD00::1]:1"],
+    ["http://six:1", "http://[fd00:0::0001]:1"],
+    ["http://[::ffff:10.0.0.1]:1", "http://a:1"],
+    ["http://10.0.0.1:01", "http://10.0.0.1:1"],
+  ] as const) {
+    assert.equal(await checked([own, "http://gone:2"], ["http://gone:2", advertised]), began, own);
+  }
 });

@@ -10,7 +10,7 @@ import test from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { type CertificateFiles, TestAuthority } from "../../src/tls/testing/authority.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
-import { etcd, reference, type ServerBinary, skipReason, walnut } from "../support/binaries.js";
+import { asReference, etcd, reference, skipReason, walnut, type ServerBinary } from "../support/binaries.js";
 import { all } from "../support/cluster.js";
 import { freePort } from "../support/ports.js";
 import { runToEnd, type MemberConfig, type Server, TestServers, type StartOptions } from "../support/servers.js";
@@ -417,8 +417,9 @@ test("HTTP and HTTPS URLs, unix sockets, separate ports for HTTP and metrics", {
 
 test("--auto-tls generates the same certificate as etcd: files, names and validity", { skip }, async (t) => {
   const testServers = TestServers.for(t);
+  const secondPort = await freePort();
   const flags = (memberConfig: MemberConfig): string[] => [
-    `--listen-client-urls=${secureUrl(memberConfig)},https://localhost:${memberConfig.peerPort + 1_000}`,
+    `--listen-client-urls=${secureUrl(memberConfig)},https://localhost:${secondPort}`,
     `--advertise-client-urls=${secureUrl(memberConfig)}`,
     "--auto-tls",
     "--self-signed-cert-validity=3",
@@ -427,7 +428,7 @@ test("--auto-tls generates the same certificate as etcd: files, names and validi
   const memberConfigs = [await testServers.memberConfig(), await testServers.memberConfig()] as const;
   const serials: string[] = [];
   // Each server generates a certificate, then uses the one of the other.
-  for (const binaries of [[walnut(), etcd("newest")] as const, [etcd("newest"), walnut()] as const]) {
+  for (const binaries of [[asReference(walnut()), etcd("newest")] as const, [etcd("newest"), walnut()] as const]) {
     for (const [i, binary] of binaries.entries()) {
       const memberConfig = memberConfigs[i]!;
       const server = await testServers.start(binary, memberConfig, { flags: flags(memberConfig) });

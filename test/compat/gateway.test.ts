@@ -57,10 +57,12 @@ test(
 
 /** Sends a request to both servers, compares their answers and returns a description of them. */
 async function askBoth(servers: readonly Server[], request: GatewayRequest, leaveAfter?: number): Promise<string> {
-  const answers = await Promise.all(servers.map(({ address }) => askGateway(address, request, leaveAfter)));
-  const [expected, found] = answers.map((answer) => describeGatewayAnswer(answer, ["ID"]));
-  // When a deadline passes, etcd sometimes reports the end of its internal stream instead.
-  if (expected!.includes("RST_STREAM") && !found!.includes("RST_STREAM")) return askBoth(servers, request, leaveAfter);
+  const ask = async ({ address }: Server): Promise<string> =>
+    describeGatewayAnswer(await askGateway(address, request, leaveAfter), ["ID"]);
+  const [first, found] = await Promise.all(servers.map(ask));
+  let expected = first;
+  // When a deadline passes, etcd sometimes reports the end of its internal stream instead. Only etcd is asked again.
+  while (expected!.includes("RST_STREAM") && !found!.includes("RST_STREAM")) expected = await ask(servers[0]!);
   assert.equal(found, expected, `${request.path} ${String(request.body)}`);
   return expected!;
 }

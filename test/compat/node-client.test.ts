@@ -380,7 +380,7 @@ testWithBoth("etcd3: cluster and maintenance", async ({ etcd, server }) => {
     [[`http://${server.address}`]],
   );
   const status = await etcd.maintenance.status();
-  assert.match(status.version, /^3\.5\./);
+  assert.match(status.version, server.binary.family === "etcd" ? /^3\.5\./ : /^3\.6\./);
   assert.equal(status.leader, members[0]!.ID);
   await etcd.put("a").value("x".repeat(100_000));
   const { header } = await etcd.put("a").value("2");

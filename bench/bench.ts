@@ -35,11 +35,9 @@ import { LOAD_SCENARIOS } from "./scenarios.js";
 
 const PAGE = join(PROJECT, "docs", "performance.md");
 const PICTURE = "bench.svg";
-/** Figures of different versions of Node are not comparable, so each version needs its own markers in the page. */
-const EVERYDAY = `everyday on Node ${Number.parseInt(process.versions.node, 10)}`;
 const EVERYDAY_MARKS = {
-  begin: `<!-- ${EVERYDAY}: what follows is written by \`npm run bench -- --against etcd --write\` -->`,
-  end: `<!-- ${EVERYDAY}: end -->`,
+  begin: "<!-- everyday: what follows is written by `npm run bench -- --against etcd --write` -->",
+  end: "<!-- everyday: end -->",
 };
 const WARM_UP_SECONDS = 1;
 const CEILING_IN_FLIGHT = [1, 100, 1_000];

@@ -4,6 +4,7 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { cpus, loadavg, release, totalmem } from "node:os";
 import { join } from "node:path";
+import { testedNodeVersion } from "../test/support/runtime.js";
 
 /** Number of connections for a number of requests in flight: as many clients as etcd's own benchmark would use. */
 export const connectionsFor = (inFlight: number): number => Math.min(10, inFlight);
@@ -44,7 +45,7 @@ export function describeMachine(folder: string): string {
   const [load] = loadavg();
   const busy = load! > cpus().length / 4 ? " (other processes were running)" : "";
   return (
-    `${new Date().toISOString().slice(0, 10)}, node ${process.version}, Linux ${release()}, ${cpus().length} x ${model}, ` +
+    `${new Date().toISOString().slice(0, 10)}, node v${testedNodeVersion()}, Linux ${release()}, ${cpus().length} x ${model}, ` +
     `${Math.round(totalmem() / 2 ** 30)} GiB; fdatasync: ${Math.round(syncMicroseconds(folder))} µs; ` +
     `load average before the run: ${load!.toFixed(1)}${busy}`
   );

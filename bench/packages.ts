@@ -11,6 +11,7 @@ import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
 import { PACKAGES, PROJECT } from "../packaging/release.js";
 import { type ServerBinary, walnut } from "../test/support/binaries.js";
+import { testedNodeVersion } from "../test/support/runtime.js";
 import { describeMachine, describeSpread, spread } from "./figures.js";
 import { placeReport } from "./report.js";
 import { measureStart, START_LABELS, type StartFigures } from "./start-figures.js";
@@ -31,7 +32,7 @@ if (!existsSync(PACKAGES.image)) throw new Error("there are no packages: run 'np
 
 const machine = describeMachine(tmpdir());
 const binaries: readonly ServerBinary[] = [
-  { ...walnut(), name: `checkout, Node ${process.versions.node}` },
+  { ...walnut(), name: `checkout, Node ${testedNodeVersion()}` },
   { name: "executable", family: "walnut", command: [PACKAGES.executable] },
 ];
 const subjects = binaries.map((binary) => ({ binary, figures: [] as StartFigures[] }));

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { PROJECT, reference, walnut } from "../test/support/binaries.js";
+import { testedNode } from "../test/support/runtime.js";
 import { describeMachine, readable, spread } from "./figures.js";
 import { placeReport } from "./report.js";
 import { cpuMsOf, measureStart, START_LABELS, type StartFigures, versionCommands } from "./start-figures.js";
@@ -32,7 +33,7 @@ const subjects = [reference(), walnut()].map((binary) => ({ binary, figures: [] 
 const emptyProgramCpuMs: number[] = [];
 for (let round = 0; round <= rounds; round++) {
   for (const { binary, figures } of subjects) figures.push(await measureStart(binary, versions.get(binary.family)!));
-  emptyProgramCpuMs.push(cpuMsOf([process.execPath, "--eval", "0"]));
+  emptyProgramCpuMs.push(cpuMsOf([testedNode(), "--eval", "0"]));
 }
 
 const medianOf = (all: readonly number[]): number => spread(all.slice(1)).median;

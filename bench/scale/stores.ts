@@ -4,7 +4,7 @@
  */
 import { closeSync, cpSync, fsyncSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { walnut } from "../../test/support/binaries.js";
+import { asReference, walnut } from "../../test/support/binaries.js";
 import { filesBelow, type MemberConfig, type TestServers } from "../../test/support/servers.js";
 import { LoadGenerator } from "../load/generator.js";
 import { keyOf, kvRequest } from "../load/requests.js";
@@ -40,14 +40,14 @@ export function writesOfValues({ largeValues }: Sizes): Writes[] {
   return [[{ request: kvRequest("Put", put, { kind: "sequence", step: 1 }), revisions: 1 }, largeValues]];
 }
 
-/** Makes the writes on a new member, and stops it. */
+/** Makes the writes on a new member, and stops it. The store has the version of real etcd, which serves a copy. */
 export async function fillStore(
   testServers: TestServers,
   writes: readonly Writes[],
   { snapshotCount }: Sizes,
 ): Promise<MemberConfig> {
   const memberConfig = await testServers.memberConfig();
-  const server = await testServers.start(walnut(), memberConfig, { flags: BENCH_FLAGS, snapshotCount });
+  const server = await testServers.start(asReference(walnut()), memberConfig, { flags: BENCH_FLAGS, snapshotCount });
   const generator = new LoadGenerator();
   try {
     for (const [call, requests] of writes) {

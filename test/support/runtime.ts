@@ -1,4 +1,5 @@
 /** The Node on which tests and benchmarks run Walnut. `scripts/test.mjs` runs the tests themselves on it, too. */
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
@@ -10,6 +11,11 @@ let chosen: string | undefined;
 /** The path in `WALNUT_NODE`, or else the Node that ships. Where that is not installed, the running Node, with a notice. */
 export function testedNode(): string {
   return (chosen ??= chooseNode());
+}
+
+/** The version of `testedNode()`, such as `24.1.0`. */
+export function testedNodeVersion(): string {
+  return execFileSync(testedNode(), ["--version"], { encoding: "utf8" }).trim().slice(1);
 }
 
 function chooseNode(): string {

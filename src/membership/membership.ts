@@ -22,6 +22,7 @@ import {
   type Member,
   type MemberAttributes,
 } from "./member.js";
+import { isForcedVoter } from "./forced-voter.js";
 import type { PastAddition } from "./learner-additions.js";
 import { alignStorageVersion } from "./storage-version.js";
 import { clusterBehaviour, isDecidedVersion, minorVersion } from "../versions/index.js";
@@ -130,6 +131,7 @@ export class Membership {
    * @param index of its entry
    */
   validate(change: ConfChange, index = 0): MembershipError | undefined {
+    if (isForcedVoter(change)) return undefined;
     const id = memberIdText(change.nodeId);
     if (this.#removed.has(change.nodeId)) {
       return new MembershipError("MEMBER_ID_REMOVED", `member ${id} was permanently removed from the cluster`);
@@ -193,6 +195,7 @@ export class Membership {
       case ConfChangeType.addLearnerNode: {
         const { member, isPromote } = decodeChangeContext(change.context);
         invariant(member.id === change.nodeId, () => `a change of member ${change.nodeId} has member ${member.id}`);
+        if (this.#removed.delete(member.id)) table?.delete(MEMBERS_REMOVED_BUCKET, memberKey(member.id)); // only if forced
         if (isPromote) this.#promote(member.id, table);
         else this.#add(member, table);
         return;

@@ -7,6 +7,7 @@
 import type { Tokens } from "../auth/index.js";
 import type { BucketTable } from "../base/bucket-table.js";
 import { mebibytes } from "../base/units.js";
+import { configurationAfter } from "../membership/forced-voter.js";
 import { Membership } from "../membership/membership.js";
 import type { MemberAttributes } from "../membership/member.js";
 import { confStateOfMembers, readMembership } from "../membership/stored-members.js";
@@ -14,7 +15,7 @@ import { Backend, makeBoltEngine, OperationCounts } from "../mvcc/index.js";
 import type { FileMemory } from "../platform/file-memory.js";
 import { silentLog, type Clock, type Disk, type Log } from "../platform/index.js";
 import { runInSlices } from "../platform/slices.js";
-import { ConfChangeType, type ConfChange, type ConfState, type Entry } from "../proto/raft.js";
+import { type ConfChange, type ConfState, type Entry } from "../proto/raft.js";
 import { noMetrics } from "../server/metrics.js";
 import { defaultOptions } from "../server/options.js";
 import { AppliedRequests } from "../server/tables/applied-requests.js";
@@ -107,7 +108,7 @@ export class StateMachine {
         confState: progress.confState ?? confStateOfMembers(membership.members()), // none before etcd 3.5
         progress,
       },
-      { quotaBytes: undefined, keysPerTurnMax: KEYS_PER_TURN_MAX },
+      { quotaBytes: undefined, keysPerTurnMax: KEYS_PER_TURN_MAX, forcedAt: Infinity }, // the keys matter, not the voters
     );
     backend.setBeforeCommit((table) => this.#applier.saveProgress(table));
   }
@@ -227,18 +228,4 @@ class ReplayedMembership extends Membership {
   override publish(id: bigint, attributes: MemberAttributes, table: BucketTable | undefined): void {
     if (this.member(id) !== undefined) super.publish(id, attributes, table);
   }
-}
-
-/** raft's configuration after a change of one member, as etcd writes them. */
-function configurationAfter(before: ConfState, { type, nodeId }: ConfChange): ConfState {
-  if (type === ConfChangeType.updateNode) return before;
-  const without = (ids: readonly bigint[]): bigint[] => ids.filter((id) => id !== nodeId);
-  const withNode = (ids: readonly bigint[]): bigint[] =>
-    [...without(ids), nodeId].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  const { voters, learners } = before;
-  return {
-    ...before,
-    voters: type === ConfChangeType.addNode ? withNode(voters) : without(voters),
-    learners: type === ConfChangeType.addLearnerNode ? withNode(learners) : without(learners),
-  };
 }

@@ -49,6 +49,7 @@ export type MemberErrorCode =
   | "SNAPSHOT_DAMAGED"
   | "OPTIONS_INVALID"
   | "ENTRY_UNKNOWN"
+  | "NO_VOTER_LEFT"
   | "MEMBER_REMOVED";
 
 /** A member that cannot start, or that stopped. `code` is stable; the message names the file and what to do. */

@@ -135,7 +135,8 @@ export function connectParts(d: PartsDependencies): MemberParts {
     },
     booted.damagedEnd,
   );
-  const links = new PeerLinks({ local, transport, clock, membership, abstention });
+  const isFormerCluster = (): boolean => current.appliedIndex < booted.aloneAt;
+  const links = new PeerLinks({ local, transport, clock, membership, abstention, isFormerCluster });
 
   // ---- the tables, and the effects of entries on them --------------------------------------------------------------
 
@@ -443,6 +444,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     current.appliedIndex,
   );
   if (booted.lacksSnapshotFile) snapshotter.requestSnapshot();
+  snapshotter.dropEntriesUpTo(booted.forcedAt);
   const maybeSnapshot = (): void => {
     if (lifecycle.hasFailed || current.readsAllowed !== undefined) return;
     snapshotter.maybeSnapshot(

@@ -171,7 +171,7 @@ test("a member of 3.7 starts without a .snap file, and writes a new one", async 
   for (const forceNewCluster of [false, true]) {
     const disk = original.copy();
     const running = await start(disk, { forceNewCluster });
-    assert.equal((await contentOf(running.member)).size, forceNewCluster ? 60 : 61);
+    assert.equal((await contentOf(running.member)).size, 61);
     const { members } = await timePassesUntil(running, running.member.memberList(true));
     assert.deepEqual(
       members.map(({ id }) => id),

@@ -215,6 +215,11 @@ export class V2Store {
     this.#create(`${REMOVED}/${hexText(id)}`, "");
   }
 
+  /** Lets a removed ID be used again, for `--force-new-cluster` on the member that had it. */
+  forgetRemoval(id: bigint): void {
+    this.#delete(`${REMOVED}/${hexText(id)}`);
+  }
+
   setClusterVersion(version: string): void {
     this.#set(CLUSTER_VERSION, version);
   }

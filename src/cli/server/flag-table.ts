@@ -537,7 +537,7 @@ const UNSAFE = {
   "force-new-cluster": {
     kind: "boolean",
     default: "false",
-    help: "Start as a cluster of one: keep the data of this member, and remove all other members.",
+    help: "Start as a cluster of one: keep the data of this member, make it a voter if it is none, and remove all other members.",
   },
   "unsafe-no-fsync": {
     kind: "boolean",

@@ -108,6 +108,11 @@ export class ClusterRequests {
 
   async memberRemove(id: bigint): Promise<MembersResponse> {
     this.#refuseIf("remove", { id }, (view) => refusalToRemove(view, id));
+    // Even without --strict-reconfig-check: no member could apply this entry.
+    const voters = this.#d.membership.members().filter(({ isLearner }) => !isLearner);
+    if (voters.length === 1 && voters[0]!.id === id) {
+      throw new RequestError("SERVER_NOT_ENOUGH_STARTED", `member ${memberIdText(id)} is the only voter`);
+    }
     return this.#change(ConfChangeType.removeNode, id, EMPTY_BYTES);
   }
 

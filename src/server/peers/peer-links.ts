@@ -23,6 +23,8 @@ export interface PeerLinksDependencies {
   readonly clock: Clock;
   readonly membership: Membership;
   readonly abstention: Abstention;
+  /** Whether the members are still those from before `--force-new-cluster`. They could report this one as removed. */
+  readonly isFormerCluster: () => boolean;
 }
 
 export class PeerLinks {
@@ -82,7 +84,7 @@ export class PeerLinks {
   }
 
   #addPeer({ id, peerUrls }: ClusterMember): void {
-    if (id !== this.#d.local.memberId) this.#peers.add(id, peerUrls);
+    if (id !== this.#d.local.memberId && !this.#d.isFormerCluster()) this.#peers.add(id, peerUrls);
   }
 
   async stop(): Promise<void> {

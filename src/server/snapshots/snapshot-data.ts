@@ -26,6 +26,8 @@ export class SnapshotData {
   encode(state: MembershipState): Uint8Array {
     const before = this.#store.membership();
     const known = new Map(before.members.map((member) => [member.id, member]));
+    for (const id of before.removed)
+      if (!state.removed.includes(id) && isMember(state, id)) this.#store.forgetRemoval(id);
     for (const member of state.members) this.#save(member, known.get(member.id));
     for (const id of state.removed) if (!before.removed.includes(id)) this.#store.removeMember(id);
     if (state.clusterVersion !== undefined && state.clusterVersion !== before.clusterVersion) {
@@ -42,6 +44,10 @@ export class SnapshotData {
     if (before?.name === member.name && equalTexts(before.clientUrls, member.clientUrls)) return;
     if (member.name !== "" || member.clientUrls.length > 0) this.#store.setMemberAttributes(member.id, member);
   }
+}
+
+function isMember({ members }: MembershipState, id: bigint): boolean {
+  return members.some((member) => member.id === id);
 }
 
 function equalTexts(a: readonly string[], b: readonly string[]): boolean {

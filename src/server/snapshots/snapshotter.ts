@@ -52,6 +52,8 @@ export class Snapshotter {
   #index: number;
   #running: Promise<void> | undefined;
   #isRequested = false;
+  /** No other member may be sent the entries up to this index. */
+  #privateUpTo = 0;
   #purging: Promise<void> | undefined;
 
   constructor(dependencies: SnapshotterDependencies, options: MemberOptions, index: number) {
@@ -65,11 +67,18 @@ export class Snapshotter {
     this.#isRequested = true;
   }
 
+  /** Takes a snapshot as soon as this entry is applied, and then keeps no entry up to it for followers. */
+  dropEntriesUpTo(index: number): void {
+    this.#privateUpTo = index;
+  }
+
   /** Starts a snapshot if enough entries were applied since the last one. A failure stops the member. */
   maybeSnapshot(applied: AppliedState, onFailure: (error: unknown) => void): void {
     const snapshotCount = this.#dependencies.snapshotCount();
     const isDue = applied.index - this.#index > snapshotCount;
-    const isRequested = this.#isRequested && applied.index > this.#index;
+    const mustDrop = this.#index < this.#privateUpTo && this.#privateUpTo <= applied.index;
+    const isRequested = mustDrop || (this.#isRequested && applied.index > this.#index);
+    if (mustDrop) this.#isRequested = true; // so that it follows a running one
     if (this.#running !== undefined || !(isDue || isRequested)) return;
     this.#isRequested = false;
     this.#dependencies.log.info("triggering snapshot", {
@@ -99,7 +108,7 @@ export class Snapshotter {
     log.info(this.#dependencies.savedMessage(), { "snapshot-index": index });
     if (!this.#dependencies.mayCompact()) return;
     // Entries that slow followers may still need stay in memory.
-    const compactTo = Math.max(1, index - this.#options.catchUpEntries);
+    const compactTo = Math.max(1, index - this.#options.catchUpEntries, Math.min(index, this.#privateUpTo));
     if (compactTo >= storage.firstIndex()) {
       storage.compact(compactTo);
       log.info("compacted Raft logs", { "compact-index": compactTo });

@@ -4,7 +4,7 @@
  * - a new member: there is no log yet; folders, `db` and a log are created. In a new cluster the initial members become the first log entries; a
  *   member that joins a cluster starts with an empty log, which the leader fills;
  * - a restart: there is a log; the newest snapshot with a record in the log is loaded, and the log is read from there;
- * - a forced restart (`--force-new-cluster`): the same, and then all other members are removed.
+ * - a forced restart (`--force-new-cluster`): the same, and then this member becomes the only one.
  *
  * Invariant: all reasons to reject a directory are checked before anything in it is changed. `db` is opened first, because its lock keeps out a
  * second server; then the snapshot; then the log, the only one that is changed by opening it (a torn end is repaired).
@@ -20,10 +20,11 @@ import {
   memberIdText,
   type Member,
 } from "../../membership/member.js";
+import { lastForcedIndex } from "../../membership/forced-voter.js";
 import { pastLearnerAdditions } from "../../membership/learner-additions.js";
 import { Membership, type MembershipState } from "../../membership/membership.js";
-import { joinPath, parentPath, DiskError, type Disk, type Platform } from "../../platform/index.js";
-import { EMPTY_HARD_STATE, equalHardStates, type Snapshot } from "../../proto/raft.js";
+import { joinPath, parentPath, DiskError, silentLog, type Disk, type Platform } from "../../platform/index.js";
+import { EMPTY_HARD_STATE, equalHardStates, type HardState, type Snapshot } from "../../proto/raft.js";
 import { decodeWalMetadata, encodeWalMetadata, type WalSnapshot } from "../../proto/wal.js";
 import { MemoryStorage, RawNode } from "../../raft/index.js";
 import { SnapshotStore } from "../../snap/index.js";
@@ -31,9 +32,10 @@ import { SERVERS, serverVersionOf, type EtcdVersion } from "../../versions/index
 import { readHistory, type LogHistory } from "../../wal/history.js";
 import { createWal, openWal, walExists, type WalContents, type WalWriter } from "../../wal/index.js";
 import { loadProgress, type Progress } from "../tables/progress.js";
+import { logReceivedSnapshot } from "../log/received-snapshot.js";
 import { MemberError } from "../errors.js";
-import { readDamagedEnd, writeDamagedEnd, type DamagedEnd } from "./damaged-end.js";
-import { forceNewCluster } from "./force-new-cluster.js";
+import { readDamagedEnd, removeMarker, writeDamagedEnd, type DamagedEnd } from "./damaged-end.js";
+import { forceNewCluster, withSimpleConfiguration, type ForcedLog } from "./force-new-cluster.js";
 import { checkNotBootstrapped, findCluster } from "./join.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { checkInitialCluster, checkOptions, type MemberOptions } from "../options.js";
@@ -83,6 +85,10 @@ export interface Booted {
   readonly version: EtcdVersion;
   /** Whether `snapshot` was made from `db`, and is in no file. */
   readonly lacksSnapshotFile: boolean;
+  /** Index of an entry after `snapshot` that forces this member to be a voter (`membership/forced-voter.ts`); 0 without one. */
+  readonly forcedAt: number;
+  /** Until this entry is applied, the other members are those that `--force-new-cluster` has removed; 0 if it has not. */
+  readonly aloneAt: number;
 }
 
 export interface BootHooks {
@@ -215,6 +221,8 @@ async function startMember(
     damagedEnd: undefined,
     version,
     lacksSnapshotFile: false,
+    forcedAt: 0,
+    aloneAt: 0,
   };
 }
 
@@ -286,7 +294,7 @@ async function restartMember(
   const gathered = await gatherStartFacts(platform, layout, history, stored);
   const plan = planStart(gathered.facts);
   const version = versionAtRestart(options.emulate, gathered.facts, plan);
-  checkLearners(options, version, storedLearners(gathered.facts, plan));
+  if (!options.forceNewCluster) checkLearners(options, version, storedLearners(gathered.facts, plan));
   const file = gathered.snapshots.find(({ metadata }) => metadata.index === plan.snapshot?.index);
   const at = plan.snapshot ?? plan.record;
   if (at === undefined) log.info("No snapshot found. Recovering WAL from scratch!");
@@ -319,6 +327,20 @@ async function restartMember(
 
   const from = { index: at?.index ?? 0, term: at?.term ?? 0 };
   let damagedEnd = await readDamagedEnd(disk, layout);
+  const { nodeId, clusterId } = decodeWalMetadata(history.metadata);
+  const isFirstStart = (found: WalContents): boolean => isUnused(at, found) && options.initialClusterState === "new";
+  const isDbAhead = options.forceNewCluster && isAheadOfLog(progress, history);
+  const stateOf = (found: WalContents): StartState => {
+    if (isDbAhead) return stateAheadOfLog(layout, plan, progress, file, found.hardState);
+    if (plan.record !== undefined) return stateFromDatabase(plan.db!.membership!, progress, found);
+    return { snapshot: file, entries: found.entries, hardState: found.hardState };
+  };
+  const membershipOf = (data: SnapshotData, into: Platform["log"]): Membership => {
+    const membership = new Membership({ clusterId, localId: nodeId }, into, options.learnersMax);
+    recoverMembership(membership, data.state(), history, plan, version);
+    return membership;
+  };
+  let forced: ForcedLog | undefined;
   const { writer: wal, contents } = await openWal(platform, layout.walDir, from, {
     segmentBytes,
     zerosFrom,
@@ -326,9 +348,13 @@ async function restartMember(
     onEncoded: hooks.timings.onEncoded,
     onProgress: ({ bytesRead, bytesTotal }) => hooks.onProgress?.({ phase: "log", done: bytesRead, total: bytesTotal }),
     beforeChange: async (found) => {
-      if (isUnused(at, found) && options.initialClusterState === "new") {
+      if (isFirstStart(found)) {
         await checkInitialCluster(options, (urls) => resolvePeerUrls(platform, urls));
         checkMadeFor(options, layout, found);
+      } else if (options.forceNewCluster) {
+        const state = stateOf(found);
+        const copy = membershipOf(new SnapshotData(state.snapshot?.data), silentLog);
+        forced = forceNewCluster(copy, options.initialAdvertisePeerUrls, state, progress.consistentIndex);
       }
       await hooks.openTables(backend);
       if (plan.damagedEnd !== undefined) damagedEnd = await writeDamagedEnd(disk, layout, plan.damagedEnd);
@@ -337,30 +363,29 @@ async function restartMember(
   });
   opened.push(wal);
   await snapshots.clean(); // removes partial files left by a crash
-  const { nodeId, clusterId } = decodeWalMetadata(contents.metadata);
-  const state: StartState =
-    plan.record === undefined
-      ? { snapshot: file, entries: contents.entries, hardState: contents.hardState }
-      : stateFromDatabase(plan.db!.membership!, progress, contents);
-  const { snapshot } = state;
+  const state = forced ?? stateOf(contents);
+  const forcedAt = lastForcedIndex(state.entries, state.hardState.commit);
+  const snapshot = forcedAt > 0 && state.snapshot ? withSimpleConfiguration(state.snapshot) : state.snapshot;
   const snapshotData = new SnapshotData(snapshot?.data);
-  const membership = new Membership({ clusterId, localId: nodeId }, log, options.learnersMax);
-  recoverMembership(membership, snapshotData.state(), history, plan, version);
+  const membership = membershipOf(snapshotData, log);
   membership.recoverDowngrade(backend);
 
-  const forced = options.forceNewCluster ? await forceAlone(wal, nodeId, state, progress, log) : state;
-  log.info(options.forceNewCluster ? "forcing restart member" : "restarting local member", {
+  if (forced !== undefined) {
+    await writeForced({ wal, snapshots, log }, contents.hardState, forced, isDbAhead);
+    if (damagedEnd !== undefined) await removeMarker(disk, layout); // no leader will send what was lost
+  }
+  log.info(forced === undefined ? "restarting local member" : "forcing restart member", {
     "cluster-id": memberIdText(clusterId),
     "local-member-id": memberIdText(nodeId),
-    "commit-index": forced.hardState.commit,
+    "commit-index": state.hardState.commit,
   });
   const storage = new MemoryStorage();
   if (snapshot !== undefined) storage.applySnapshot(snapshot);
-  storage.setHardState(forced.hardState);
-  storage.append(forced.entries);
+  storage.setHardState(state.hardState);
+  storage.append(state.entries);
   const node = makeNode(platform, options, nodeId, storage);
   // A member that joins a cluster starts with an empty log, which the leader fills.
-  if (isUnused(at, contents) && options.initialClusterState === "new") {
+  if (isFirstStart(contents)) {
     // The interrupted first start did not write the first entries. In etcd a member in this state waits for a leader indefinitely.
     bootstrap(node, initialCluster(options).members);
   }
@@ -379,9 +404,11 @@ async function restartMember(
     progress,
     snapshot,
     joined: [],
-    damagedEnd: options.forceNewCluster ? undefined : damagedEnd,
+    damagedEnd: forced === undefined ? damagedEnd : undefined,
     version,
     lacksSnapshotFile: plan.record !== undefined,
+    forcedAt,
+    aloneAt: forced?.hardState.commit ?? forcedAt,
   };
 }
 
@@ -424,24 +451,55 @@ function bootstrap(node: RawNode, members: readonly Member[]): void {
   node.bootstrap(members.map((member) => ({ id: member.id, context: encodeMember(member) })));
 }
 
-async function forceAlone(
-  wal: WalWriter,
-  localId: bigint,
-  { snapshot, entries, hardState }: StartState,
+/** Whether `db` has entries that the log has lost. A follower of etcd applies entries before its log is synced. */
+function isAheadOfLog({ consistentIndex, term }: Progress, { hardState, lastIndex, termAt }: LogHistory): boolean {
+  if (consistentIndex <= hardState.commit) return false;
+  return consistentIndex > lastIndex || (term !== 0 && termAt(consistentIndex) !== term);
+}
+
+/** No leader will send the lost entries to a forced member, so its log continues from `db` as from a leader's snapshot. */
+function stateAheadOfLog(
+  { dbPath }: Layout,
+  { db }: StartPlan,
   progress: Progress,
-  log: Platform["log"],
-): Promise<Pick<WalContents, "entries" | "hardState">> {
-  const { confState } = snapshot?.metadata ?? {};
-  const forced = forceNewCluster(localId, confState, entries, hardState, progress.consistentIndex);
-  if (forced.discarded > 0) {
+  file: Snapshot | undefined,
+  logged: HardState,
+): StartState {
+  const membership = db?.membership;
+  if (membership === undefined || membership.members.every(({ isLearner }) => isLearner)) {
+    throw new MemberError(
+      "LOG_BEHIND_DB",
+      `${dbPath} has entries that the log has lost, and lists no voter: restore it as a snapshot, with --skip-hash-check`,
+    );
+  }
+  const term = Math.max(1, logged.term, progress.term);
+  const hardState = { ...logged, term, vote: term === logged.term ? logged.vote : 0n };
+  const last = { ...progress, term: progress.term || term }; // etcd 3.4 stores no term
+  return stateFromDatabase(membership, last, { entries: [], hardState }, file?.data);
+}
+
+/** @param isSnapshotNew whether the snapshot is not in the log yet */
+async function writeForced(
+  {
+    wal,
+    snapshots,
+    log,
+  }: { readonly wal: WalWriter; readonly snapshots: SnapshotStore; readonly log: Platform["log"] },
+  logged: HardState,
+  { snapshot, hardState, appended, discarded }: ForcedLog,
+  isSnapshotNew: boolean,
+): Promise<void> {
+  if (discarded > 0) {
     log.info("discarding uncommitted WAL entries", {
-      "commit-index-from-wal": hardState.commit,
-      "number-of-discarded-entries": forced.discarded,
+      "commit-index-from-wal": logged.commit,
+      "number-of-discarded-entries": discarded,
     });
   }
-  await wal.save(forced.hardState, forced.appended);
+  if (isSnapshotNew && snapshot !== undefined) {
+    await snapshots.save(snapshot); // the file, before the record that refers to it
+    await logReceivedSnapshot(wal, logged, { metadata: snapshot.metadata, hardState, entries: appended });
+  } else await wal.save(hardState, appended);
   await wal.sync();
-  return { entries: [...forced.entries], hardState: forced.hardState };
 }
 
 /** `db` while boot determines which file to use. */

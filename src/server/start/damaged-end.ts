@@ -77,7 +77,8 @@ export async function writeDamagedEnd(disk: Disk, layout: Layout, damage: Damage
   return both;
 }
 
-async function removeMarker(disk: Disk, layout: Layout): Promise<void> {
+/** @throws DiskError `DISK_NOT_FOUND` if there is none */
+export async function removeMarker(disk: Disk, layout: Layout): Promise<void> {
   const path = markerPath(layout);
   await disk.removeFile(path);
   await disk.syncFolder(parentPath(path));

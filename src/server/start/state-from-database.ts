@@ -11,16 +11,20 @@ export interface StartState extends Pick<WalContents, "entries" | "hardState"> {
   readonly snapshot: Snapshot | undefined;
 }
 
-/** @param log read from a snapshot record at or before the consistent index */
+/**
+ * @param log read from a snapshot record at or before the consistent index
+ * @param older the data of an older snapshot, whose keys of the v2 API are kept
+ */
 export function stateFromDatabase(
   membership: MembershipState,
   { consistentIndex: index, term }: Progress,
   log: Pick<WalContents, "entries" | "hardState">,
+  older?: Uint8Array,
 ): StartState {
   return {
     snapshot: {
       metadata: { index, term, confState: confStateOfMembers(membership.members) },
-      data: new SnapshotData(undefined).encode(membership),
+      data: new SnapshotData(older).encode(membership),
     },
     entries: log.entries.filter((entry) => entry.index > index),
     // An applied entry was committed, even if a crash has lost the record of that.

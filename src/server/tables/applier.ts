@@ -20,6 +20,7 @@ import type { Alarms } from "../../alarm/alarms.js";
 import { encodeConfStateJson } from "../../membership/conf-state-json.js";
 import { decodeAttributes, memberIdText, parseMemberId, type MemberAttributes } from "../../membership/member.js";
 import { NO_DOWNGRADE } from "../../membership/downgrade.js";
+import { removesLastVoter } from "../../membership/forced-voter.js";
 import type { Membership } from "../../membership/membership.js";
 import {
   applyCompaction,
@@ -102,11 +103,19 @@ export interface ApplierEvents {
   onRemoved(): void;
 }
 
+export interface ApplierOptions {
+  readonly quotaBytes: number | undefined;
+  readonly keysPerTurnMax: number;
+  /** Index of the entry that forces this member to be a voter (`membership/forced-voter.ts`), or 0. Before it, no removal stops the member. */
+  readonly forcedAt: number;
+}
+
 export class Applier {
   readonly #dependencies: ApplierDependencies;
   readonly #events: ApplierEvents;
   readonly #quotaBytes: number | undefined;
   readonly #keysPerTurnMax: number;
+  readonly #forcedAt: number;
   #appliedIndex: number;
   #appliedTerm: number;
   /** `db` contains the effects of entries up to this index; `saved <= consistent`. */
@@ -126,12 +135,13 @@ export class Applier {
       readonly confState: ConfState;
       readonly progress: Progress;
     },
-    { quotaBytes, keysPerTurnMax }: { readonly quotaBytes: number | undefined; readonly keysPerTurnMax: number },
+    { quotaBytes, keysPerTurnMax, forcedAt }: ApplierOptions,
   ) {
     this.#dependencies = dependencies;
     this.#events = events;
     this.#quotaBytes = quotaBytes;
     this.#keysPerTurnMax = keysPerTurnMax;
+    this.#forcedAt = forcedAt;
     this.#appliedIndex = start.index;
     this.#appliedTerm = start.term;
     this.#confState = start.confState;
@@ -209,6 +219,12 @@ export class Applier {
       this.#events.onOutcome(requestIdOf(change.id), { kind: "refused", error: refusal });
       return;
     }
+    const isOverridden = entry.index < this.#forcedAt;
+    if (removesLastVoter(this.#confState, change)) {
+      if (!isOverridden) throw noVoterLeft(entry);
+      this.#events.dropConfiguration();
+      return;
+    }
     this.#confState = this.#events.changeConfiguration(change);
     this.#confStateDirty = true;
     const table = fresh ? this.#dependencies.table : undefined;
@@ -216,7 +232,8 @@ export class Applier {
     if (table !== undefined) membership.removeUnknownMembers(table);
     this.#events.onMembershipChanged(change);
     this.#events.onOutcome(requestIdOf(change.id), { kind: "answer", response: membership.members() });
-    if (change.type === ConfChangeType.removeNode && change.nodeId === membership.localId) this.#events.onRemoved();
+    const isOwnRemoval = change.type === ConfChangeType.removeNode && change.nodeId === membership.localId;
+    if (isOwnRemoval && !isOverridden) this.#events.onRemoved();
   }
 
   // ---- requests ---------------------------------------------------------------------------------------------------
@@ -521,6 +538,13 @@ function refusalOrThrow(error: unknown): Outcome {
 
 function isRefusal(code: string): boolean {
   return code.startsWith("SERVER_") || code.startsWith("LEASE_") || code.startsWith("AUTH_") || REFUSALS.includes(code);
+}
+
+function noVoterLeft({ index }: Entry): MemberError {
+  return new MemberError(
+    "NO_VOTER_LEFT",
+    `entry ${index} removes the last voter of the cluster: start this member once with --force-new-cluster, which keeps its data and makes it the only voter`,
+  );
 }
 
 function unknownEntry(entry: Entry, what: string): MemberError {

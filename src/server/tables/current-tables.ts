@@ -232,7 +232,7 @@ export class CurrentTables {
       },
       applierEvents,
       start,
-      { quotaBytes: this.quotaBytes, keysPerTurnMax: options.appliedKeysPerTurnMax },
+      { quotaBytes: this.quotaBytes, keysPerTurnMax: options.appliedKeysPerTurnMax, forcedAt: booted.forcedAt },
     );
     backend.setBeforeCommit((table) => applier.saveProgress(table));
     return applier;

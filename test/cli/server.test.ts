@@ -6,7 +6,7 @@ import { createServer, connect, type AddressInfo } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
 import test from "node:test";
-import { etcd, skipReason, walnut } from "../support/binaries.js";
+import { asReference, etcd, skipReason, walnut } from "../support/binaries.js";
 import { refusalIn, runToEnd, seatFlags, Server, TestServers } from "../support/servers.js";
 import { run, skipWithout, type Output } from "../support/tools.js";
 import { fingerprint } from "../support/tree.js";
@@ -30,14 +30,14 @@ test("the version is etcd's, then Walnut's own", async () => {
   for (const args of [["--version"], ["-version"], ["--name=x", "--version"]]) {
     const { code, stdout } = await command(args);
     assert.equal(code, 0);
-    assert.match(stdout, /^etcd Version: 3\.5\.30\nWalnut Version: \d+\.\d+\.\d+\nNode Version: v\d+\.\d+\.\d+\n$/);
+    assert.match(stdout, /^etcd Version: 3\.6\.14\nWalnut Version: \d+\.\d+\.\d+\nNode Version: v\d+\.\d+\.\d+\n$/);
   }
 });
 
 test("the version's first line is real etcd's", { skip: skipReason() }, async () => {
   const [file] = etcd("newest").command;
   const theirs = await run(file!, ["--version"]);
-  const ours = await command(["--version"]);
+  const ours = await command(["--version"], asReference(walnut()).env);
   assert.equal(ours.stdout.split("\n")[0], theirs.stdout.split("\n")[0]);
 });
 

@@ -1,6 +1,7 @@
 # Tests all features of Debian's python3-etcd3, which uses Google's C++ gRPC, and prints the name of each part that has passed.
 #   python-client.py HOST PORT [part ...]      by default all parts except `users`, which needs a server with authentication
 import io
+import os
 import sys
 import threading
 import time
@@ -150,7 +151,7 @@ def locks():
 def maintenance():
     status = client.status()
     members = list(client.members)
-    assert status.version.startswith("3.5.") and status.leader.id == members[0].id and status.db_size > 0
+    assert status.version.startswith(os.environ["SERVER_VERSION"]) and status.leader.id == members[0].id and status.db_size > 0
     assert [urls for member in members for urls in member.client_urls] == [f"http://{host}:{port}"]
     assert client.hash() > 0
     client.defragment()

@@ -23,7 +23,8 @@ function skipWithoutLibrary(): string | false {
 
 async function runScript(server: Server, parts: readonly string[] = []): Promise<string> {
   const { clientPort } = server.memberConfig;
-  const { code, stdout, stderr } = await run(PYTHON, [SCRIPT, "127.0.0.1", String(clientPort), ...parts]);
+  const env = { SERVER_VERSION: server.binary.family === "etcd" ? "3.5." : "3.6." };
+  const { code, stdout, stderr } = await run(PYTHON, [SCRIPT, "127.0.0.1", String(clientPort), ...parts], { env });
   assert.equal(code, 0, `${server.binary.name} after ${stdout}: ${stderr}`);
   return stdout.trim().split("\n").join(" ");
 }

@@ -73,7 +73,7 @@ test("the package as it is published has every export, its types and its command
   const version = spawnSync(process.execPath, [join(folder, "node_modules/walnut", bin["walnut"]!), "--version"], {
     encoding: "utf8",
   });
-  assert.match(version.stdout, /^etcd Version: 3\.5\.30\n/);
+  assert.match(version.stdout, /^etcd Version: 3\.6\.14\n/);
 
   await t.test("README.md: the program compiles with strict types, and runs", () => {
     writeFileSync(join(folder, "readme.mts"), readmeExample(join(folder, "readme.etcd")));

@@ -22,9 +22,10 @@ export function realEtcd(version: EtcdVersion): EtcdRelease {
 
 /** @param version undefined for that of the cluster */
 export function walnutAs(version: EtcdVersion | undefined): ServerBinary {
+  const { command } = walnut();
   return {
-    ...walnut(),
     name: version === undefined ? "walnut" : `walnut-${version}`,
-    env: { WALNUT_EMULATE: version ?? "" },
+    family: "walnut",
+    command: ["env", `WALNUT_EMULATE=${version ?? ""}`, ...command],
   };
 }

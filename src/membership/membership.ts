@@ -258,6 +258,7 @@ export class Membership {
     if (table !== undefined) {
       table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
       if (isDecidedVersion(version)) alignStorageVersion(table, version);
+      if (this.#downgrade.returnsTo !== undefined && version !== before) this.setDowngrade(NO_DOWNGRADE, table);
     }
     if (before === undefined) {
       this.#log.info("set initial cluster version", { "cluster-version": minorVersion(version) });

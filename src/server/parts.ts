@@ -361,7 +361,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       clusterVersion: () => membership.clusterVersion,
       downgrade: () => membership.downgrade,
       propose: (version) => requests.proposeMembershipUpdate({ kind: "version", version }),
-      cancelDowngrade: () => cluster.cancelDowngrade(),
+      endDowngrade: (returnTo) => cluster.endDowngrade(returnTo),
     },
     options.downgradeCheckMs,
   );

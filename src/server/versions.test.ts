@@ -150,6 +150,43 @@ test("a downgrade of a member without --emulate completes without a restart, and
   await assertRunsAs("3.6", disk);
 });
 
+test("a canceled downgrade returns the cluster to its version: at once, after it has completed, and across a restart", async () => {
+  for (const [waitMs, restarts] of [
+    [0, false],
+    [VERSION_CHECK_MS, false],
+    [VERSION_CHECK_MS, true],
+    [4 * VERSION_CHECK_MS, false],
+  ] as const) {
+    const disk = await directoryOf("3.6");
+    const running = await start(disk, { downgradeCheckMs: 2 * VERSION_CHECK_MS });
+    await timePassesUntil(running, running.member.downgrade({ action: 1, version: "3.5" }));
+    await running.clock.run(waitMs);
+    assert.equal(running.member.clusterVersion(), waitMs === 0 ? "3.6.0" : "3.5.0");
+    await timePassesUntil(running, running.member.downgrade({ action: 2, version: "" }));
+    assert.deepEqual(running.member.status().downgradeInfo, { enabled: false, targetVersion: "" });
+    if (!restarts) {
+      await running.clock.run(VERSION_CHECK_MS);
+      assert.equal(running.member.clusterVersion(), "3.6.0");
+    }
+    await stopMember(running);
+    await assertRunsAs("3.6", disk);
+    // Nothing of the cancellation is left that would raise the version once more.
+    await assertRunsAs("3.5", disk, { emulate: "3.5" });
+    await assertRunsAs("3.5", disk);
+  }
+});
+
+test("a downgrade that is complete cannot be canceled after a restart", async () => {
+  const first = await start(await directoryOf("3.6"));
+  await timePassesUntil(first, first.member.downgrade({ action: 1, version: "3.5" }));
+  await first.clock.run(2 * VERSION_CHECK_MS);
+  await stopMember(first);
+  const running = await start(first.disk);
+  const canceled = timePassesUntil(running, running.member.downgrade({ action: 2, version: "" }));
+  await assert.rejects(canceled, { code: "SERVER_NO_DOWNGRADE" });
+  await stopMember(running);
+});
+
 /** A directory without its `.snap` files, and without the beginning of its log. */
 async function withoutSnapshots(version: EtcdVersion): Promise<SimDisk> {
   const disk = await directoryOf(version, 60);

@@ -18,6 +18,12 @@ export function previousVersion(version: string): string {
   return `${major}.${minor - 1}.0`;
 }
 
+/** The cluster version one minor number above. */
+export function nextVersion(version: string): string {
+  const [major, minor] = numbersOf(version);
+  return `${major}.${minor + 1}.0`;
+}
+
 function numbersOf(version: string): readonly [number, number] {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   return [major, minor];

@@ -11,7 +11,7 @@ import {
   type Member as ClusterMember,
 } from "../../membership/member.js";
 import { MembershipError, type Membership } from "../../membership/membership.js";
-import { minorVersion, previousVersion } from "../../versions/index.js";
+import { minorVersion, nextVersion, previousVersion } from "../../versions/index.js";
 import type { Clock, Log } from "../../platform/index.js";
 import {
   DowngradeRequest_DowngradeAction as DowngradeAction,
@@ -270,7 +270,10 @@ export class ClusterRequests {
     const { rejectsNeedlessCancel, shortensDowngradeVersion } = own.behaviour;
     const version = membership.clusterVersion ?? "";
     if (request.action === DowngradeAction.CANCEL) {
-      if (rejectsNeedlessCancel || (await this.isDowngrading())) await this.cancelDowngrade();
+      const isRunning = await this.isDowngrading();
+      const before = isRunning ? nextVersion(membership.downgrade.targetVersion) : own.beforeDowngrade;
+      if (before !== undefined) await this.endDowngrade(before);
+      else if (rejectsNeedlessCancel) throw new RequestError("SERVER_NO_DOWNGRADE", "no downgrade is in progress");
     } else {
       const targetVersion = await this.#downgradeTarget(request.version);
       if (request.action === DowngradeAction.ENABLE) {
@@ -286,9 +289,9 @@ export class ClusterRequests {
     return this.#d.membership.downgrade.enabled;
   }
 
-  async cancelDowngrade(): Promise<void> {
-    if (!(await this.isDowngrading())) throw new RequestError("SERVER_NO_DOWNGRADE", "no downgrade is in progress");
-    await this.#d.requests.request({ downgradeInfoSet: { enabled: false, ver: "" } });
+  /** @param returnTo the version from before a downgrade that is canceled; none if it is complete */
+  async endDowngrade(returnTo = ""): Promise<void> {
+    await this.#d.requests.request({ downgradeInfoSet: { enabled: false, ver: returnTo } });
   }
 
   /** Validates the target version of a downgrade and returns it. */

@@ -88,7 +88,7 @@ test("a new leader proposes no version before it has applied the entries of earl
       clusterVersion: () => proposed.at(-1),
       downgrade: () => NONE,
       propose: (version) => Promise.resolve(proposed.push(version)),
-      cancelDowngrade: () => Promise.resolve(),
+      endDowngrade: () => Promise.resolve(),
     },
     0,
   );

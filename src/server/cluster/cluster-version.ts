@@ -42,7 +42,8 @@ export interface ClusterVersionDependencies {
   readonly downgrade: () => Downgrade;
   /** Proposes a version such as `3.5.0`; resolves when it is applied. */
   readonly propose: (version: string) => Promise<unknown>;
-  readonly cancelDowngrade: () => Promise<unknown>;
+  /** @param returnTo the version from before a downgrade that is canceled; none if it is complete */
+  readonly endDowngrade: (returnTo?: string) => Promise<unknown>;
 }
 
 export class ClusterVersionMonitor {
@@ -98,7 +99,8 @@ export class ClusterVersionMonitor {
       const decided = decideClusterVersion(await this.#memberVersions());
       if (!this.#isLeader()) return;
       if (current !== this.#d.clusterVersion()) continue;
-      const next = nextClusterVersion(current, decided, this.#d.downgrade(), this.#d.serverVersion());
+      const downgrade = this.#d.downgrade();
+      const next = nextClusterVersion(current, decided, downgrade, this.#d.serverVersion());
       if (next === undefined) return;
       this.#d.log.info(
         current === undefined
@@ -111,6 +113,9 @@ export class ClusterVersionMonitor {
       );
       await this.#d.propose(next);
       this.#d.log.info("cluster version is updated", { "cluster-version": minorVersion(next) });
+      // A cancellation that came just before this entry had no version to undo.
+      const wasCanceled = downgrade.enabled && next === downgrade.targetVersion && !this.#d.downgrade().enabled;
+      if (wasCanceled) await this.#d.endDowngrade(current);
     }
   }
 
@@ -124,7 +129,7 @@ export class ClusterVersionMonitor {
     const downgrade = this.#d.downgrade();
     if (!this.#isLeader() || !isDowngraded(downgrade, this.#d.clusterVersion(), versions)) return;
     this.#d.log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
-    await this.#d.cancelDowngrade();
+    await this.#d.endDowngrade();
   }
 
   #memberVersions(): Promise<(string | undefined)[]> {

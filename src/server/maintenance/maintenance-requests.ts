@@ -103,7 +103,7 @@ export class MaintenanceRequests {
       // Not read from `db`, which is closed while a snapshot from the leader replaces it.
       storageVersion: storageVersionIn(membership.clusterVersion),
       dbSizeQuota: current.quotaBytes ?? options.quotaBytes,
-      downgradeInfo: { ...membership.downgrade },
+      downgradeInfo: { enabled: membership.downgrade.enabled, targetVersion: membership.downgrade.targetVersion },
     };
   }
 

@@ -19,7 +19,7 @@ import type { Leases } from "../../lease/leases.js";
 import type { Alarms } from "../../alarm/alarms.js";
 import { encodeConfStateJson } from "../../membership/conf-state-json.js";
 import { decodeAttributes, memberIdText, parseMemberId, type MemberAttributes } from "../../membership/member.js";
-import { NO_DOWNGRADE } from "../../membership/downgrade.js";
+import { endedDowngrade } from "../../membership/downgrade.js";
 import { removesLastVoter } from "../../membership/forced-voter.js";
 import type { Membership } from "../../membership/membership.js";
 import {
@@ -368,7 +368,11 @@ export class Applier {
       this.#publish(memberID, attributes, table);
     } else if (request.downgradeInfoSet !== undefined) {
       const { enabled, ver } = request.downgradeInfoSet;
-      membership.setDowngrade(enabled ? { enabled, targetVersion: ver } : NO_DOWNGRADE, table);
+      const { downgrade, clusterVersion } = membership;
+      membership.setDowngrade(
+        enabled ? { enabled, targetVersion: ver } : endedDowngrade(downgrade, ver, clusterVersion),
+        table,
+      );
     } else if (request.downgradeVersionTest !== undefined) {
       // Only the tests of etcd write it, and it has no effect.
     } else {

@@ -2,8 +2,9 @@
 #
 #   walnut --config-file walnut.conf.yml
 #
-# Every value here is the default, and settings without one are commented out. The keys are those of etcd's configuration file. With --config-file all other
-# flags and the ETCD_* variables are ignored. Durations are numbers of nanoseconds. `walnut --help` lists all settings.
+# Every value here is the default, and settings without one are commented out. The keys are those of etcd's configuration file. With --config-file etcd's other
+# flags and their ETCD_* variables are ignored. Durations are numbers of nanoseconds; Walnut also accepts a unit, as in 5s.
+# `walnut --help` lists all settings.
 
 # ---- This member ----
 

@@ -1,5 +1,6 @@
 /** The setting `--emulate`, for the server and for the commands. */
 import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../versions/index.js";
+import { cleanEnvironment, type Environment } from "./environment.js";
 import { ArgumentError } from "./server/arguments.js";
 
 /** Not an `ETCD_*` variable, so it can stay in an environment that real etcd and `etcdctl` read, and it also applies with `--config-file`. */
@@ -12,7 +13,7 @@ export const EMULATE_VARIABLE = "WALNUT_EMULATE";
  */
 export function emulatedVersion(
   flag: string | undefined,
-  env: Readonly<Record<string, string | undefined>> = process.env,
+  env: Environment = cleanEnvironment(),
 ): EtcdVersion | undefined {
   const [place, text] = flag ? ["--emulate", flag] : [EMULATE_VARIABLE, env[EMULATE_VARIABLE]];
   if (!text) return undefined;

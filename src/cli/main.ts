@@ -24,6 +24,7 @@ import {
 } from "./commands/argument-order.js";
 import { describeUnknown, resolveCommand } from "./commands/command-names.js";
 import { commandVersion, emulateFlagIn } from "./commands/command-version.js";
+import { cleanEnvironment } from "./environment.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
 import { isOfflineCommand } from "./offline/is-offline-command.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
@@ -41,7 +42,7 @@ async function main(args: readonly string[]): Promise<void> {
   if (first === "help") {
     await help(rest);
   } else if (isPlainVersion(args)) {
-    writeOutput(clientVersions(commandVersion(undefined, process.env)));
+    writeOutput(clientVersions(commandVersion(undefined, cleanEnvironment())));
   } else if (first === "__complete") {
     const { runCompletion } = await import("./commands/index.js");
     runCompletion(rest);
@@ -86,7 +87,7 @@ async function answerWithoutCommand(args: readonly string[]): Promise<void> {
   } else if (flag === undefined || ["--help", "-h", "--"].includes(flag)) {
     await printHelp();
   } else if (flag === "--version") {
-    writeOutput(clientVersions(commandVersion(emulateFlagIn(args), process.env)));
+    writeOutput(clientVersions(commandVersion(emulateFlagIn(args), cleanEnvironment())));
   } else {
     process.stderr.write(
       `Error: unknown flag: ${flag}\nwalnut: a command is missing; \`walnut --help\` lists them. Only \`walnut\` and \`etcd\` start a server\n`,
@@ -121,7 +122,9 @@ async function help(topic: readonly string[]): Promise<void> {
 /** Whether only the version is asked for, without flags that would have to be checked. */
 function isPlainVersion(args: readonly string[]): boolean {
   return (
-    args.length === 1 && args[0] === "version" && !Object.keys(process.env).some((name) => name.startsWith("ETCDCTL_"))
+    args.length === 1 &&
+    args[0] === "version" &&
+    !Object.keys(cleanEnvironment()).some((name) => name.startsWith("ETCDCTL_"))
   );
 }
 

@@ -124,7 +124,7 @@ const REJECTED: readonly Case[] = [
   { flags: ["--name=a"], env: { ETCD_NAME: "a" } },
   { file: "snapshot-count: abc" },
   { file: "snapshot-count: '5'" },
-  { file: "backend-batch-interval: 1s" },
+  { file: "backend-batch-interval: 1 second" },
   { file: "pre-vote: 'yes'" },
   { file: "name: y" },
   { file: "listen-client-urls: [http://127.0.0.1:1]" },

@@ -1,8 +1,9 @@
 /** The commands' environment: streams, variables, signals, timers, processes and DNS. Tests replace it. */
 import { spawn, spawnSync } from "node:child_process";
+import { cleanEnvironment } from "../environment.js";
 import { isHangupIgnored } from "../ignored-signals.js";
 import { writeOutput } from "../output.js";
-import { bytesFromRaw, hasRawBytes, rawEnvironment } from "../raw-text.js";
+import { bytesFromRaw, hasRawBytes } from "../raw-text.js";
 
 /** All input and output of the commands but the client's connections and files. */
 export interface CommandIo {
@@ -46,7 +47,7 @@ export interface ChildFailure {
 /** The environment of this process. */
 export function processIo(): CommandIo {
   return {
-    env: rawEnvironment(),
+    env: cleanEnvironment(),
     stdin: () => process.stdin,
     out: (data) => void writeOutput(printable(data)),
     setEcho: (isShown) => {

@@ -8,6 +8,7 @@ import { hexText } from "../../base/text.js";
 import type { Client } from "../../client/index.js";
 import { findWal } from "../../inspect/index.js";
 import { nodePlatform } from "../../platform/node/index.js";
+import { cleanEnvironment } from "../environment.js";
 import { type ArchiveFlags, parseTime } from "./archive-flags.js";
 import { clientsOf, type Clients } from "./client-flags.js";
 import { ShellCommand } from "./shell-command.js";
@@ -25,7 +26,7 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
   const archive = resolve(flags.to);
   const walFolder = await findWal(platform.disk, resolve(dataDir));
   const clients = await clientsOf(flags);
-  const endpoints = (flags.endpoints ?? process.env["ETCDCTL_ENDPOINTS"] ?? ENDPOINT).split(",");
+  const endpoints = (flags.endpoints ?? cleanEnvironment()["ETCDCTL_ENDPOINTS"] ?? ENDPOINT).split(",");
   const command = flags.archiveCommand === undefined ? undefined : new ShellCommand(flags.archiveCommand, archive);
   let metrics: Server | undefined;
   try {

@@ -199,7 +199,7 @@ test("a value in a configuration file must have the type that etcd expects", () 
   rejects(() => file("grpc-keepalive-min-time: 5.5"), "FLAG_INVALID", 1, /whole number of nanoseconds/);
   rejects(() => file("log-outputs: [5]"), "FLAG_INVALID", 1, /must be a list of strings/);
   rejects(() => file("peer-transport-security: a.pem"), "FLAG_INVALID", 1, /must be a mapping with cert-file, /);
-  rejects(() => file("backend-batch-interval: 1s"), "FLAG_INVALID", 1, /nanoseconds/);
+  rejects(() => file("backend-batch-interval: 1 s"), "FLAG_INVALID", 1, /a duration such as 5s/);
   rejects(() => file("pre-vote: 'yes'"), "FLAG_INVALID", 1, /must be true or false/);
   rejects(() => file("listen-client-urls: [http://127.0.0.1:1]"), "FLAG_INVALID", 1, /must be a string/);
   rejects(() => file("log-outputs: stderr"), "FLAG_INVALID", 1, /must be a list/);

@@ -6,15 +6,18 @@
  *   the file.
  * - `null` leaves a setting unchanged; a value of the wrong type is rejected.
  * - Unknown keys and further documents are ignored; here with a warning.
+ *
+ * Unlike etcd, it also accepts a time with a unit, such as `5s`.
  */
 import { type Document, type DocumentOptions, parseAllDocuments, type ParseOptions, type SchemaOptions } from "yaml";
 import { describeError } from "../../base/errors.js";
 import { ArgumentError, checked, type GivenFlags, type Warning } from "./arguments.js";
 import { meaningOfKey, type KeyMeaning } from "./config-keys.js";
 import { flagDescription, type FlagName } from "./flags.js";
+import { parseDuration } from "./go-values.js";
 
-/** Durations that etcd's file cannot set. Here they are written as on the command line, or in nanoseconds. */
-const AS_ON_COMMAND_LINE: ReadonlySet<FlagName> = new Set(["raft-read-timeout", "raft-write-timeout"]);
+/** The units of the numbers that are times, in milliseconds. */
+const TIME_UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000 };
 
 const CLUSTER_DEFAULT = `${flagDescription("name").default}=${flagDescription("initial-advertise-peer-urls").default}`;
 
@@ -110,7 +113,7 @@ function isMapping(value: unknown): value is Mapping {
 
 /** Checks that a value has the type that etcd expects, and returns it as on the command line. */
 function textOf(name: FlagName, value: unknown, where: string): string {
-  const { kind } = flagDescription(name);
+  const { kind, unit = "" } = flagDescription(name);
   const reject = (what: string): never => {
     const found = name === "discovery-password" ? "of another type" : shown(value);
     throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be ${what}`);
@@ -122,14 +125,21 @@ function textOf(name: FlagName, value: unknown, where: string): string {
     case "boolean":
       return typeof value === "boolean" ? String(value) : reject("true or false, without quotes");
     case "number":
-    case "integer":
-      return integerText(value) ?? reject("a whole number, without quotes");
+    case "integer": {
+      const unitMs = TIME_UNITS[unit];
+      if (unitMs === undefined) return integerText(value) ?? reject("a whole number, without quotes");
+      const count = typeof value === "string" ? (parseDuration(value) ?? Number.NaN) / unitMs : value;
+      return integerText(count) ?? reject(`a whole number of ${unit} without quotes, or a duration such as 5s`);
+    }
     case "duration": {
-      if (typeof value === "string" && AS_ON_COMMAND_LINE.has(name)) return value;
+      if (typeof value === "string" && parseDuration(value) !== undefined) return value;
       const nanoseconds = integerText(value);
-      return nanoseconds === undefined ? reject("a whole number of nanoseconds") : `${nanoseconds}ns`;
+      if (nanoseconds !== undefined) return `${nanoseconds}ns`;
+      return reject("a duration such as 5s, or a whole number of nanoseconds without quotes");
     }
     case "text":
+      if (name === "emulate" && typeof value === "number") return String(value); // to YAML, 3.5 is a number
+      return typeof value === "string" ? value : reject("a string; put it in quotes");
     case "gates":
     case "origins":
     case "urls":

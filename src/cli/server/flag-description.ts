@@ -20,6 +20,8 @@ export interface FlagDescription {
   readonly max?: number;
   /** Why another value than the default has no effect, and what to use instead. Undefined where no user can notice the difference. */
   readonly noEffect?: string;
+  /** Set for a flag that no etcd has. It also applies beside a configuration file, which may be shared with etcd. */
+  readonly isOwn?: true;
   /** Whether etcd 3.5 warns that the flag is removed in 3.6. */
   readonly isDeprecated?: true;
   /** The name that this flag has from etcd 3.6 on. Both names are one setting. */

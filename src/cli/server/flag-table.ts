@@ -10,6 +10,7 @@ const MEMBER = {
   name: { kind: "text", default: "default", help: "Name of this member." },
   "data-dir": { kind: "text", default: "${name}.etcd", help: "Path of the data directory." },
   emulate: {
+    isOwn: true,
     kind: "text",
     default: "",
     help: "Version of etcd to act as: 3.5, 3.6 or 3.7. Without this flag, a new cluster starts as 3.6, and an existing or restored cluster keeps its version. The version can also be set with ETCD_EMULATE or WALNUT_EMULATE.",
@@ -22,7 +23,7 @@ const MEMBER = {
   "config-file": {
     kind: "text",
     default: "",
-    help: "Path of a configuration file in etcd's YAML format. If set, all other flags and ETCD_* variables are ignored.",
+    help: "Path of a configuration file in etcd's YAML format. If set, the other flags of etcd and their ETCD_* variables are ignored. Flags that only Walnut has, such as --emulate, apply unless the file sets them.",
   },
   "listen-peer-urls": {
     kind: "urls",
@@ -252,6 +253,7 @@ const DISCOVERY = {
     help: "Path of the CA certificates that the discovery service is verified against. If empty, the system's CA certificates are used.",
   },
   "discovery-server-name": {
+    isOwn: true,
     kind: "text",
     default: "",
     help: "Name that the certificate of the discovery service must be valid for; the host of the endpoint if empty. In etcd, this can be set only in the configuration file.",
@@ -285,6 +287,7 @@ const SECURITY = {
   "client-key-file": { kind: "text", default: "", help: "Path of the private key of --client-cert-file." },
   "client-crl-file": { kind: "text", default: "", help: "Path of the revocation list for client certificates." },
   "client-cert-allowed-cn": {
+    isOwn: true,
     kind: "list",
     default: "",
     help: "Common names allowed in client certificates; any if empty. In etcd, this can be set only in the configuration file.",
@@ -439,6 +442,7 @@ const MONITORING = {
     help: "Additional URLs to listen on for /metrics and the health endpoints.",
   },
   "lease-revoke-rate": {
+    isOwn: true,
     kind: "number",
     default: "0",
     unit: "leases per second",

@@ -173,7 +173,7 @@ const ADDED_IN_3_6 = {
   gates: ["feature-gates"],
 };
 
-const OF_WALNUT = ["emulate", "lease-revoke-rate", "client-cert-allowed-cn", "discovery-server-name"];
+const OF_WALNUT = (Object.keys(SERVER_FLAGS) as FlagName[]).filter((name) => flagDescription(name).isOwn === true);
 
 const ETCD_FLAGS = [...Object.entries(FLAGS_OF_3_5), ...Object.entries(ADDED_IN_3_6)];
 

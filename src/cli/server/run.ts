@@ -1,5 +1,4 @@
 /** Runs a server in this process, until a signal or a failure ends it. */
-import { readFileSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import type { Walnut } from "../../embed/index.js";
 import { SERVERS } from "../../versions/index.js";
@@ -11,44 +10,18 @@ import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
 import { rawEnvironment } from "../raw-text.js";
 import { BootProgressBar } from "./boot-progress-bar.js";
-import { ArgumentError, parseEnvironment, type CommandLine, type GivenFlags, type Warning } from "./arguments.js";
-import { decodeConfigText } from "./config-text.js";
+import { ArgumentError, type CommandLine } from "./arguments.js";
 import { withDiscoveredCluster } from "./discovery/discovered-cluster.js";
 import { EXIT_BUG, exitCodeOfFailure, exitCodeOfFailedStart, wasRemoved } from "./exit-codes.js";
+import { gatherFlags } from "./gather-flags.js";
+import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
-import { warningsOfSettings, warningsOfVersion } from "./ignored-settings.js";
+import { warningsOfVersion } from "./ignored-settings.js";
 
 const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 /** In a container. The kernel drops the signals for which such a process has no handler, so they do not end it. */
 const IS_FIRST_PROCESS = process.pid === 1;
-
-/** Collects the flags from the command line and the environment, or all of them from a configuration file. */
-export async function gatherFlags(
-  commandLine: GivenFlags,
-  environment: Readonly<Record<string, string | undefined>>,
-): Promise<{ readonly given: GivenFlags; readonly warnings: readonly Warning[] }> {
-  const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
-  if (path === undefined) {
-    const { given: variables, warnings } = parseEnvironment(environment, commandLine);
-    const given = new Map([...variables, ...commandLine]);
-    return { given, warnings: [...warnings, ...warningsOfSettings(given, "flags")] };
-  }
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(path);
-  } catch (cause) {
-    const detail = `--config-file=${path} cannot be read: ${describeError(cause)}`;
-    throw new ArgumentError("CONFIG_FILE_INVALID", detail, { cause });
-  }
-  const { parseConfigFile } = await import("./config-file.js"); // loading the YAML parser takes a tenth of a start
-  const { given, warnings: unread } = parseConfigFile(decodeConfigText(bytes, path), path);
-  const warnings = [...unread, ...warningsOfSettings(given, "file")];
-  const ignored = [...commandLine.keys()].filter((name) => name !== "config-file").map((name) => `--${name}`);
-  if (ignored.length === 0) return { given, warnings };
-  const message = "flags are ignored because there is a configuration file";
-  return { given, warnings: [...warnings, { message, fields: { path, flags: ignored.join(",") } }] };
-}
 
 /** Starts a member and returns when it serves clients. The process runs until a signal or a failure ends it. */
 export async function runServer(commandLine: CommandLine): Promise<void> {
@@ -81,12 +54,15 @@ async function endAfterRemoval(starting: Promise<Walnut>, reporter: Reporter, re
 }
 
 async function startServer(commandLine: CommandLine, reporter: Reporter): Promise<void> {
-  const { given, warnings } = await gatherFlags(commandLine.given, rawEnvironment());
-  const settings = settingsOf(given);
+  const environment = rawEnvironment();
+  const { given, warnings } = await gatherFlags(commandLine.given, environment);
+  const meant = settingsOf(given);
+  const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
+  const settings = { ...meant, member: { ...meant.member, ...directories } };
   const log = openLog(settings.log);
   reporter.useLog(log, settings.log.outputs);
   logWarningsOfNode(log);
-  for (const { message, fields } of warnings) log.warn(message, fields);
+  for (const { message, fields } of [...warnings, ...misnamed]) log.warn(message, fields);
   const { emulate } = settings.member;
   log.info("starting an etcd server", {
     // Without the setting the cluster decides, and the member logs its version when it has read the data directory.

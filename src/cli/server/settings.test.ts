@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { defaultOptions } from "../../server/options.js";
 import { ArgumentError, parseArguments } from "./arguments.js";
-import { gatherFlags } from "./run.js";
+import { gatherFlags } from "./gather-flags.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 
 const settings = (...args: string[]): ServerSettings => settingsOf(parseArguments(args).given);
@@ -422,7 +422,7 @@ test("an unknown word is rejected with the accepted ones", () => {
   for (const level of ["panic", "fatal", "dpanic"]) assert.equal(settings(`--log-level=${level}`).log.level, "error");
 });
 
-test("with a configuration file flags and environment are ignored, with a warning for the flags", async () => {
+test("with a configuration file flags and environment are ignored, with a warning", async () => {
   const folder = mkdtempSync(join(tmpdir(), "walnut-settings-"));
   try {
     const path = join(folder, "etcd.yml");
@@ -434,6 +434,10 @@ test("with a configuration file flags and environment are ignored, with a warnin
       {
         message: "flags are ignored because there is a configuration file",
         fields: { path, flags: "--name,--max-wals" },
+      },
+      {
+        message: "variables are ignored because there is a configuration file",
+        fields: { path, variables: "ETCD_NAME" },
       },
     ]);
     const fromVariable = await gatherFlags(new Map(), { ETCD_CONFIG_FILE: path });

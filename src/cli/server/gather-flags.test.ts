@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { cleanEnvironment, type Environment } from "../environment.js";
+import { parseArguments } from "./arguments.js";
+import { parseConfigFile } from "./config-file.js";
+import { meaningOfKey } from "./config-keys.js";
+import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
+import { gatherFlags } from "./gather-flags.js";
+import { directoriesInUse } from "./misnamed-directories.js";
+import { settingsOf } from "./settings.js";
+
+/** Makes a new folder with these files the working directory. */
+function workIn(t: TestContext, files: Readonly<Record<string, string>>): string {
+  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "walnut-flags-"))];
+  t.after(() => {
+    process.chdir(before);
+    rmSync(folder, { recursive: true });
+  });
+  process.chdir(folder);
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+  }
+  return process.cwd();
+}
+
+async function gathered(args: readonly string[], environment: Environment = {}): Promise<Record<string, unknown>> {
+  const { given, warnings } = await gatherFlags(parseArguments(args).given, environment);
+  return {
+    ...Object.fromEntries(given),
+    ...(warnings.length === 0 ? {} : { warned: warnings.map(({ fields }) => fields) }),
+  };
+}
+
+test("Walnut's own flags and their variables apply beside a configuration file, unless it sets them", async (t) => {
+  workIn(t, { empty: "", versioned: "emulate: 3.7\n" });
+  const own = { emulate: "3.5", "lease-revoke-rate": "7", "client-cert-allowed-cn": "a", "discovery-server-name": "b" };
+  const flags = Object.entries(own).map(([name, value]) => `--${name}=${value}`);
+  assert.deepEqual(await gathered(["--config-file=empty", ...flags]), own);
+  assert.deepEqual(await gathered([], { ETCD_CONFIG_FILE: "empty", ETCD_EMULATE: "3.5" }), { emulate: "3.5" });
+  assert.deepEqual(await gathered(["--config-file=versioned", "--emulate=3.5"]), {
+    emulate: "3.7",
+    warned: [{ path: "versioned", flags: "--emulate" }],
+  });
+});
+
+test("every time in a configuration file may have a unit", () => {
+  const valueOf = (key: string, text: string): string[] => [...parseConfigFile(`${key}: ${text}`, "f").given.values()];
+  const keys = (Object.keys(SERVER_FLAGS) as FlagName[]).filter((name) => meaningOfKey(name).kind === "flag");
+  const durations = keys.filter((name) => flagDescription(name).kind === "duration");
+  assert.ok(durations.includes("grpc-keepalive-interval"));
+  for (const key of durations) {
+    assert.deepEqual([valueOf(key, "1m30s"), valueOf(key, "5000")], [["1m30s"], ["5000ns"]], key);
+  }
+  assert.deepEqual(valueOf("discovery-config", "{ client: { dial-timeout: 5s } }"), ["5s"]);
+  assert.deepEqual([valueOf("election-timeout", "1.5s"), valueOf("election-timeout", "1500")], [["1500"], ["1500"]]);
+  assert.deepEqual(valueOf("auth-token-ttl", "5m"), ["300"]);
+  assert.throws(
+    () => valueOf("auth-token-ttl", "1500ms"),
+    /auth-token-ttl in f is "1500ms": it must be a whole number of s/,
+  );
+});
+
+test("carriage returns and byte order marks are removed from variables and from the server's flags", async () => {
+  const environment = { "\ufeffETCD_NAME": "m1\r", ETCD_INITIAL_CLUSTER: "m1\r=http://h\r:1\r", ETCD_MAX_WALS: "3\r" };
+  assert.deepEqual(await gathered(["--data-dir", "d\r"], environment), {
+    name: "m1",
+    "initial-cluster": "m1=http://h:1",
+    "max-wals": "3",
+    "data-dir": "d",
+  });
+  assert.deepEqual(cleanEnvironment({ ETCDCTL_USER: "u\r", "\ufeffWALNUT_EMULATE": "3.5\r", OTHER: "x\r" }), {
+    ETCDCTL_USER: "u",
+    WALNUT_EMULATE: "3.5",
+    OTHER: "x\r",
+  });
+});
+
+test("a member keeps the directory that a carriage return or a byte order mark has selected before", async (t) => {
+  const folders = ["old\r", "m1\r.etcd", "default.etcd", "both", "both\r", "clean"];
+  const files = [
+    ...folders.map((dir) => `${dir}/member/snap/db`),
+    "\r/0.wal",
+    "log/0.wal",
+    "default.etcd/member/wal/0.wal",
+  ];
+  const folder = workIn(t, Object.fromEntries(files.map((path) => [path, ""])));
+  const used = async (environment: Environment, ...args: string[]): Promise<unknown[]> => {
+    const { given, asWritten } = parseArguments(args);
+    const { member } = settingsOf((await gatherFlags(given, environment)).given);
+    const { dataDir, walDir, warnings } = directoriesInUse(member, asWritten, environment);
+    return [dataDir.slice(folder.length + 1), walDir?.slice(folder.length + 1), warnings.length];
+  };
+  assert.deepEqual(await used({ ETCD_DATA_DIR: "new\r" }), ["new", undefined, 0]);
+  assert.deepEqual(await used({ ETCD_DATA_DIR: "clean\r", ETCD_WAL_DIR: "log" }), ["clean", "log", 0]);
+  assert.deepEqual(await used({ ETCD_DATA_DIR: "old\r" }), ["old\r", undefined, 1]);
+  assert.deepEqual(await used({}, "--data-dir=old\r"), ["old\r", undefined, 1]);
+  assert.deepEqual(await used({ ETCD_NAME: "m1\r" }), ["m1\r.etcd", undefined, 1]);
+  assert.deepEqual(await used({ ETCD_DATA_DIR: "old\r", ETCD_WAL_DIR: "\r" }), ["old\r", "\r", 2]);
+  assert.deepEqual(await used({ "\ufeffETCD_DATA_DIR": "new" }), ["default.etcd", undefined, 1]);
+  assert.deepEqual(await used({ "\ufeffETCD_WAL_DIR": "new" }), ["default.etcd", undefined, 1]);
+  await assert.rejects(used({ ETCD_DATA_DIR: "both\r" }), /both ".*both" and ".*both\\r" have a member's data/);
+});

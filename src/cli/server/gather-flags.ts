@@ -1,0 +1,71 @@
+/** Collects the server's flags from the command line and the environment, or from a configuration file. */
+import { readFileSync } from "node:fs";
+import { describeError } from "../../base/errors.js";
+import { cleanEnvironment, type Environment } from "../environment.js";
+import { ArgumentError, parseEnvironment, type GivenFlags, type Warning } from "./arguments.js";
+import { decodeConfigText } from "./config-text.js";
+import { flagDescription, SERVER_FLAGS, variableOf, type FlagName } from "./flags.js";
+import { warningsOfSettings } from "./ignored-settings.js";
+
+interface Gathered {
+  readonly given: GivenFlags;
+  readonly warnings: readonly Warning[];
+}
+
+/** @throws ArgumentError */
+export async function gatherFlags(commandLine: GivenFlags, asWritten: Environment): Promise<Gathered> {
+  const environment = cleanEnvironment(asWritten);
+  const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
+  const { given, warnings } =
+    path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
+  return { given, warnings: [...warnings, ...warningsOfSettings(given, path === undefined ? "flags" : "file")] };
+}
+
+function fromFlags(commandLine: GivenFlags, environment: Environment): Gathered {
+  const { given, warnings } = parseEnvironment(environment, commandLine);
+  return { given: new Map([...given, ...commandLine]), warnings };
+}
+
+/** As in etcd, the file replaces flags and variables, except here those that etcd does not have. */
+async function fromFile(path: string, commandLine: GivenFlags, environment: Environment): Promise<Gathered> {
+  const { parseConfigFile } = await import("./config-file.js"); // loading the YAML parser takes a tenth of a start
+  const file = parseConfigFile(decodeConfigText(read(path), path), path);
+  const applies = (name: FlagName): boolean => flagDescription(name).isOwn === true && !file.given.has(name);
+  const variables = (Object.keys(SERVER_FLAGS) as FlagName[]).flatMap((name) => {
+    const value = environment[variableOf(name)];
+    return value ? [[name, value] as const] : [];
+  });
+  const own = fromFlags(
+    new Map([...commandLine].filter(([name]) => applies(name))),
+    Object.fromEntries(variables.filter(([name]) => applies(name)).map(([name, value]) => [variableOf(name), value])),
+  );
+  const ignored = (settings: Iterable<readonly [FlagName, string]>): FlagName[] =>
+    [...settings]
+      .filter(([name, value]) => name !== "config-file" && !applies(name) && file.given.get(name) !== value)
+      .map(([name]) => name);
+  // Without the values, which may be secrets.
+  const warn = (what: "flags" | "variables", names: readonly string[]): Warning[] => {
+    const message = `${what} are ignored because there is a configuration file`;
+    return names.length === 0 ? [] : [{ message, fields: { path, [what]: names.join(",") } }];
+  };
+  return {
+    given: new Map([...file.given, ...own.given]),
+    warnings: [
+      ...file.warnings,
+      ...warn(
+        "flags",
+        ignored(commandLine).map((name) => `--${name}`),
+      ),
+      ...warn("variables", ignored(variables).map(variableOf)),
+    ],
+  };
+}
+
+function read(path: string): Uint8Array {
+  try {
+    return readFileSync(path);
+  } catch (cause) {
+    const detail = `--config-file=${path} cannot be read: ${describeError(cause)}`;
+    throw new ArgumentError("CONFIG_FILE_INVALID", detail, { cause });
+  }
+}

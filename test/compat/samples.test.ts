@@ -77,9 +77,7 @@ for (const [file, version, expected] of SNAPSHOTS) {
     await serveAs(version, testServers, kept, expected);
 
     const converted = await testServers.memberConfig("sample");
-    const second = await runInProcess({
-      args: ["snapshot", "restore", snapshot, "--emulate=3.5", ...restoreFlags(converted)],
-    });
+    const second = await runInProcess({ args: ["snapshot", "restore", snapshot, ...restoreFlags(converted)] });
     assert.equal(second.code, 0, second.stderr);
     await serveInTurn(t, testServers, converted, expected);
   });

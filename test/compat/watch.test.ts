@@ -6,7 +6,7 @@
  */
 import assert from "node:assert/strict";
 import test, { before, type TestContext } from "node:test";
-import { etcd, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
+import { asReference, etcd, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
 import type { EtcdClient } from "../support/client.js";
 import { describeMessage, type Message } from "../support/messages.js";
 import { TestServers } from "../support/servers.js";
@@ -426,7 +426,7 @@ test("progress notifications are sent at the interval of the flag", { skip }, as
 test("watchers receive the same for random writes and watch requests", { skip }, async (t: TestContext) => {
   const seed = chooseSeed(process.env["WALNUT_SEED"]);
   const requests = Number(process.env["WALNUT_REQUESTS"] ?? 1_000);
-  const result = await compareFreshWatches({ seed, requests }, etcd("newest"), underTest());
+  const result = await compareFreshWatches({ seed, requests }, etcd("newest"), asReference(underTest()));
   t.diagnostic(describeComparison(result));
   assert.ok(result.events > requests / 10, "watchers have received events");
   assert.ok(result.rejected > 0, "some requests were invalid");

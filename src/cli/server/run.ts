@@ -4,7 +4,6 @@ import type { Walnut } from "../../embed/index.js";
 import { SERVERS } from "../../versions/index.js";
 import type { Log } from "../../platform/log.js";
 import { nodeLog } from "../../platform/node/log.js";
-import { lowerRuntimeThreads } from "../../platform/node/runtime-threads.js";
 import { notifyServiceManager } from "../../platform/node/service-manager.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
@@ -79,7 +78,6 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   process.on("uncaughtException", (error) => end("uncaught exception", error));
   process.on("unhandledRejection", (reason) => end("unhandled rejection", reason));
 
-  lowerRuntimeThreads();
   // Loaded after the flags are checked, so that an invalid one is reported at once.
   const { Walnut } = await import("../../embed/index.js");
   const bar = new BootProgressBar(reporter.textStream("stderr"));

@@ -3,8 +3,8 @@
  *
  * Linux wakes such a thread on the processor of the thread that woke it. A compilation takes 2 to 4 ms, and the event loop waits for it
  * after a disk write of 0.1 ms, even while another processor is idle: with one put in flight, one in a hundred took 2 to 4 ms. With a lower
- * priority they are preempted immediately (docs/performance.md, "The first seconds"). The thread pool keeps its priority, because puts
- * wait for its writes.
+ * priority they are preempted immediately. But on a busy host they then hardly run, and the event loop waits for them in each garbage
+ * collection. So the `walnut` command does not do this.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
@@ -16,9 +16,9 @@ const NICENESS_MAX = 19;
 const FIRST_THREADS = 5;
 
 /**
- * Lowers the priority of V8's threads in this process. For a process that is only a server. Has no effect where the system does not
- * support or allow it.
+ * Lowers the priority of V8's threads in this process. Has no effect where the system does not support or allow it.
  *
+ * @deprecated On a host that has other work, it makes garbage collections several times as long.
  * @returns the number of threads with a lower priority
  */
 export function lowerRuntimeThreads(): number {

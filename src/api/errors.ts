@@ -103,6 +103,7 @@ export const CLIENT_ERRORS = {
   SERVER_NO_LEADER: error(unavailable, "no leader"),
   SERVER_NOT_LEADER: error(failedPrecondition, "not leader"),
   // An error of etcd's lessor, which gets neither a status nor etcd's prefix.
+  SERVER_DISK_STALLED: { status: unavailable, text: "walnut: the disk is stalled" },
   SERVER_NOT_PRIMARY: { status: unknown, text: "not a primary lessor" },
   SERVER_STOPPED: error(unavailable, "server stopped"),
   SERVER_UNHEALTHY: error(unavailable, "unhealthy cluster"),

@@ -1,6 +1,5 @@
 /** The HTTP endpoints of etcd's client port: /version, /health, /livez, /readyz, /metrics. */
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
+import { constants, gzipSync } from "node:zlib";
 import type { HttpAnswer, HttpHandler, HttpRequest } from "../grpc/index.js";
 import { plainAnswer } from "../grpc/index.js";
 import { AlarmType, alarmTypeToJSON } from "../proto/generated/etcdserverpb/maintenance.js";
@@ -61,14 +60,13 @@ function version(member: MemberService): HttpAnswer {
   return { status: 200, headers: { "content-type": "application/json" }, body };
 }
 
-const compress = (bytes: string): Promise<Buffer> => promisify(gzip)(bytes);
-
 async function metrics({ exposition, member }: HttpDependencies, request: HttpRequest): Promise<HttpAnswer> {
   const { contentType, text } = await exposition(member.serverVersion());
   const headers = { "content-type": contentType };
   if (!acceptsGzip(request)) return { status: 200, headers, body: text };
-  // In libuv's thread pool: a page has 100 KB, compressed 10 KB.
-  return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: await compress(text) };
+  // Not in the thread pool, which a disk that hangs may fill just when the metrics are needed. A page has 100 KB, and takes under a millisecond.
+  const body = gzipSync(text, { level: constants.Z_BEST_SPEED });
+  return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body };
 }
 
 const acceptsGzip = (request: HttpRequest): boolean =>

@@ -128,6 +128,7 @@ export class BoltDatabase implements TransactionHost {
   /** Leaves of the last durable commit. They stay in the cache, as nodes, until the next commit is durable. */
   #newestLeaves: readonly Node[] = [];
   #writing: Promise<void> | undefined;
+  #completedWrites = 0;
   #failed: BoltError | undefined;
   #closing: Promise<void> | undefined;
   /** Called when a commit became durable or all commits failed. */
@@ -166,6 +167,11 @@ export class BoltDatabase implements TransactionHost {
   /** Size of the freed pages that a readable state still uses. */
   get pendingBytes(): number {
     return this.#freeList.pendingPages * this.pageSize;
+  }
+
+  /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write or a sync is completed. */
+  get pendingWrite(): number | undefined {
+    return this.#writing === undefined ? undefined : this.#completedWrites;
   }
 
   /** The error of a failed write or sync, after which nothing more is written. */
@@ -298,7 +304,9 @@ export class BoltDatabase implements TransactionHost {
         await this.#grow(commit.state.meta.highWater);
         await this.#writePages(commit);
         if (this.#settings.sync) await this.#file.datasync();
+        this.#completedWrites++;
         await this.#writeMeta(commit.state.meta);
+        this.#completedWrites++;
         this.#durable = commit.state;
         for (const node of commit.nodes) this.pages.unpin(node.id);
         for (const node of this.#newestLeaves) this.pages.dropWritten(node.id, node);
@@ -356,6 +364,7 @@ export class BoltDatabase implements TransactionHost {
           run.failed = true;
           throw error;
         });
+        this.#completedWrites++;
         if (buffer.length === WRITE_BYTES_MAX) this.#buffers.push(buffer);
       }
     };

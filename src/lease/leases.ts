@@ -17,6 +17,7 @@ import type { Store, WriteTxn } from "../mvcc/store.js";
 import type { LeaseCheckpoint } from "../proto/generated/etcdserverpb/lease.js";
 import { Lease } from "../proto/generated/leasepb/lease.js";
 import { Attachments } from "./attachments.js";
+import { LeaseClock } from "./lease-clock.js";
 import { LeaseExpiry } from "./lease-expiry.js";
 import { listLeases } from "./lease-list.js";
 import { leaseKey, LeaseRows } from "./lease-rows.js";
@@ -51,6 +52,8 @@ export interface LeaseTimes {
 }
 
 export class Leases implements LeaseAttacher {
+  /** The time in which leases expire. */
+  readonly clock: LeaseClock;
   readonly #table: BucketTable;
   readonly #options: LeasesOptions;
   readonly #rows = new LeaseRows();
@@ -61,6 +64,7 @@ export class Leases implements LeaseAttacher {
   constructor(table: BucketTable, options: LeasesOptions) {
     this.#table = table;
     this.#options = options;
+    this.clock = new LeaseClock(options.now);
   }
 
   /** Adds a lease from its stored form. */
@@ -133,7 +137,7 @@ export class Leases implements LeaseAttacher {
     const granted = Math.max(ttlSeconds, this.#options.minimumSeconds);
     const row = this.#rows.add(id, granted, 0);
     this.#store(row);
-    this.#expiry.granted(row, this.#options.now());
+    this.#expiry.granted(row, this.clock.now());
     return granted;
   }
 
@@ -183,11 +187,11 @@ export class Leases implements LeaseAttacher {
 
   /** From now on leases expire on this member. Call `promoteSlice` afterwards until it returns false. */
   promote(extendMs: number): void {
-    this.#expiry.promote(this.#options.now(), extendMs);
+    this.#expiry.promote(this.clock.now(), extendMs);
   }
 
   promoteSlice(): boolean {
-    return this.#expiry.promoteSlice(this.#options.now());
+    return this.#expiry.promoteSlice(this.clock.now());
   }
 
   demote(): void {
@@ -198,7 +202,7 @@ export class Leases implements LeaseAttacher {
   timeToLive(id: bigint): LeaseTimes | undefined {
     const row = this.#rows.find(id);
     if (row === NONE) return undefined;
-    return { ttlSeconds: this.#rows.ttlOf(row), leftMs: this.#expiry.leftMs(row, this.#options.now()) };
+    return { ttlSeconds: this.#rows.ttlOf(row), leftMs: this.#expiry.leftMs(row, this.clock.now()) };
   }
 
   /** Whether a checkpoint has reduced the remaining time, so that a renewal has to reset it through the log. */
@@ -209,12 +213,12 @@ export class Leases implements LeaseAttacher {
 
   /** Gives a lease its full TTL again. Only on the primary, for an existing lease that has not expired. */
   renew(id: bigint): void {
-    this.#expiry.renew(this.#rows.find(id), this.#options.now());
+    this.#expiry.renew(this.#rows.find(id), this.clock.now());
   }
 
   /** Expired leases, at most `leasesMax`; further ones are returned by the next call, and these again after a while. */
   expired(leasesMax: number): bigint[] {
-    return this.#expiry.expired(this.#options.now(), leasesMax).map((row) => this.#rows.idOf(row));
+    return this.#expiry.expired(this.clock.now(), leasesMax).map((row) => this.#rows.idOf(row));
   }
 
   /**
@@ -229,7 +233,7 @@ export class Leases implements LeaseAttacher {
     overSeconds: number,
   ): { readonly checkpoints: LeaseCheckpoint[]; readonly next: number | undefined } {
     const rows = this.#rows;
-    const now = this.#options.now();
+    const now = this.clock.now();
     const end = Math.min(rows.end, from + rowsMax);
     const checkpoints: LeaseCheckpoint[] = [];
     for (let row = from; row < end; row++) {
@@ -245,7 +249,7 @@ export class Leases implements LeaseAttacher {
 
   /** All leases by ascending expiry, as in etcd. @param pause lets other work run; there may be a million leases */
   list(pause: () => Promise<void>): Promise<BigInt64Array> {
-    return listLeases(this.#rows, this.#expiry, this.#options.now(), pause);
+    return listLeases(this.#rows, this.#expiry, this.clock.now(), pause);
   }
 
   /** Checks the invariants of this module; for tests. */

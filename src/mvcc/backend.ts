@@ -95,6 +95,8 @@ export interface BackendSnapshot {
 
 /** Fill of pages of the bucket `key`, whose keys are only appended: etcd's value for sequential puts. */
 const SEQUENTIAL_FILL = 0.9;
+/** Stands for the writes with which a defragmentation ends: all commits wait for them. */
+const LAST_STEP_OF_DEFRAGMENTATION = -1;
 const UNHASHED_META_KEYS: readonly string[] = ["consistent_index", "term", "storageVersion"];
 
 export class Backend implements BucketWriter {
@@ -180,6 +182,11 @@ export class Backend implements BucketWriter {
   /** Writes since the last commit began. */
   get pendingWrites(): number {
     return this.#pendingWrites;
+  }
+
+  /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */
+  get diskWrite(): number | undefined {
+    return this.#held === undefined ? this.#database.pendingWrite : LAST_STEP_OF_DEFRAGMENTATION;
   }
 
   /** Number of durable commits since the start. */

@@ -18,6 +18,8 @@ export interface BoltEngine {
 export interface BoltDatabase {
   readonly sizeBytes: number;
   readonly freeBytes: number;
+  /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */
+  readonly pendingWrite?: number | undefined;
   beginWrite(): BoltWrite;
   /** Sees the last transaction passed to `commit`; with `durable`, the last one whose commit is durable. */
   beginRead(options?: { readonly durable?: boolean }): BoltRead;

@@ -6,7 +6,7 @@
  * committed. After a failure (a failed sync, a violated invariant) nothing more is acknowledged, written or synced: pending requests
  * are rejected, and `onFailure` is called once. Then the process should exit; the next start recovers from the disk.
  */
-import { type Credentials, SimpleTokens } from "../auth/index.js";
+import type { Credentials } from "../auth/index.js";
 import { CodedError, describeError, invariant } from "../base/errors.js";
 import { PURGE_INTERVAL_MS } from "../base/limits.js";
 import { memberIdText, type Member as ClusterMember } from "../membership/member.js";
@@ -49,6 +49,7 @@ import type { ConfState } from "../proto/raft.js";
 import type { RaftRole } from "../raft/index.js";
 import type { Access } from "./access/access.js";
 import type { LoggedAuthCalls } from "./access/auth-calls.js";
+import { withoutPasswords } from "./access/without-passwords.js";
 import { AutoCompactor } from "./keys/auto-compaction.js";
 import { boot, type BootHooks, type Booted, type BootProgress } from "./start/boot.js";
 import {
@@ -264,11 +265,12 @@ export class Member extends FormerNames implements MemberService {
   }
 
   #tick(): void {
-    const { lifecycle, ticks, proposals, confirmations, loop } = this.#parts;
+    const { lifecycle, ticks, stall, leaseKeeper, proposals, confirmations, loop } = this.#parts;
     if (!lifecycle.isRunning) return;
     ticks.onTick();
+    leaseKeeper.onTick(stall.isStalled);
     proposals.onTick();
-    confirmations.onTick();
+    confirmations.onTick(stall.isStalled);
     this.#context.credentials.tokens.onTick();
     loop.schedule();
     if (!ticks.mustStop()) return;
@@ -589,11 +591,4 @@ export class Member extends FormerNames implements MemberService {
       if (result.status === "rejected" && !hasFailed) throw result.reason;
     }
   }
-}
-
-/** etcd's simple tokens, for a member without a password hasher. It can still serve users that have no password. */
-function withoutPasswords({ clock, random }: Platform): Credentials {
-  const refuse = (): Promise<never> =>
-    Promise.reject(new RequestError("SERVER_NOT_SUPPORTED", "this member was started without a password hasher"));
-  return { hasher: { hash: refuse, matches: refuse }, tokens: new SimpleTokens(clock, random) };
 }

@@ -125,9 +125,11 @@ export interface MemberOptions {
   readonly leaseCheckpointPersist: boolean;
   /** Maximum number of expired leases revoked per second; 0 disables the limit. etcd's limit is 1,000. */
   readonly leaseRevocationsPerSecond: number;
+  /** Whether the time of leases stops while the leader's disk is stalled or its process does not run (docs/leases.md). */
+  readonly leasesPauseInStalls: boolean;
   /**
-   * Whether a log write may block the event loop when every pending request waits for that write. For a process that runs only a member;
-   * a program that embeds one has other work (docs/decisions/durable-writes.md).
+   * Whether a log write may block the event loop when every pending request waits for that write. That is a little faster, but a disk that hangs
+   * then stops the whole process, including its health checks and the renewal of leases (docs/decisions/durable-writes.md).
    */
   readonly syncOnLoop: boolean;
 }
@@ -182,6 +184,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     leaseCheckpointMs: LEASE_CHECKPOINT_MS,
     leaseCheckpointPersist: false,
     leaseRevocationsPerSecond: 0,
+    leasesPauseInStalls: true,
     syncOnLoop: false,
   };
 }

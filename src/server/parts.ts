@@ -27,6 +27,7 @@ import { Abstention } from "./start/damaged-end.js";
 import { KeyReads } from "./keys/key-reads.js";
 import { KeyWrites } from "./keys/key-writes.js";
 import { Leadership } from "./cluster/leadership.js";
+import { MISSED_TICKS_MAX } from "./cluster/stale-leader-detector.js";
 import { LeaseKeeper } from "./leases/lease-keeper.js";
 import { LeaseRequests } from "./leases/lease-requests.js";
 import { Lifecycle } from "./lifecycle.js";
@@ -48,6 +49,8 @@ import { SlowRequests } from "./keys/slow-requests.js";
 import { SnapshotExchange } from "./snapshots/snapshot-exchange.js";
 import { SnapshotInstaller } from "./snapshots/snapshot-installer.js";
 import { Snapshotter } from "./snapshots/snapshotter.js";
+import { DiskStall } from "./stalls/disk-stall.js";
+import { Handover } from "./stalls/handover.js";
 import type { Tables } from "./tables/tables.js";
 import { Ticks } from "./cluster/ticks.js";
 import { timeoutError } from "./log/timeout-error.js";
@@ -79,6 +82,7 @@ export interface MemberParts {
   readonly current: CurrentTables;
   readonly leadership: Leadership;
   readonly abstention: Abstention;
+  readonly stall: DiskStall;
   readonly ticks: Ticks;
   readonly links: PeerLinks;
   readonly messages: PeerMessages;
@@ -136,7 +140,9 @@ export function connectParts(d: PartsDependencies): MemberParts {
     booted.damagedEnd,
   );
   const isFormerCluster = (): boolean => current.appliedIndex < booted.aloneAt;
-  const links = new PeerLinks({ local, transport, clock, membership, abstention, isFormerCluster });
+  const stall = new DiskStall({ clock, log, options });
+  const handover = new Handover({ log, options, node, leadership, stall });
+  const links = new PeerLinks({ local, transport, clock, membership, abstention, stall, isFormerCluster });
 
   // ---- the tables, and the effects of entries on them --------------------------------------------------------------
 
@@ -200,6 +206,9 @@ export function connectParts(d: PartsDependencies): MemberParts {
     leadership,
     abstention,
     links,
+    wal,
+    stall,
+    handover,
   });
 
   // ---- proposals and reads -----------------------------------------------------------------------------------------
@@ -258,6 +267,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     current,
     access,
     reads: confirmations,
+    stall,
     slow,
     times,
     requests,
@@ -273,6 +283,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     own,
     lifecycle,
     leadership,
+    stall,
     current,
     requests,
   });
@@ -308,6 +319,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     lifecycle,
     leadership,
     links,
+    handover,
     reads,
     requests,
     proposals,
@@ -342,6 +354,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     },
     {
       extendMs: options.electionMs,
+      pauseAfterMs: options.leasesPauseInStalls ? MISSED_TICKS_MAX * options.heartbeatMs : undefined,
       revocationsPerSecond: options.leaseRevocationsPerSecond,
       checkpoints: options.leaseCheckpoint,
       checkpointMs: options.leaseCheckpointMs,
@@ -400,6 +413,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
       scanRowsMax: options.watchWalkRowsMax ?? options.watchScanRowsMax,
     },
     leaderLoss: leadership.loss,
+    stall,
     mayWatch: ({ key, end }, context) =>
       access.mustRead(
         context,
@@ -529,6 +543,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     leadership,
     abstention,
     links,
+    handover,
     exchange,
     access,
     leases,
@@ -544,6 +559,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     current,
     leadership,
     abstention,
+    stall,
     ticks,
     links,
     messages,

@@ -32,7 +32,12 @@ export function withTestDefaults({ emulate, ...options }: StartEtcdOptions): Omi
   return {
     ...options,
     auth: { bcryptCost: BCRYPT_COST, ...options.auth },
-    member: { segmentBytes: SEGMENT_BYTES, ...options.member, emulate: emulate ?? options.member?.emulate },
+    member: {
+      segmentBytes: SEGMENT_BYTES,
+      leasesPauseInStalls: false, // to a member, `advance` looks like a pause of its process
+      ...options.member,
+      emulate: emulate ?? options.member?.emulate,
+    },
   };
 }
 

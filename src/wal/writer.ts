@@ -154,6 +154,11 @@ export class WalWriter {
     return this.#writtenBytes;
   }
 
+  /** Undefined if nothing waits for the disk; otherwise a number that changes whenever a write is completed. */
+  get pendingWrite(): number | undefined {
+    return this.#running === undefined ? undefined : this.#writtenBytes;
+  }
+
   /** The failure that poisoned this log, if there was one. */
   get failed(): Error | undefined {
     return this.#failed;

@@ -25,7 +25,7 @@ function rejects(args: readonly string[], sentence: RegExp): void {
 
 test("the defaults are etcd's, and the log may block the event loop", () => {
   const { member, listenClientUrls, listenPeerUrls, clientTls, clientLimits, peerTls, peerTimeouts, log } = settings();
-  assert.deepEqual(member, { ...defaultOptions(resolve("default.etcd")), syncOnLoop: true });
+  assert.deepEqual(member, defaultOptions(resolve("default.etcd")));
   assert.deepEqual(listenClientUrls, ["http://localhost:2379"]);
   assert.deepEqual(listenPeerUrls, ["http://localhost:2380"]);
   assert.equal(peerTls, undefined);
@@ -124,7 +124,6 @@ test("each flag sets its option", () => {
     initialElectionTickAdvance: false,
     initialCorruptCheck: true,
     corruptCheckMs: 7_200_000,
-    syncOnLoop: true,
   });
 });
 

@@ -132,7 +132,6 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       downgradeCheckMs: Math.max(0, duration("downgrade-check-time")),
       slowApplyMs: duration("warning-apply-duration"),
       watchProgressMs: positive(duration("watch-progress-notify-interval")) ?? defaults.watchProgressMs,
-      syncOnLoop: true, // this process is the member and nothing else
     },
     listenClientUrls: urls("listen-client-urls", "listen"),
     listenClientHttpUrls: urls("listen-client-http-urls", "listen"),

@@ -10,6 +10,12 @@ export type Role = (typeof ROLES)[number];
  */
 const HEAP_GROWTH = "--heap-growing-percent=300";
 
+/**
+ * Node's default of 4 is too few for a disk that hangs: a commit of `db` alone makes 4 writes at a time, and the log, which may be on another disk,
+ * name lookups and password hashes would wait behind them. Node reads the variable when the pool is first used.
+ */
+const POOL_THREADS = "12";
+
 /** The role that these arguments most likely ask for. */
 export function roleOf([first = "-"]: readonly string[]): Role {
   return first.startsWith("-") ? "server" : "commands";
@@ -17,5 +23,7 @@ export function roleOf([first = "-"]: readonly string[]): Role {
 
 /** Call before any code is loaded: compiled code is valid only for the flags that it was made with. */
 export function setFlagsOf(role: Role): void {
-  if (role === "server") setFlagsFromString(HEAP_GROWTH);
+  if (role !== "server") return;
+  setFlagsFromString(HEAP_GROWTH);
+  process.env["UV_THREADPOOL_SIZE"] ??= POOL_THREADS;
 }

@@ -43,6 +43,7 @@ import {
   type ClusterView,
 } from "./reconfiguration.js";
 import type { RequestIds } from "../log/request-ids.js";
+import type { Handover } from "../stalls/handover.js";
 
 export interface ClusterRequestsDependencies {
   readonly local: LocalIdentity;
@@ -57,6 +58,7 @@ export interface ClusterRequestsDependencies {
   readonly lifecycle: Lifecycle;
   readonly leadership: Leadership;
   readonly links: PeerLinks;
+  readonly handover: Handover;
   readonly reads: KeyReads;
   readonly requests: LoggedRequests;
   readonly proposals: Proposals;
@@ -227,7 +229,9 @@ export class ClusterRequests {
     try {
       // The others may be stopping, too: whoever has disconnected will not take over.
       for (let attempts = this.#d.membership.members().length; attempts > 0; attempts--) {
-        const target = longestConnected(this.view());
+        const view = this.view();
+        const sound = view.members.filter(({ id }) => !this.#d.handover.hasStalled(id));
+        const target = longestConnected({ ...view, members: sound }) ?? longestConnected(view);
         if (target === undefined) return;
         if (await this.#transferLeader(target, () => this.#d.links.activeSince(target) !== undefined)) return;
       }

@@ -17,6 +17,17 @@ export interface LeaderLossDependencies {
   readonly hasLeader: () => boolean;
 }
 
+/** Ends streams in slices: an election must not wait for thousands of them. */
+export function endStreams(ends: readonly ((error: RequestError) => void)[], error: RequestError, clock: Clock): void {
+  function* steps(): Steps<void> {
+    for (const end of ends) {
+      end(error);
+      yield;
+    }
+  }
+  void runInSlices(steps(), clock);
+}
+
 export class LeaderLoss {
   readonly #d: LeaderLossDependencies;
   readonly #waiting = new Callbacks<(error: RequestError) => void>();
@@ -49,14 +60,7 @@ export class LeaderLoss {
     const lost = this.#waiting.takeAll();
     this.#maybeStopTimer();
     const error = new RequestError("SERVER_NO_LEADER", "no leader was known for three election timeouts");
-    void runInSlices(this.#endAll(lost, error), this.#d.clock); // an election must not wait for thousands of streams
-  }
-
-  *#endAll(lost: readonly ((error: RequestError) => void)[], error: RequestError): Steps<void> {
-    for (const end of lost) {
-      end(error);
-      yield;
-    }
+    endStreams(lost, error, this.#d.clock);
   }
 
   #maybeStopTimer(): void {

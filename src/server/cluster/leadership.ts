@@ -1,8 +1,10 @@
 /** The leader as far as this member knows, and whether it can rely on its own leadership. */
+import { Interruptions } from "../../base/interruptions.js";
 import type { Clock } from "../../platform/clock.js";
 import { NONE } from "../../raft/index.js";
 import { StaleLeaderDetector } from "./stale-leader-detector.js";
 import { LeaderLoss } from "./leader-loss.js";
+import { RequestError } from "../errors.js";
 import type { Metrics } from "../metrics.js";
 import type { MemberOptions } from "../options.js";
 
@@ -18,6 +20,7 @@ export class Leadership {
   readonly #staleLeader: StaleLeaderDetector;
   /** Ends streams that need a leader when there has been none for too long. */
   readonly loss: LeaderLoss;
+  readonly #waits = new Interruptions();
   #leader = NONE;
   #since = Number.NEGATIVE_INFINITY;
 
@@ -55,10 +58,18 @@ export class Leadership {
     return this.isLeader && !this.#staleLeader.mayBeStale(this.#d.clock.now());
   }
 
+  /** Settles like `work`, but rejects with `SERVER_NOT_PRIMARY` as soon as the leader is another one, or none. */
+  unlessChanged<Result>(work: Promise<Result>): Promise<Result> {
+    return this.#waits.race(work);
+  }
+
   /** @returns whether there is a new leader */
   onLeader(leader: bigint): boolean {
     const isNew = leader !== this.#leader && leader !== NONE;
     const { clock, metrics } = this.#d;
+    if (leader !== this.#leader) {
+      this.#waits.interrupt(() => new RequestError("SERVER_NOT_PRIMARY", "the leader has changed"));
+    }
     this.#leader = leader;
     metrics.set("etcd_server_has_leader", this.hasLeader ? 1 : 0);
     metrics.set("etcd_server_is_leader", this.isLeader ? 1 : 0);

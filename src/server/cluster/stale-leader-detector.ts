@@ -7,7 +7,7 @@
  */
 
 /** Number of ticks that may be missed (etcd's value). */
-const MISSED_TICKS_MAX = 3;
+export const MISSED_TICKS_MAX = 3;
 
 export class StaleLeaderDetector {
   readonly #quietMsMax: number;

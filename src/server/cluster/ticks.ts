@@ -10,6 +10,9 @@ import type { Leadership } from "./leadership.js";
 import type { Metrics } from "../metrics.js";
 import type { MemberOptions } from "../options.js";
 import type { PeerLinks } from "../peers/peer-links.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
+import type { Handover } from "../stalls/handover.js";
+import type { WalWriter } from "../../wal/index.js";
 
 /** Ticks for which a removed member keeps running, so that it can replicate its removal to the others (etcd's value). */
 const TICKS_AFTER_REMOVAL = 10;
@@ -31,6 +34,9 @@ export interface TicksDependencies {
   readonly leadership: Leadership;
   readonly abstention: Abstention;
   readonly links: PeerLinks;
+  readonly wal: Pick<WalWriter, "pendingWrite">;
+  readonly stall: DiskStall;
+  readonly handover: Handover;
 }
 
 export class Ticks {
@@ -62,6 +68,7 @@ export class Ticks {
     this.#updateAbstention();
     if (abstention.isClockRunning) node.tick();
     this.#maybeAdvance();
+    this.#watchDisk();
   }
 
   /** This member was removed. It runs for a few more ticks, in which it replicates the removal if it is the leader. */
@@ -88,6 +95,13 @@ export class Ticks {
     this.#updateAbstention();
     node.campaign();
     return true;
+  }
+
+  #watchDisk(): void {
+    const { wal, current, stall, handover } = this.#d;
+    const dbWrite = current.tables.backend.diskWrite;
+    stall.onTick({ logWrite: wal.pendingWrite, dbWrite, isOnlyVoter: this.isOnlyVoter });
+    handover.onTick();
   }
 
   /** Checks whether this member, whose log had a damaged end, may vote again. */

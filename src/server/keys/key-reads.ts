@@ -27,6 +27,7 @@ import type { LinearizableReads } from "./linearizable-reads.js";
 import type { RequestTimes } from "./request-times.js";
 import { SampledTimer } from "../sampled-timer.js";
 import type { SlowRequests } from "./slow-requests.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
 import type { Tables } from "../tables/tables.js";
 
 const ALL_KEYS = { key: "\0", end: "" };
@@ -37,6 +38,7 @@ export interface KeyReadsDependencies {
   readonly current: CurrentTables;
   readonly access: Access;
   readonly reads: LinearizableReads;
+  readonly stall: DiskStall;
   readonly slow: SlowRequests;
   readonly times: RequestTimes;
   readonly requests: LoggedRequests;
@@ -59,10 +61,10 @@ export class KeyReads {
   }
 
   async probe(read: "linearizable" | "serializable"): Promise<void> {
-    const { lifecycle, reads, current, times } = this.#d;
+    const { lifecycle, reads, stall, current, times } = this.#d;
     await times.whileReading("Range", async () => {
       lifecycle.assertRunning();
-      if (read === "linearizable") await reads.wait();
+      if (read === "linearizable") await stall.unlessStalled(() => reads.wait());
       await current.read(({ store }) => times.whileRanging(() => void store.range(ALL_KEYS, { limit: 1 })));
     });
   }

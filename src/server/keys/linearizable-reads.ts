@@ -160,7 +160,12 @@ export class LinearizableReads {
   }
 
   onLeaderChanged(): void {
-    this.#rejectCurrent(new RequestError("SERVER_LEADER_CHANGED", "the leader changed before the read was confirmed"));
+    const current = this.#current;
+    if (current === undefined || current.index !== undefined) return;
+    this.#reject(
+      current,
+      new RequestError("SERVER_LEADER_CHANGED", "the leader changed before the read was confirmed"),
+    );
   }
 
   /** The leader has committed an entry of its own term, and only now can answer read index requests. */
@@ -169,21 +174,26 @@ export class LinearizableReads {
     if (current !== undefined && current.index === undefined) this.#request(current);
   }
 
-  /** Repeats an unanswered request, or rejects reads whose timeout has passed. */
-  onTick(): void {
+  /**
+   * Repeats an unanswered request, or rejects reads whose timeout has passed.
+   *
+   * @param isStalled whether the disk is stalled. Otherwise confirmed reads have no timeout, because the member is catching up
+   */
+  onTick(isStalled = false): void {
     const current = this.#current;
     if (current === undefined) return;
     const now = this.#dependencies.now();
-    if (now >= current.deadline) {
-      this.#rejectCurrent(new RequestError("SERVER_TIMEOUT", `no read index within ${this.#timeoutMs} ms`));
-    } else if (current.index === undefined && now >= current.retryAt) {
+    if (current.index !== undefined) {
+      if (!isStalled || now < current.deadline) return;
+      this.#reject(current, new RequestError("SERVER_TIMEOUT", `entry ${current.index} waits for a stalled disk`));
+    } else if (now >= current.deadline) {
+      this.#reject(current, new RequestError("SERVER_TIMEOUT", `no read index within ${this.#timeoutMs} ms`));
+    } else if (now >= current.retryAt) {
       this.#request(current);
     }
   }
 
-  #rejectCurrent(error: RequestError): void {
-    const current = this.#current;
-    if (current === undefined || current.index !== undefined) return;
+  #reject(current: Confirmation, error: RequestError): void {
     this.#current = undefined;
     this.#dependencies.onFailed();
     for (const read of current.waiting) read.reject(error);

@@ -49,7 +49,14 @@ class Fixture {
           for (const { ID, remainingTTL } of checkpoints) this.leases.checkpoint(ID, remainingTTL);
         },
       },
-      { extendMs: 1_000, revocationsPerSecond: 0, checkpoints: false, checkpointMs: LEASE_CHECKPOINT_MS, ...options },
+      {
+        extendMs: 1_000,
+        pauseAfterMs: undefined,
+        revocationsPerSecond: 0,
+        checkpoints: false,
+        checkpointMs: LEASE_CHECKPOINT_MS,
+        ...options,
+      },
     );
   }
 

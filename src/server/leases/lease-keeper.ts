@@ -5,6 +5,8 @@
  * Invariants:
  * - a lease ends only by its revocation in the log, which only the leader proposes. A majority must first confirm its leadership, because the
  *   lease may have been renewed on another leader while this process was suspended;
+ * - a lease does not expire because of this member: not while a renewal that arrived in time waits here, and its time stops while the disk is
+ *   stalled or the process does not run;
  * - an expired lease is not renewed: the request waits until the lease is revoked or another member is the leader (as in etcd);
  * - at most `REVOCATIONS_IN_FLIGHT_MAX` revocations are in flight, so that a million leases expiring at once do not block other requests.
  */
@@ -39,6 +41,8 @@ export interface LeaseKeeperDependencies {
 export interface LeaseKeeperOptions {
   /** Extra time for each lease when this member becomes the leader. */
   readonly extendMs: number;
+  /** Time after a tick at which the time of leases stops, unless there is another tick; undefined if it never stops. */
+  readonly pauseAfterMs: number | undefined;
   /** Maximum number of leases revoked per second; 0 disables the limit. */
   readonly revocationsPerSecond: number;
   /** Whether the remaining TTL of long leases is replicated. */
@@ -60,6 +64,8 @@ export class LeaseKeeper {
   /** A check for expired leases is running. */
   #isChecking = false;
   readonly #waiting = new Map<bigint, Receiver<number>[]>();
+  /** Leases with renewals that cannot be answered yet, and the number of these. */
+  readonly #held = new Map<bigint, number>();
   #checkpointAt = 0;
   /** Start time of the last successful confirmation of leadership. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
@@ -85,6 +91,37 @@ export class LeaseKeeper {
     this.#checkpointAt = this.#d.clock.now() + this.#options.checkpointMs;
     this.#timer = this.#d.clock.every(CHECK_INTERVAL_MS, () => void this.#checkExpired());
     void this.#promote(leases);
+  }
+
+  onTick(isStalled: boolean): void {
+    const { pauseAfterMs } = this.#options;
+    if (pauseAfterMs !== undefined) this.#d.leases().clock.runFor(isStalled ? 0 : pauseAfterMs);
+    for (const id of this.#held.keys()) this.#extend(id);
+  }
+
+  /** Keeps a lease from expiring until `work` has ended, unless it has expired already. */
+  async whileHolding<Result>(id: bigint, work: () => Promise<Result>): Promise<Result> {
+    this.#extend(id);
+    this.#held.set(id, (this.#held.get(id) ?? 0) + 1);
+    try {
+      return await work();
+    } finally {
+      const others = this.#held.get(id)! - 1;
+      if (others === 0) this.#held.delete(id);
+      else this.#held.set(id, others);
+    }
+  }
+
+  #extend(id: bigint): void {
+    const leases = this.#d.leases();
+    if (leases.isPrimary && (leases.timeToLive(id)?.leftMs ?? 0) > 0) leases.renew(id);
+  }
+
+  /** Whether `renewWithCallback` answers before it returns. */
+  renewsAtOnce(id: bigint): boolean {
+    const leases = this.#d.leases();
+    const hasExpired = (leases.timeToLive(id)?.leftMs ?? Infinity) <= 0;
+    return this.#isPrimary && !hasExpired && !(this.#options.checkpoints && leases.isReducedByCheckpoint(id));
   }
 
   /** Called by the applier. */

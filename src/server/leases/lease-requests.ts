@@ -2,7 +2,7 @@
 import { CodedError } from "../../base/errors.js";
 import { memberIdText } from "../../membership/member.js";
 import type { Membership } from "../../membership/membership.js";
-import type { Clock } from "../../platform/clock.js";
+import type { Clock, Timer } from "../../platform/clock.js";
 import { runInSlices } from "../../platform/slices.js";
 import type {
   LeaseGrantRequest,
@@ -87,7 +87,8 @@ export class LeaseRequests {
   leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
     const { lifecycle, current, keeper } = this.#d;
     lifecycle.assertRunning();
-    if (this.#canAnswerFromMemory() && !current.tables.auth.isEnabled) keeper().renewWithCallback(id, receiver);
+    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && keeper().renewsAtOnce(id);
+    if (isQuick) keeper().renewWithCallback(id, receiver);
     else settleReceiver(receiver, this.#keepAlive(id, context));
   }
 
@@ -124,9 +125,15 @@ export class LeaseRequests {
 
   // ---- as leader ----------------------------------------------------------------------------------------------------
 
-  async renewAsLeader(id: bigint): Promise<number> {
-    if (!this.#canAnswerFromMemory()) await this.confirmLeadership();
-    return new Promise((resolve, reject) => this.#d.keeper().renewWithCallback(id, { resolve, reject }));
+  /** A renewal counts from its arrival: the answer may have to wait for a slow disk. */
+  renewAsLeader(id: bigint): Promise<number> {
+    const { keeper, leadership } = this.#d;
+    return keeper().whileHolding(id, async () => {
+      if (!this.#canAnswerFromMemory()) await this.confirmLeadership();
+      return leadership.unlessChanged(
+        new Promise<number>((resolve, reject) => keeper().renewWithCallback(id, { resolve, reject })),
+      );
+    });
   }
 
   async timeToLiveAsLeader({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
@@ -151,14 +158,18 @@ export class LeaseRequests {
     return leadership.isCertain && current.appliedIndex >= node.basicStatus().commit;
   }
 
+  /** Rejects as soon as this member is not the leader: with a stalled disk it may never apply what the read waits for. */
   async confirmLeadership(): Promise<void> {
     const { reads, leadership } = this.#d;
-    await reads.linearizable();
+    if (leadership.isLeader) await leadership.unlessChanged(reads.linearizable());
     if (!leadership.isLeader) throw new RequestError("SERVER_NOT_PRIMARY", "this member is not the leader");
     leadership.onConfirmed();
   }
 
-  /** Runs a call on the leader, which may be this member. Retries while the leader changes. */
+  /**
+   * Runs a call on the leader, which may be this member. When the leader changes, the call is repeated on the new one at once: the old one may
+   * hang for longer than the lease lasts.
+   */
   async #callLeader<Answer>(
     own: () => Promise<Answer>,
     call: (transport: PeerTransport, urls: readonly string[]) => Promise<Answer | undefined>,
@@ -171,7 +182,9 @@ export class LeaseRequests {
       try {
         if (leadership.isLeader) return await own();
         const answer =
-          leader === undefined || transport === undefined ? undefined : await call(transport, leader.peerUrls);
+          leader === undefined || transport === undefined
+            ? undefined
+            : await leadership.unlessChanged(call(transport, leader.peerUrls));
         if (answer !== undefined) return answer;
       } catch (error) {
         if (!isRetryable(error)) throw error;
@@ -185,8 +198,16 @@ export class LeaseRequests {
             )
           : new RequestError("SERVER_NO_LEADER", "there is no leader to answer requests for the lease");
       }
-      await new Promise<void>((resolve) => void clock.after(pauseMs, resolve, "process"));
+      await this.#pause(pauseMs);
     }
+  }
+
+  /** Waits for this time, or until the leader changes. */
+  async #pause(ms: number): Promise<void> {
+    const { clock, leadership } = this.#d;
+    let timer: Timer | undefined;
+    const passed = new Promise<void>((resolve) => (timer = clock.after(ms, resolve, "process")));
+    await leadership.unlessChanged(passed).catch(() => timer?.cancel());
   }
 }
 

@@ -27,6 +27,7 @@ import type { Metrics } from "../metrics.js";
 import type { MemberOptions } from "../options.js";
 import type { LocalIdentity } from "../../membership/peer-transport.js";
 import { untilEnd } from "../snapshots/snapshot-exchange.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
 
 export interface MaintenanceRequestsDependencies {
   readonly local: LocalIdentity;
@@ -38,6 +39,7 @@ export interface MaintenanceRequestsDependencies {
   readonly own: OwnVersion;
   readonly lifecycle: Lifecycle;
   readonly leadership: Leadership;
+  readonly stall: DiskStall;
   readonly current: CurrentTables;
   readonly requests: LoggedRequests;
 }
@@ -89,6 +91,7 @@ export class MaintenanceRequests {
     const end = ANSWERS[this.#d.own.version].alarmEndsWithSpace ? " " : "";
     const errors = alarms.list().map((alarm) => describeAlarm(alarm) + end);
     if (!leadership.hasLeader) errors.unshift("etcdserver: no leader");
+    if (this.#d.stall.isStalled) errors.push("walnut: the disk is stalled");
     return {
       header: requests.header(),
       version: this.#d.own.behaviour.release,

@@ -2,8 +2,10 @@
 import type { Member as ClusterMember } from "../../membership/member.js";
 import type { Membership } from "../../membership/membership.js";
 import type { Clock } from "../../platform/clock.js";
-import type { ConfChange, Message } from "../../proto/raft.js";
+import { type ConfChange, type Message, MessageType } from "../../proto/raft.js";
 import { CatchUpThrottle } from "./catch-up-throttle.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
+import { withDiskWait } from "../stalls/handover.js";
 import type { Abstention } from "../start/damaged-end.js";
 import type { LocalIdentity, PeerTransport, PeerReceiver, Peers } from "../../membership/peer-transport.js";
 
@@ -25,6 +27,7 @@ export interface PeerLinksDependencies {
   readonly abstention: Abstention;
   /** Whether the members are still those from before `--force-new-cluster`. They could report this one as removed. */
   readonly isFormerCluster: () => boolean;
+  readonly stall: Pick<DiskStall, "recentWaitMs">;
 }
 
 export class PeerLinks {
@@ -57,7 +60,12 @@ export class PeerLinks {
   }
 
   send(messages: readonly Message[]): void {
-    this.catchUp.send(messages);
+    const waitMs = this.#d.stall.recentWaitMs;
+    this.catchUp.send(
+      waitMs === 0
+        ? messages
+        : messages.map((each) => (each.type === MessageType.heartbeatResponse ? withDiskWait(each, waitMs) : each)),
+    );
   }
 
   /** Time since which a member is connected, on the monotonic clock; undefined if it is not. */

@@ -2,7 +2,7 @@
 import { memberIdText } from "../../membership/member.js";
 import type { Membership } from "../../membership/membership.js";
 import type { Log } from "../../platform/log.js";
-import type { Message } from "../../proto/raft.js";
+import { type Message, MessageType } from "../../proto/raft.js";
 import { RaftError, type RawNode } from "../../raft/index.js";
 import type { Access } from "../access/access.js";
 import type { ClusterRequests } from "../cluster/cluster-requests.js";
@@ -17,6 +17,7 @@ import type { PeerLinks } from "./peer-links.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { PeerReceiver, PeerVersions } from "../../membership/peer-transport.js";
 import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
+import type { Handover } from "../stalls/handover.js";
 
 export interface PeerMessagesDependencies {
   readonly dataDir: string;
@@ -28,6 +29,7 @@ export interface PeerMessagesDependencies {
   readonly leadership: Leadership;
   readonly abstention: Abstention;
   readonly links: PeerLinks;
+  readonly handover: Handover;
   readonly exchange: SnapshotExchange;
   readonly access: Access;
   readonly leases: LeaseRequests;
@@ -46,13 +48,16 @@ export class PeerMessages implements PeerReceiver {
   }
 
   receive(message: Message): void {
-    const { membership, log, abstention, leadership, node } = this.#d;
+    const { membership, log, abstention, leadership, handover, node } = this.#d;
     if (membership.isRemoved(message.from)) {
       log.warn("rejected Raft message from removed member", { "removed-member-id": memberIdText(message.from) });
       return;
     }
     if (!abstention.mayReceive(message)) return;
     if (message.from === leadership.leader) abstention.onLeaderMessage();
+    if (message.type === MessageType.heartbeatResponse && membership.member(message.from) !== undefined) {
+      handover.onHeartbeatResponse(message);
+    }
     const why = invalidProposalReason(message);
     if (why !== undefined) {
       log.warn("dropped an invalid proposal from another member", {

@@ -76,6 +76,7 @@ async function fixture(
     random: new SimRandom(1),
     progressMs: 60_000,
     leaderLoss: new LeaderLoss({ clock, electionMs: 1000, hasLeader: () => state.hasLeader }),
+    stall: { onFallenBehind: () => () => undefined },
     mayWatch: () => undefined,
     onFailure: (error) => failures.push(error),
     ...options,

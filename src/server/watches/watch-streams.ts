@@ -30,6 +30,7 @@ import type { CallContext } from "../contract.js";
 import { RequestError } from "../errors.js";
 import type { Metrics } from "../metrics.js";
 import type { LeaderLoss } from "../cluster/leader-loss.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
 import type {
   WatchCreation,
   WatchNotice,
@@ -60,6 +61,7 @@ export interface WatchStreamsDependencies {
   readonly limits?: WatchLimits;
   /** Ends the streams that require a leader. */
   readonly leaderLoss: Pick<LeaderLoss, "onLost">;
+  readonly stall: Pick<DiskStall, "onFallenBehind">;
   /** Throws or rejects with a coded error if the caller may not read the keys. */
   readonly mayWatch: (span: KeySpan, context: CallContext) => void | Promise<void>;
   /** The history could not be read, so the member must stop. */
@@ -125,7 +127,11 @@ export class WatchStreams {
       return stream;
     }
     this.#streams.add(stream);
-    if (options.requiresLeader) stream.removeLossCallback = this.#d.leaderLoss.onLost((error) => stream.end(error));
+    if (options.requiresLeader) {
+      const end = (error: unknown): void => stream.end(error);
+      const removals = [this.#d.leaderLoss.onLost(end), this.#d.stall.onFallenBehind(end)];
+      stream.removeLossCallback = () => removals.forEach((remove) => remove());
+    }
     return stream;
   }
 

@@ -35,6 +35,7 @@ const time = (calledMs: number, more: Partial<Extract<LeaseAnswer, { kind: "time
 function verdict(calls: readonly LeaseCall[], more: Partial<LeaseEvidence> = {}): string {
   const [first] = checkLeases({
     calls,
+    held: [],
     leaderPeriods: [LEADER_PERIOD],
     leases: new Map([["7", LIFE]]),
     writtenMs: (index) => index * 1_000,
@@ -108,3 +109,10 @@ const CASES: readonly (readonly [
 for (const [what, calls, more, expected] of CASES) {
   test(`a lease: ${what}: ${expected}`, () => assert.equal(verdict(calls, more), expected));
 }
+
+test("a lease must not expire while its client renews it in time, even if no renewal was answered", () => {
+  const heldUntil = (toMs: number): string =>
+    verdict([], { held: [{ lease: "7", member: "m2", fromMs: 1_500, toMs }] });
+  assert.equal(heldUntil(6_000), "lease-renewed-in-time");
+  assert.equal(heldUntil(2_500), "valid");
+});

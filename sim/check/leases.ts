@@ -3,6 +3,7 @@
  *
  * - never early: only a client ends a lease before its time, counted from its grant, and from each renewal that was confirmed to a client, measured by that
  *   client: from its request. Clocks may be too fast, up to a limit;
+ * - never while held: a lease that its client renews in time, over a sound network, does not expire, however long the answers take;
  * - correct responses: no member responds as the leader long after another one was elected; a renewal returns the granted time; an existing lease is found,
  *   one that has ended is not, and its attached keys are those of the store.
  *
@@ -38,6 +39,15 @@ export interface LeaseCall {
   committedAfter: number;
 }
 
+/** A period in which a client kept a lease alive: it sent each renewal at most a third of the TTL after the end of the previous one. */
+export interface HeldLease {
+  readonly lease: string;
+  /** The member that received the renewals. */
+  readonly member: string;
+  readonly fromMs: number;
+  toMs: number;
+}
+
 /** A period in which a member was the leader, or considered itself to be. */
 export interface LeaderPeriod {
   readonly member: string;
@@ -50,6 +60,7 @@ export interface LeaderPeriod {
 
 export interface LeaseEvidence {
   readonly calls: readonly LeaseCall[];
+  readonly held: readonly HeldLease[];
   readonly leaderPeriods: readonly LeaderPeriod[];
   readonly leases: ReadonlyMap<string, LeaseLife>;
   /** When an entry became durable on the first disk. */
@@ -64,7 +75,7 @@ export interface LeaseEvidence {
 }
 
 export interface LeaseViolation {
-  readonly rule: "lease-never-early" | "lease-response-is-correct";
+  readonly rule: "lease-never-early" | "lease-renewed-in-time" | "lease-response-is-correct";
   readonly detail: string;
 }
 
@@ -88,6 +99,13 @@ export function checkLeases(evidence: LeaseEvidence): LeaseViolation[] {
       const early = earlyEnd(life, endedMs, evidence);
       if (early !== undefined) violations.push({ rule: "lease-never-early", detail: early });
     }
+  }
+  for (const { lease, member, fromMs, toMs } of evidence.held) {
+    const { revokedAt } = evidence.leases.get(lease) ?? {};
+    const endedMs = revokedAt === undefined ? Infinity : evidence.writtenMs(revokedAt);
+    if (endedMs < fromMs || endedMs > toMs) continue;
+    const detail = `lease ${lease} expired at ${endedMs.toFixed(0)} ms, although it was renewed in time through ${member} since ${fromMs.toFixed(0)} ms`;
+    violations.push({ rule: "lease-renewed-in-time", detail });
   }
   for (const call of evidence.calls) {
     const untrue = untrueAnswer(call, evidence);

@@ -309,8 +309,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/bolt/database.js",
-        "if (this.#settings.sync)\n                    await this.#file.datasync();\n                await this.#writeMeta",
-        "await this.#writeMeta",
+        "if (this.#settings.sync)\n                    await this.#file.datasync();\n                this.#completedWrites++;",
+        "this.#completedWrites++;",
       ),
       change(
         "src/bolt/database.js",
@@ -562,10 +562,36 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/leases/lease-keeper.js",
-        "this.#options.checkpoints && leases.isReducedByCheckpoint(id)",
-        "this.#options.checkpoints && false",
+        "else if (this.#options.checkpoints && leases.isReducedByCheckpoint(id))",
+        "else if (false)",
       ),
     ],
+  },
+  {
+    name: "stall-goes-unnoticed",
+    what: "a leader whose disk hangs keeps leading, and leases expire while their renewals wait for it",
+    changes: [
+      change("src/server/cluster/ticks.js", "this.#watchDisk();", ""),
+      change("src/server/leases/lease-keeper.js", "this.#held.keys()", "[]"),
+    ],
+  },
+  {
+    name: "renewal-waits-for-old-leader",
+    what: "a follower waits for the answer of a leader that hangs, while the lease expires on the new one",
+    members: 3,
+    changes: [
+      change(
+        "src/server/leases/lease-requests.js",
+        "leadership.unlessChanged(call(transport, leader.peerUrls))",
+        "call(transport, leader.peerUrls)",
+      ),
+    ],
+  },
+  {
+    name: "leases-expire-in-a-pause",
+    what: "leases expire while the process does not run, although their renewals have arrived",
+    members: 1,
+    changes: [change("src/server/leases/lease-keeper.js", "isStalled ? 0 : pauseAfterMs", "Infinity")],
   },
   // ---- authentication ----
   {

@@ -14,6 +14,8 @@ export const FAULT_KINDS = [
   "clog",
   "late-reads",
   "slow-disk",
+  "hung-disk",
+  "slow-disks",
   "sync-error",
   "write-error",
   "disk-full",

@@ -167,7 +167,9 @@ export class Machine implements NetworkMachine {
   #crashPoint: CrashPoint | undefined;
   #operationsAtPoint = 0;
   #lives = 0;
-  #heldLast = 0;
+  #pausedLast = 0;
+  /** Until when the operations on each part of the disk hang. */
+  readonly #hungUntil = new Map<DiskPart | undefined, number>();
 
   constructor(environment: MachineEnvironment, events: MachineEvents, name: string, random: SimRandom) {
     this.name = name;
@@ -337,15 +339,26 @@ export class Machine implements NetworkMachine {
   /** Pauses everything on the machine: like SIGSTOP, or a host that is not scheduled. */
   freeze(forMs: number): void {
     this.heldUntil = Math.max(this.heldUntil, this.#environment.scheduler.now + forMs);
-    this.#heldLast = Math.max(this.#heldLast, this.heldUntil);
+    this.#pausedLast = Math.max(this.#pausedLast, this.heldUntil);
+  }
+
+  /** No operation on these parts of the disk is completed for this time. */
+  hang(parts: readonly DiskPart[], forMs: number): void {
+    const until = this.#environment.scheduler.now + forMs;
+    for (const part of parts) this.#hungUntil.set(part, Math.max(until, this.#hungUntil.get(part) ?? 0));
+  }
+
+  /** The end of its last pause. */
+  get pausedLast(): number {
+    return this.#pausedLast;
   }
 
   /** Time until which anything that waited for this machine may arrive, for any of its processes. */
   get heldLast(): number {
-    return this.#heldLast;
+    return Math.max(this.#pausedLast, ...this.#hungUntil.values());
   }
 
-  /** Removes all pending faults. A pause ends at its time. */
+  /** Removes all pending faults. A pause, and a disk that hangs, end at their time. */
   heal(): void {
     this.#crashAt = undefined;
     this.diskHabits = CALM_DISK;
@@ -379,7 +392,8 @@ export class Machine implements NetworkMachine {
     this.#countOperations(1, syncs ? 1 : 0, path);
     this.#environment.trace.text(kind);
     this.#environment.trace.number(bytes);
-    if (!syncs && !this.#isSlowBesideLog(path) && !this.#chance(this.diskHabits.waitOneIn)) return undefined;
+    const isSlow = syncs || this.#isSlowBesideLog(path) || this.#hangMs(path) > 0;
+    if (!isSlow && !this.#chance(this.diskHabits.waitOneIn)) return undefined;
     return this.#environment.scheduler.sleep(this.#latency(syncs, path), process);
   }
 
@@ -399,7 +413,16 @@ export class Machine implements NetworkMachine {
     return this.slowBesideLogUntil > this.#environment.scheduler.now && this.#partOf(path) !== "log";
   }
 
+  #hangMs(path: string): number {
+    if (this.#hungUntil.size === 0) return 0;
+    return Math.max(0, (this.#hungUntil.get(this.#partOf(path)) ?? 0) - this.#environment.scheduler.now);
+  }
+
   #latency(syncs: boolean, path: string): number {
+    return this.#hangMs(path) + this.#usualLatency(syncs, path);
+  }
+
+  #usualLatency(syncs: boolean, path: string): number {
     const { syncMsMin, syncMsMax, stallOneIn, stallMsMax } = this.diskHabits;
     const part = this.#random.below(1024) / 1024;
     if (syncs && this.#chance(stallOneIn)) {

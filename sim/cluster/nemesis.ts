@@ -41,6 +41,8 @@ const DEAF_MS_MAX = 300;
 const SLOW_BESIDE_LOG_FOR_MS_MAX = 1_000;
 /** Maximum duration of partitions and clogged links. */
 const CUT_MS_MAX = 5_000;
+/** Maximum durations of a disk that hangs. */
+const HANG_MS_MAX = [2_000, 8_000, 15_000];
 /** Delay between the decision to pause a leader and the pause. */
 const FREEZE_AFTER_MS = 200;
 /** Duration of delayed reads of a follower. */
@@ -90,6 +92,11 @@ export class Nemesis {
     this.#stopped = true;
   }
 
+  /** Whether the plan allows crashes and partitions beside its own kinds of faults. */
+  get #mayAddFaults(): boolean {
+    return this.#plan.faults.length > 0 && this.#plan.heldLeaseSeconds === undefined;
+  }
+
   #later(): void {
     this.#environment.scheduler.after(this.#upTo(this.#plan.faultPauseMsMax), undefined, () => {
       if (this.#stopped) return;
@@ -121,7 +128,8 @@ export class Nemesis {
     freeze: (machine) => {
       this.#environment.counts.add("freezes");
       const leader = this.#cluster.leader();
-      if (leader !== undefined && this.#cluster.machines.length > 1 && this.#random.oneIn(2)) this.#freezeApart(leader);
+      const mayCut = this.#cluster.machines.length > 1 && this.#plan.heldLeaseSeconds === undefined;
+      if (leader !== undefined && mayCut && this.#random.oneIn(2)) this.#freezeApart(leader);
       else machine.freeze(this.#random.oneIn(10) ? this.#upTo(30_000) : 50 + this.#upTo(4_000));
     },
     "clock-skew": (machine) => {
@@ -132,6 +140,8 @@ export class Nemesis {
     clog: (machine) => this.#clog(machine),
     "late-reads": (machine) => this.#delayReads(machine),
     "slow-disk": (machine) => this.#slowDisk(machine),
+    "hung-disk": (machine) => this.#hangDisk(machine),
+    "slow-disks": () => this.#slowAllDisks(),
     "sync-error": (machine) => this.#failDisk(machine, ["datasync", "sync", "sync-folder"]),
     "write-error": (machine) => this.#failDisk(machine, ["write", "open", "rename", "truncate"]),
     "disk-full": (machine) => this.#fillDisk(machine),
@@ -167,8 +177,8 @@ export class Nemesis {
 
   /** Called at a moment that this seed selected: injects a fault for that machine, or for the leader, shortly after it. */
   onTrigger(trigger: FaultTrigger, machine: Machine): void {
-    const { triggers, faults } = this.#plan;
-    if (this.#stopped || faults.length === 0) return;
+    const { triggers } = this.#plan;
+    if (this.#stopped || !this.#mayAddFaults) return;
     // While a snapshot takes long, new segments are created, and a disconnected follower gets no entries: the snapshot's record may be the first in a segment.
     if (trigger === "snapshot begun" && this.#random.oneIn(3)) this.#slowBesideLog(machine);
     if (trigger === "segment cut in a snapshot" && !this.#random.oneIn(4)) this.#separate([machine], "in", DEAF_MS_MAX);
@@ -269,7 +279,7 @@ export class Nemesis {
 
   /** Disconnects a machine in both directions for a while; not in a run without faults. */
   cutOff(machine: Machine): void {
-    if (!this.#stopped && this.#plan.faults.length > 0) this.#separate([machine], "both");
+    if (!this.#stopped && this.#mayAddFaults) this.#separate([machine], "both");
   }
 
   /** Pauses and disconnects a leader until another one has certainly been elected; when it continues, it is not notified at first. */
@@ -355,6 +365,22 @@ export class Nemesis {
     if (machine === this.#cluster.leader()) this.#crowds.onLeaderSlow(machine, forMs);
     this.#environment.scheduler.after(forMs, undefined, () => {
       if (!this.#stopped) machine.diskHabits = this.#plan.disks;
+    });
+  }
+
+  #hangDisk(machine: Machine): void {
+    const forMs = this.#upTo(this.#random.pick(HANG_MS_MAX));
+    machine.hang(this.#random.pick([DISK_PARTS, DISK_PARTS, ["log"], ["db"]]), forMs);
+    if (machine === this.#cluster.leader()) this.#crowds.onLeaderSlow(machine, Math.min(forMs, CUT_MS_MAX));
+  }
+
+  /** As on shared storage: every sync takes about an election timeout. */
+  #slowAllDisks(): void {
+    const syncMsMin = (0.5 + this.#upTo(1)) * (this.#plan.options.electionMs ?? 1_000);
+    const habits = { syncMsMin, syncMsMax: 1.5 * syncMsMin, stallOneIn: 0, stallMsMax: 0, waitOneIn: 0 };
+    for (const machine of this.#cluster.machines) machine.diskHabits = habits;
+    this.#environment.scheduler.after(this.#upTo(CUT_MS_MAX), undefined, () => {
+      if (!this.#stopped) for (const machine of this.#cluster.machines) machine.diskHabits = this.#plan.disks;
     });
   }
 

@@ -15,6 +15,7 @@ import { Administrator } from "./administrator.js";
 import { Client, type ClientEnvironment } from "./clients.js";
 import { Cluster } from "./cluster.js";
 import { Counts } from "./counts.js";
+import { LeaseHolder } from "./lease-holder.js";
 import { Machine, MemberProcess } from "./machine.js";
 import { Nemesis } from "./nemesis.js";
 import { Oracle } from "./oracle.js";
@@ -102,6 +103,7 @@ class SeedRun {
   readonly #writers: Client[] = [];
   /** Clients that are used when a leader is paused. */
   readonly #renewers: Client[] = [];
+  readonly #holders: LeaseHolder[] = [];
   readonly #renewals: SimRandom;
   readonly #workload: Workload;
   readonly #accounts: Accounts | undefined;
@@ -219,6 +221,7 @@ class SeedRun {
     this.#cluster.begin();
     await this.#until("the new cluster serves", 60_000, () => this.#cluster.serving.length === this.#plan.members);
     this.#beginClients();
+    this.#beginHolders();
     this.#administrator?.begin();
     this.#nemesis.begin();
     const chaosEnd = this.#scheduler.now + this.#plan.chaosMs;
@@ -256,7 +259,7 @@ class SeedRun {
     const isUnexplained = ({ rule }: Violation): boolean => rule === "no-unrequested-write" && !this.#witness.isSeeing;
     const first = verdict.violations.find((violation) => !isUnexplained(violation));
     if (first !== undefined) throw new ViolationError(first.rule, describeViolation(first));
-    this.#witness.check();
+    this.#witness.check(this.#holders.flatMap(({ held }) => held));
   }
 
   /** Ends all faults: all members must be serving, all calls end, and all members have the same leader and applied index. */
@@ -266,6 +269,7 @@ class SeedRun {
     this.#cluster.heal();
     for (const client of this.#clients) client.stop();
     for (const client of this.#watchClients) client.stop();
+    for (const holder of this.#holders) holder.stop();
     this.#administrator?.stop();
     const lateUntil = Math.max(
       this.#scheduler.now + LATE_MS,
@@ -559,6 +563,17 @@ class SeedRun {
     }
     this.#clients.push(...this.#readers, ...this.#writers, ...this.#renewers);
     if (crowd.size > 0) this.#crowdLater(members, random);
+  }
+
+  #beginHolders(): void {
+    const { heldLeaseSeconds: ttlSeconds, members } = this.#plan;
+    if (ttlSeconds === undefined) return;
+    for (const machine of this.#cluster.machines) {
+      const environment = { scheduler: this.#scheduler, counts: this.#counts };
+      const holder = new LeaseHolder(environment, { machine, ttlSeconds, hasOthers: members > 1 });
+      this.#holders.push(holder);
+      void holder.run();
+    }
   }
 
   /** Until the given time some clients read from one machine, and some write through another one, continuously. */

@@ -25,6 +25,7 @@ export const SITUATIONS = [
   "a compaction was resumed at startup",
   "a leader stepped down without contact to a majority",
   "leadership was transferred",
+  "a leader with a stalled disk handed over",
   "the leader changed while a snapshot was being sent",
   "the leader changed during a change of members",
   "the leader changed while a log segment was created",
@@ -164,6 +165,9 @@ export class Situations {
         return;
       case "leadership transfer finished":
         this.reached("leadership was transferred");
+        return;
+      case "transferring leadership, because the disk is stalled":
+        this.reached("a leader with a stalled disk handed over");
         return;
       case "promote member":
       case "removed member":

@@ -6,7 +6,7 @@
  */
 import type { MemberObservation } from "../../src/server/index.js";
 import type { Change, HistoryRecorder } from "../check/history.js";
-import { checkLeases, type LeaseCall, type LeaderPeriod } from "../check/leases.js";
+import { checkLeases, type HeldLease, type LeaseCall, type LeaderPeriod } from "../check/leases.js";
 import { checkRights, type RightsCall } from "../check/rights.js";
 import { StateMachine } from "../check/state-machine.js";
 import { checkWatchers, type WatcherRecord } from "../check/watches.js";
@@ -177,7 +177,7 @@ export class StateWitness {
   }
 
   /** Checks the responses of clients against the log. */
-  check(): void {
+  check(held: readonly HeldLease[] = []): void {
     if (this.#isBlind) return;
     const { state } = this;
     const written = {
@@ -192,6 +192,7 @@ export class StateWitness {
       ...checkLeases({
         ...this.#options,
         calls: this.leaseCalls,
+        held,
         leaderPeriods: this.#leaderPeriods,
         leases: state.leases,
         writtenMs: (index) => this.#writtenMs[index]!,

@@ -8,7 +8,7 @@ import type { SimRandom } from "../random.js";
 import type { ClientHabits } from "./clients.js";
 import { FAULT_KINDS, type FaultKind } from "./fault-kinds.js";
 import type { DiskHabits } from "./machine.js";
-import type { LinkHabits } from "./peer-network.js";
+import { CALM_HABITS, type LinkHabits } from "./peer-network.js";
 import { FAULT_TRIGGERS, type FaultTrigger } from "./fault-triggers.js";
 import type { WatchHabits } from "./watch-clients.js";
 import type { Mix, WorkloadOptions } from "./workload.js";
@@ -38,6 +38,11 @@ export interface SeedPlan {
   readonly faultPauseMsMax: number;
   /** Maximum deviation of clocks, in parts per thousand. */
   readonly driftMax: number;
+  /**
+   * TTL of the leases that clients of all members keep alive; undefined for a run without such clients. A run with them has a sound network, and no
+   * crashes: only then is a lost lease certainly the server's fault.
+   */
+  readonly heldLeaseSeconds: number | undefined;
 }
 
 export interface AuthPlan {
@@ -63,6 +68,25 @@ export interface SwarmOptions {
 }
 
 export function drawPlan(random: SimRandom, options: SwarmOptions = {}): SeedPlan {
+  const plan = drawAnyFaults(random, options);
+  return random.oneIn(10) ? withStallsOnly(plan, random) : plan;
+}
+
+const STALLS: readonly FaultKind[] = ["hung-disk", "slow-disk", "slow-disks", "freeze", "move-leader"];
+
+function withStallsOnly(plan: SeedPlan, random: SimRandom): SeedPlan {
+  return {
+    ...plan,
+    options: { ...plan.options, syncOnLoop: false },
+    links: CALM_HABITS,
+    auth: undefined,
+    faults: ["hung-disk", random.pick(STALLS), random.pick(STALLS)],
+    faultPauseMsMax: random.pick([3_000, 10_000]),
+    heldLeaseSeconds: random.pick([2, 2, 4]),
+  };
+}
+
+function drawAnyFaults(random: SimRandom, options: SwarmOptions): SeedPlan {
   const members = random.pick([1, 3, 3, 3, 3, 5]);
   const size = options.members ?? members;
   const clients = 3 + random.below(6);
@@ -113,6 +137,7 @@ export function drawPlan(random: SimRandom, options: SwarmOptions = {}): SeedPla
     triggers: drawTriggers(random),
     faultPauseMsMax: random.pick([300, 1_000, 3_000]),
     driftMax: random.pick([0, 0, 10, 50]),
+    heldLeaseSeconds: undefined,
   };
 }
 

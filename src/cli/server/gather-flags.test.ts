@@ -104,3 +104,10 @@ test("a member keeps the directory that a carriage return or a byte order mark h
   assert.deepEqual(await used({ "\ufeffETCD_WAL_DIR": "new" }), ["default.etcd", undefined, 1]);
   await assert.rejects(used({ ETCD_DATA_DIR: "both\r" }), /both ".*both" and ".*both\\r" have a member's data/);
 });
+
+test("variables from a file whose lines end with CR alone are rejected", async () => {
+  await assert.rejects(
+    gathered([], { ETCD_NAME: "m1\rETCD_DATA_DIR=d\r" }),
+    /ETCD_NAME contains the line of ETCD_DATA_DIR/,
+  );
+});

@@ -14,11 +14,22 @@ interface Gathered {
 
 /** @throws ArgumentError */
 export async function gatherFlags(commandLine: GivenFlags, asWritten: Environment): Promise<Gathered> {
+  rejectJoinedLines(asWritten);
   const environment = cleanEnvironment(asWritten);
   const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
   const { given, warnings } =
     path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
   return { given, warnings: [...warnings, ...warningsOfSettings(given, path === undefined ? "flags" : "file")] };
+}
+
+/** A shell reads a file whose lines end with CR alone as one variable. */
+function rejectJoinedLines(environment: Environment): void {
+  for (const [variable, value = ""] of Object.entries(environment)) {
+    const next = /\r(ETCD_\w+)=/.exec(value)?.[1];
+    if (next === undefined || !variable.includes("ETCD_")) continue;
+    const detail = `${variable} contains the line of ${next}: save the file of variables with LF at the end of each line`;
+    throw new ArgumentError("FLAG_INVALID", detail);
+  }
 }
 
 function fromFlags(commandLine: GivenFlags, environment: Environment): Gathered {

@@ -15,6 +15,7 @@ import {
 import type { GrpcServerOptions } from "../grpc/server.js";
 import { Gateway, GatewaySockets } from "../gateway/index.js";
 import type { Clock } from "../platform/clock.js";
+import type { Log } from "../platform/log.js";
 import type { Address } from "../platform/network.js";
 import type { MemberService } from "../server/contract.js";
 import type { Metrics } from "../server/metrics.js";
@@ -32,6 +33,8 @@ export interface ClientPortDependencies {
   readonly metrics: Metrics;
   readonly exposition: HttpDependencies["exposition"];
   readonly observer?: CallObserver;
+  /** For warnings about clients that reach a limit. */
+  readonly log?: Log;
   readonly serving?: ServingState;
   /** Additional HTTP endpoints, by path. */
   readonly moreEndpoints?: ReadonlyMap<string, HttpHandler>;
@@ -83,17 +86,18 @@ export function serveClientPort(
   dependencies: ClientPortDependencies,
   { traffic = "grpc+http", http: httpOptions, tls, allowPlaintext = false, ...options }: ClientPortOptions = {},
 ): SharedPort {
-  const { clock, observer } = dependencies;
+  const { clock, observer, log } = dependencies;
   const own = createHandlers(dependencies);
   const handlers = dependencies.wrap?.(own) ?? own;
   const http =
     traffic === "grpc" ? undefined : httpServer(dependencies, handlers, { ...CLIENT_HTTP_DEFAULTS, ...httpOptions });
-  if (traffic === "http") return serveHttp(port, dependencies, http!, { tls, allowPlaintext });
+  if (traffic === "http") return serveHttp(port, dependencies, http!, { tls, allowPlaintext }, options);
   const grpc = new GrpcServer(
     { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), ...options },
     {
       clock,
       handlers,
+      log,
       mapError: errorMapper(dependencies),
       ...(http === undefined ? {} : { plain: http }),
       ...(observer === undefined ? {} : { observer }),
@@ -158,12 +162,13 @@ function serveHttp(
   dependencies: ClientPortDependencies,
   http: HttpServer,
   secure: Secure,
+  { streamsMax = GRPC_SERVER_DEFAULTS.streamsMax }: Partial<GrpcServerOptions> = {},
 ): SharedPort {
-  const { clock } = dependencies;
+  const { clock, log } = dependencies;
   if (secure.tls === undefined) return port.serve({ clock, http });
   const grpc = new GrpcServer(
-    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies) },
-    { clock, handlers: new Map(), mapError: errorMapper(dependencies), plain: http },
+    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), streamsMax },
+    { clock, log, handlers: new Map(), mapError: errorMapper(dependencies), plain: http },
   );
   return port.serve({ clock, grpc, http, ...secure });
 }

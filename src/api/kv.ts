@@ -15,7 +15,7 @@ import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencie
 
 export function kvHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const { member } = dependencies;
-  return [
+  const handlers: [string, Handler][] = [
     ["/etcdserverpb.KV/Range", rangeHandler(dependencies)],
     [
       "/etcdserverpb.KV/RangeStream",
@@ -52,6 +52,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
       }),
     ],
   ];
+  return handlers.map(([path, handler]) => [path, { ...handler, hasLargeAnswers: !path.endsWith("/Compact") }]);
 }
 
 async function* rangeMessages(pieces: AsyncIterable<RangeResponse>): AsyncGenerator<Uint8Array> {

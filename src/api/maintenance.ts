@@ -100,6 +100,7 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
       "/etcdserverpb.Maintenance/Snapshot",
       {
         kind: "serverStreaming",
+        hasLargeAnswers: true,
         handle: (bytes: Uint8Array, call: Call) => {
           decodeRequest(SnapshotRequest, bytes);
           checkCall(dependencies, call, "stream", true);

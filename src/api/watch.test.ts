@@ -213,7 +213,7 @@ test("a client that does not read gets no more events until it does", async (t) 
   assert.ok(watch.receiver.isReady);
 });
 
-test("the unread bytes of all streams of a connection are limited", async (t) => {
+test("streams that are not read leave the others of their connection ready", async (t) => {
   const { member, client } = await open(t);
   const streams = Array.from({ length: 26 }, () => {
     const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", same, same) as Stream;
@@ -223,20 +223,16 @@ test("the unread bytes of all streams of a connection are limited", async (t) =>
   t.after(() => streams.forEach((stream) => stream.cancel()));
   await until(() => member.watches.length === streams.length + 1);
   const watcher = new Watcher(0, { key: "a", end: undefined }, NO_RECEIVER, PLAIN);
-  const [, ...watches] = member.watches;
+  const [idle, ...watches] = member.watches;
   for (const { receiver } of watches) {
-    if (receiver.isReady) receiver.onEvents(watcher, [putOf(new Uint8Array(1_000_000), 2)], 2);
+    assert.ok(receiver.isReady);
+    receiver.onEvents(watcher, [putOf(new Uint8Array(1_000_000), 2)], 2);
+    assert.ok(!receiver.isReady);
   }
-  await new Promise((resolve) => setImmediate(resolve));
-  const [first, last] = [watches.slice(0, 15), watches.slice(20)];
-  assert.ok(
-    last.every(({ receiver }) => !receiver.isReady),
-    "the connection is full",
-  );
+  assert.ok(idle!.receiver.isReady);
   let bytes = 0;
   for (const stream of streams) stream.on("data", (answer: Buffer) => (bytes += answer.length)).resume();
-  await until(() => bytes > 15_000_000 && [...first, ...last].every(({ calls }) => calls.includes("resume")));
-  await until(() => watches.every(({ receiver }) => receiver.isReady));
+  await until(() => bytes > 26_000_000 && watches.every(({ receiver }) => receiver.isReady));
 });
 
 test("a client that sends requests but reads no answers is paused", async (t) => {

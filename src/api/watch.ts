@@ -5,15 +5,24 @@
  * Invariants:
  * - It throws nothing into the member, which calls it in the middle of its work.
  * - A client that does not read gets no events (`isReady`); if it keeps sending requests, those are not read either.
- * - The same applies while the connection is full because of unread data of other watch streams; it is checked
- *   again periodically.
+ * - The same applies while the connection cannot keep up with the streams that are read.
+ * - Events that a client does not read need not stay in memory, even in the middle of a response: they are read from
+ *   the history again.
  */
 import { WireError } from "../base/bytes.js";
 import { CodedError } from "../base/errors.js";
 import { REQUEST_OVERHEAD_BYTES, WATCH_QUEUE_BYTES_MAX, WATCH_QUEUE_BYTES_PER_WATCHER } from "../base/limits.js";
-import type { Call, Handler, MessageStream } from "../grpc/handler.js";
+import type { Call, Handler, MessagePieces, MessageStream, RepeatMessages } from "../grpc/handler.js";
 import { GRPC_STATUS_NAMES, GrpcError, GrpcStatus } from "../grpc/status.js";
-import { PackedEvents, spanOf, type Watcher, type WatchEvent, type WatchEvents } from "../mvcc/index.js";
+import {
+  PackedEvents,
+  revisionsOf,
+  type RevisionRange,
+  spanOf,
+  type Watcher,
+  type WatchEvent,
+  type WatchEvents,
+} from "../mvcc/index.js";
 import {
   type LargeWatchResponse,
   type EncodedWatchResponse,
@@ -25,7 +34,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../proto/generated/etcdserverpb/watch.js";
-import type { Clock, Timer } from "../platform/clock.js";
+import type { Clock } from "../platform/clock.js";
 import type { MemberService } from "../server/contract.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "../server/watches/watch-contract.js";
 import { CLIENT_ERRORS, MalformedRequest, toClientError } from "./errors.js";
@@ -73,15 +82,23 @@ class Encoding {
   }
 }
 
-/** Interval at which a full connection is checked again. */
-const CONGESTION_CHECK_MS = 100;
+/** Upper bound of the bytes of a response beside its events, and of those before each event. */
+const RESPONSE_OVERHEAD_BYTES = 80;
+const EVENT_OVERHEAD_BYTES = 6;
+
+/** What determines the responses for some events, beside those. */
+interface Delivery {
+  readonly watcher: Watcher;
+  readonly revision: number;
+  readonly raftTerm: number;
+}
 
 class WatchCall implements WatchStreamReceiver {
   /** Whether the stream's own queue has space. */
   #hasQueueSpace = true;
   readonly #clock: Clock;
-  /** Timer of the next check of a full connection. */
-  #nextCheck: Timer | undefined;
+  /** Whether too many requests wait in the member. */
+  #hasBacklog = false;
   readonly #stream: MessageStream;
   readonly #member: MemberService;
   readonly #encoding: Encoding;
@@ -105,7 +122,6 @@ class WatchCall implements WatchStreamReceiver {
   begin(call: Call): void {
     // A client that has finished sending still receives events: as in etcd, only the end of the call closes the stream.
     this.#stream.onClose = () => {
-      this.#nextCheck?.cancel();
       this.#progress?.close();
       this.#watch?.close();
     };
@@ -116,15 +132,7 @@ class WatchCall implements WatchStreamReceiver {
   }
 
   get isReady(): boolean {
-    if (!this.#hasQueueSpace) return false;
-    if (!this.#stream.isCongested) return true;
-    this.#nextCheck ??= this.#clock.after(CONGESTION_CHECK_MS, () => this.#checkAgain());
-    return false;
-  }
-
-  #checkAgain(): void {
-    this.#nextCheck = undefined;
-    if (this.isReady) this.#watch?.resume();
+    return this.#hasQueueSpace && !this.#stream.isCongested;
   }
 
   #receive(watch: WatchStream, bytes: Uint8Array): void {
@@ -147,39 +155,71 @@ class WatchCall implements WatchStreamReceiver {
 
   #resume(watch: WatchStream): void {
     this.#hasQueueSpace = true;
-    this.#stream.resume();
+    if (!this.#hasBacklog) this.#stream.resume();
     watch.resume();
   }
 
-  onEvents({ id, options }: Watcher, events: WatchEvents, revision: number): void {
+  onBacklog(isFull: boolean): void {
+    this.#hasBacklog = isFull;
+    if (isFull) this.#stream.pause();
+    else if (this.#hasQueueSpace) this.#stream.resume();
+  }
+
+  onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
     this.#times.beginEvents();
     this.#guarded(() => {
+      const { id, options } = watcher;
       const { raftTerm } = this.#member.header();
-      const { encoder } = this.#encoding;
       this.#resizeQueue();
-      if (events instanceof PackedEvents) {
-        const { blocks } = events;
-        if (!options.inFragments) this.#sendLarge(encoder.large(revision, raftTerm, id, blocks));
-        else {
-          for (const answer of encoder.largeFragments(revision, raftTerm, id, blocks, this.#fragmentBytesMax)) {
-            this.#sendLarge(answer);
-          }
-        }
-        return;
-      }
-      if (events.length === 1) {
-        this.#sendAnswer(encoder.one(revision, raftTerm, id, events[0]!.encoded(options.withPrevious)));
-        return;
-      }
-      const encoded = this.#encoding.of(events, options.withPrevious);
-      if (!options.inFragments) this.#sendAnswer(encoder.many(revision, raftTerm, id, encoded));
-      else {
-        for (const answer of encoder.fragments(revision, raftTerm, id, encoded, this.#fragmentBytesMax)) {
-          this.#sendAnswer(answer);
+      if (!this.#stream.mayQueue(sizeOf(events, options.withPrevious))) {
+        const delivery = { watcher, revision, raftTerm };
+        const repeat = this.#repeater(delivery, revisionsOf(events));
+        if (!this.#stream.sendRepeatable(this.#messagesOf(delivery, events), repeat)) this.#hasQueueSpace = false;
+      } else if (events.length === 1 && !(events instanceof PackedEvents)) {
+        this.#sendAnswer(this.#encoding.encoder.one(revision, raftTerm, id, events[0]!.encoded(options.withPrevious)));
+      } else {
+        for (const answer of this.#answersOf({ watcher, revision, raftTerm }, events)) {
+          if ("body" in answer) this.#sendAnswer(answer);
+          else this.#sendLarge(answer);
         }
       }
     });
     this.#times.endEvents(events.length);
+  }
+
+  /** Use each response before requesting the next. */
+  #answersOf(
+    { watcher, revision, raftTerm }: Delivery,
+    events: WatchEvents,
+  ): Iterable<EncodedWatchResponse | LargeWatchResponse> {
+    const { id, options } = watcher;
+    const { encoder } = this.#encoding;
+    if (events instanceof PackedEvents) {
+      return options.inFragments
+        ? encoder.largeFragments(revision, raftTerm, id, events.blocks, this.#fragmentBytesMax)
+        : [encoder.large(revision, raftTerm, id, events.blocks)];
+    }
+    const encoded = this.#encoding.of(events, options.withPrevious);
+    return options.inFragments
+      ? encoder.fragments(revision, raftTerm, id, encoded, this.#fragmentBytesMax)
+      : [encoder.many(revision, raftTerm, id, encoded)];
+  }
+
+  #messagesOf(delivery: Delivery, events: WatchEvents): MessagePieces[] {
+    return Array.from(this.#answersOf(delivery, events), (answer) =>
+      "body" in answer ? [answer.head.slice(), answer.body] : [answer.head.slice(), ...answer.pieces],
+    );
+  }
+
+  /** A method of its own, so that the function does not keep the events alive. */
+  #repeater(delivery: Delivery, revisions: RevisionRange): RepeatMessages {
+    return (then) => {
+      this.#watch!.reread(delivery.watcher, revisions, (events) => {
+        let messages: MessagePieces[] | undefined;
+        if (events !== undefined) this.#guarded(() => (messages = this.#messagesOf(delivery, events)));
+        then(messages);
+      });
+    };
   }
 
   onNotice({ revision, watchId, created, canceled, compactRevision, refusal }: WatchNotice): void {
@@ -239,6 +279,14 @@ class WatchCall implements WatchStreamReceiver {
       this.#stream.end(error);
     }
   }
+}
+
+/** About the size of the responses for some events, and no less than that of a single one. */
+function sizeOf(events: WatchEvents, withPrevious: boolean): number {
+  let bytes = RESPONSE_OVERHEAD_BYTES + events.length * EVENT_OVERHEAD_BYTES;
+  if (events instanceof PackedEvents) return bytes + events.bytes;
+  for (const event of events) bytes += event.encoded(withPrevious).length;
+  return bytes;
 }
 
 /** @throws MalformedRequest for bytes that are not a message, which ends the stream as in grpc-go */

@@ -87,6 +87,11 @@ export class NumberTable<Value extends object> {
     return slots.map((slot) => this.#values[slot]!);
   }
 
+  /** The same in any order, which is much faster for a large table. */
+  unorderedValues(): Value[] {
+    return this.#values.filter((value) => value !== undefined);
+  }
+
   /** Checks the invariants of this module; for tests. */
   check(): void {
     let size = 0;

@@ -8,6 +8,7 @@
  * - A request is sent again only if the server has stated that it did not process it.
  * - An idle channel does not keep the process alive; a closed one holds no socket and no timer.
  */
+import { Fifo } from "../base/fifo.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { Farewell } from "../http2/client-listener.js";
 import { ErrorCode } from "../http2/frames.js";
@@ -54,7 +55,7 @@ export class Channel {
   #connection: Connection | undefined;
   /** Connections that accept no new calls, but still have some. */
   readonly #leaving = new Set<Connection>();
-  #queue: QueuedCall[] = [];
+  #queue = new Fifo<QueuedCall>();
   readonly #waiters = new Set<Waiter>();
   /** Ends the current attempt. */
   #attempt: AbortController | undefined;
@@ -152,14 +153,15 @@ export class Channel {
   #start(call: QueuedCall): void {
     if (this.#state === "closed") return call.abort(closedError());
     if (call.isOver) return; // its deadline had passed
-    if (this.#queue.length === 0 && this.#connection?.canOpen === true)
-      return call.start(this.#connection, this.#heads);
+    if (this.#queue.size === 0 && this.#connection?.canOpen === true) return call.start(this.#connection, this.#heads);
     this.#queue.push(call);
     this.#connect();
   }
 
   #failQueue(error: Error): void {
-    for (const call of this.#queue.splice(0)) call.abort(error);
+    const queue = this.#queue;
+    this.#queue = new Fifo();
+    while (queue.size > 0) queue.shift()!.abort(error);
   }
 
   // ---- Connecting.
@@ -220,7 +222,7 @@ export class Channel {
     this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MS.max);
     this.#timer = startTimer(pause, () => {
       this.#state = "idle";
-      if (this.#waiters.size > 0 || this.#queue.length > 0) this.#connect();
+      if (this.#waiters.size > 0 || this.#queue.size > 0) this.#connect();
     }).unref();
   }
 
@@ -229,7 +231,7 @@ export class Channel {
   onRoom(connection: Connection): void {
     if (connection !== this.#connection) return;
     if (this.#state === "connecting") this.#becomeReady();
-    while (this.#queue.length > 0 && connection.canOpen) {
+    while (this.#queue.size > 0 && connection.canOpen) {
       const call = this.#queue.shift()!;
       if (!call.isOver) call.start(connection, this.#heads);
     }
@@ -264,7 +266,7 @@ export class Channel {
     this.#connection = undefined;
     stopTimer(this.#idleTimer);
     this.#idleTimer = undefined;
-    if (this.#queue.length > 0 || this.#waiters.size > 0) this.#connect();
+    if (this.#queue.size > 0 || this.#waiters.size > 0) this.#connect();
   }
 
   /** Closes the connection when there was no call for a long time. */

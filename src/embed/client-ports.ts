@@ -21,7 +21,7 @@ import { checkTlsOptions, type ClientTls, usesGeneratedCertificate, throwInvalid
 
 /** Limits of client connections, as in etcd's flags of these names. */
 export interface ClientLimits {
-  /** Maximum number of concurrent calls on a connection; 1000 by default. */
+  /** Maximum number of concurrent calls on a connection; 100,000 by default. */
   readonly maxConcurrentStreams?: number | undefined;
   /** Minimum interval between the keepalive pings of a client; 0 selects gRPC's default of five minutes. */
   readonly keepAliveMinMs?: number | undefined;

@@ -174,6 +174,7 @@ export class Surroundings {
       metrics,
       exposition: (version) => metrics.exposition(version),
       observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
+      log: platform.log,
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
       moreEndpoints: this.#options.enablePprof === true ? profileEndpoints() : new Map<string, HttpHandler>(),

@@ -282,8 +282,10 @@ export class Gateway implements HttpTable {
         onDrain: () => undefined,
         onClose: () => undefined,
         send,
-        sendPieces: (head, body) => send(Buffer.concat([head, body])),
+        sendPieces: (head, body) => (isLarge(body) ? sendLarge(head, [body]) : send(Buffer.concat([head, body]))),
         sendLarge,
+        mayQueue: () => true,
+        sendRepeatable: (messages) => messages.reduce((_, pieces) => sendLarge(new Uint8Array(0), pieces), true),
         get isCongested() {
           return lines.isFull;
         },

@@ -1,8 +1,9 @@
 /** The parts of a connection that its calls use. */
-import type { BodyInParts, ErrorCode, Http2Stream, OutgoingFields } from "../http2/index.js";
+import type { BodyInParts, BodyOnDemand, ErrorCode, Http2Stream, OutgoingFields } from "../http2/index.js";
 import type { DeadlineWheel } from "./deadline-wheel.js";
 import type { GzipQueue } from "./gzip-queue.js";
 import type { CallObserver, ClientSecurity, ErrorMapper, Traffic } from "./handler.js";
+import type { RepeatableMemory } from "./repeatable-messages.js";
 
 /** An HTTP/2 stream, whatever data the connection attaches to it. */
 export type CallStream = Http2Stream<unknown>;
@@ -39,8 +40,16 @@ export interface CallConnection<Call> extends StreamConnection {
   readonly wheel: DeadlineWheel;
   readonly traffic: Traffic;
   readonly gzipQueue: GzipQueue;
-  /** Whether the client has too much unread data, so that this method should generate no more. */
+  readonly repeatableMemory: RepeatableMemory;
+  /** Whether too much data waits for the client, so that this method should generate no more. */
   isCongested(path: string): boolean;
+  /** Calls `onDrain` of a call when its method is no longer congested. */
+  awaitRoom(call: Call): void;
+  /** Whether a method has so little queued that it can add these bytes, even if the client never reads them. */
+  hasSlack(path: string, bytes: number): boolean;
+  sendOnDemand(stream: CallStream, body: BodyOnDemand): void;
+  /** Continues a stream whose data on demand was missing. */
+  resumeStream(stream: CallStream): void;
   /** The approximate time: read once per turn of the event loop. */
   timeOfTurn(): number;
   answer(
@@ -62,8 +71,12 @@ export interface CallConnection<Call> extends StreamConnection {
   release(stream: CallStream): void;
   /** Called when a call has sent its status. */
   ended(call: Call): void;
-  /** Holds a request back until the client has read enough. */
-  park(call: Call, message: Uint8Array): void;
+  /** Runs a request now, or holds it back until the client has read enough and earlier calls have their answers. */
+  admit(call: Call, message: Uint8Array): void;
+  /** Counts a call of a method with large answers that begins (1) or ends (-1) its work. */
+  countRunning(path: string, change: 1 | -1): void;
+  /** Sets the size of a call's request that is incomplete or waiting. Rejects the call if there is no memory for it. */
+  holdRequest(call: Call, bytes: number): void;
   /** Requests memory for a large message; granted when earlier ones are complete. */
   requestGrant(call: Call, bytes: number): void;
   releaseGrant(call: Call): void;

@@ -16,7 +16,17 @@ import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "
 import type { CallConnection, CallStream } from "./call-connection.js";
 import { WheelEntry } from "./deadline-wheel.js";
 import { Deframer, encodeStatusText, messagePrefix, PREFIX_BYTES, tooLarge, writePrefix } from "./framing.js";
-import type { ClientSecurity, Handler, MessageCounters, MessageInParts, MessageStream, UnaryCall } from "./handler.js";
+import type {
+  ClientSecurity,
+  Handler,
+  MessageCounters,
+  MessageInParts,
+  MessagePieces,
+  MessageStream,
+  RepeatMessages,
+  UnaryCall,
+} from "./handler.js";
+import { framed, RepeatableMessages, type RepeatableStream, sizeOf } from "./repeatable-messages.js";
 import type { Route } from "./route.js";
 import { GrpcError, GrpcStatus } from "./status.js";
 
@@ -36,7 +46,7 @@ type CallState =
   | "ended" //   the status was sent
   | "aborted"; // the client has disconnected, or was disconnected
 
-export class ServerCall extends WheelEntry implements UnaryCall {
+export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStream {
   readonly #connection: CallConnection<ServerCall>;
   readonly #stream: CallStream;
   readonly #fields: FieldBlock;
@@ -63,6 +73,14 @@ export class ServerCall extends WheelEntry implements UnaryCall {
   /** Bytes granted from the connection's budget for large messages, and whether a grant was requested. */
   granted = 0;
   #asksGrant = false;
+  /** Bytes of an incomplete or waiting request beside those. */
+  requestBytes = 0;
+  /** The request, while it is held back. */
+  parkedRequest: Uint8Array | undefined = undefined;
+  /** Whether the call waits for the end of a congestion. */
+  awaitsRoom = false;
+  /** Whether it counts for `runningCallsMax`. */
+  #isCounted = false;
   /** When the headers were received. */
   readonly #began: number;
   /** Since when the client has to send a message or to read the answer; `Infinity` if it has to do neither. */
@@ -109,6 +127,10 @@ export class ServerCall extends WheelEntry implements UnaryCall {
   /** Whether the client has received everything, or has disconnected. */
   get isOver(): boolean {
     return this.#stream.closed;
+  }
+  get hasLargeAnswers(): boolean {
+    const handler = this.#route.handler!;
+    return handler.kind !== "bidirectional" && handler.hasLargeAnswers === true;
   }
   get timeoutMs(): number | undefined {
     return this.#route.timeoutMs;
@@ -159,14 +181,18 @@ export class ServerCall extends WheelEntry implements UnaryCall {
 
   #receiveParts(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
     this.#deframer ??= new Deframer(this.#connection.messageBytesMax, (message, format) => {
-      this.#connection.releaseGrant(this);
       this.#deliver(message, format);
+      // A request that is held back keeps its grant, so that the client cannot send many more.
+      if (this.parkedRequest === undefined) this.#connection.releaseGrant(this);
     });
     try {
       this.#deframer.push(bytes, start, end);
     } catch (error) {
       this.refuse(error);
       return;
+    }
+    if (this.#state === "running" && this.parkedRequest === undefined && this.granted === 0) {
+      this.#connection.holdRequest(this, this.#deframer.gatheredBytes);
     }
     if (ended) this.#endInput();
     else this.#allowMore();
@@ -271,16 +297,40 @@ export class ServerCall extends WheelEntry implements UnaryCall {
   #takeRequest(message: Uint8Array): void {
     this.#hasRequest = true;
     this.waitsSince = Infinity;
-    if (this.isCongested) this.#connection.park(this, message);
-    else this.runRequest(message);
+    this.#connection.admit(this, message);
   }
 
   /** Calls the handler with the single request. */
   runRequest(request: Uint8Array): void {
     if (this.#state !== "running") return;
+    if (this.parkedRequest !== undefined || this.requestBytes > 0) this.#releaseRequest();
+    this.#isCounted = this.hasLargeAnswers;
+    if (this.#isCounted) this.#connection.countRunning(this.path, 1);
     const handler = this.#route.handler!;
     if (handler.kind === "unary") this.#runUnary(handler.handle, request);
     else if (handler.kind === "serverStreaming") void this.#runServerStreaming(handler.handle, request);
+  }
+
+  /** Ends the call for lack of memory. Clients send a request again that no handler has seen. */
+  reject(): void {
+    if (this.#messages !== undefined) {
+      this.refuse(new GrpcError(GrpcStatus.unavailable, "too many requests of this connection are incomplete"));
+      return;
+    }
+    this.#connection.reset(this.#stream, ErrorCode.refusedStream);
+    this.abort();
+  }
+
+  #releaseRequest(): void {
+    this.parkedRequest = undefined;
+    if (this.requestBytes > 0) this.#connection.holdRequest(this, 0);
+    this.#connection.releaseGrant(this);
+  }
+
+  #endCount(): void {
+    if (!this.#isCounted) return;
+    this.#isCounted = false;
+    this.#connection.countRunning(this.path, -1);
   }
 
   // ---- Handlers.
@@ -363,6 +413,7 @@ export class ServerCall extends WheelEntry implements UnaryCall {
       for await (const message of handle(request, this)) {
         if (this.#state !== "running") break;
         counters?.sent.add(1);
+        this.#endCount();
         if (!this.send(message)) await this.#drained();
       }
       this.#settle();
@@ -401,7 +452,9 @@ export class ServerCall extends WheelEntry implements UnaryCall {
   }
 
   get isCongested(): boolean {
-    return this.#connection.isCongested(this.path);
+    if (!this.#connection.isCongested(this.path)) return false;
+    this.#connection.awaitRoom(this);
+    return true;
   }
 
   raiseQueueMark(bytes: number): void {
@@ -486,6 +539,51 @@ export class ServerCall extends WheelEntry implements UnaryCall {
     return more;
   }
 
+  mayQueue(bytes: number): boolean {
+    // The size of compressed messages is not known yet, and none may overtake them.
+    if (this.#route.gzip) return this.#compressing > 0 || this.#connection.hasSlack(this.path, 0);
+    return bytes <= this.#windowLeft || this.#connection.hasSlack(this.path, bytes);
+  }
+
+  /** The part of the client's window that queued data leaves. */
+  get #windowLeft(): number {
+    return this.#stream.sendWindow - this.#stream.queuedBytes;
+  }
+
+  /** The messages are not compressed, which gRPC allows on any stream. */
+  sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
+    this.#sendHead();
+    for (const pieces of messages) this.#connection.traffic.sentBytes += sizeOf(pieces);
+    const pieces = framed(messages);
+    // Fill the window in any case: only a client that reads on causes the messages to be generated again.
+    const sent = Math.max(0, Math.min(this.#windowLeft, sizeOf(pieces)));
+    let left = sent;
+    let more = false;
+    for (const piece of pieces) {
+      if (left === 0) break;
+      // Copy the beginning of a piece, so that it does not keep the rest alive.
+      const bytes = piece.length <= left ? piece : new Uint8Array(piece.subarray(0, left));
+      more = this.#queue(NO_BYTES, bytes);
+      left -= bytes.length;
+    }
+    const memory = this.#connection.repeatableMemory;
+    const rest = new RepeatableMessages(memory, pieces, sent, repeat, this);
+    if (rest.size === 0) return more;
+    memory.add(rest);
+    this.#connection.sendOnDemand(this.#stream, rest);
+    return false;
+  }
+
+  onRepeated(): void {
+    this.#connection.resumeStream(this.#stream);
+  }
+
+  /** No status can follow an incomplete message. After this code, etcd's clients resume on a new stream. */
+  onLost(): void {
+    this.#connection.reset(this.#stream, ErrorCode.internalError);
+    this.abort();
+  }
+
   #queue(prefix: Uint8Array, body: Uint8Array): boolean {
     const more = this.#connection.send(this.#stream, prefix, body);
     this.#connection.flushSoon();
@@ -542,7 +640,8 @@ export class ServerCall extends WheelEntry implements UnaryCall {
     this.#inbox = undefined;
     this.waitsSince = this.#connection.now;
     this.#leaveHandler();
-    this.#connection.releaseGrant(this);
+    this.#releaseRequest();
+    this.#endCount();
     this.#wakeDrained();
     this.#observeEnd(status);
     this.#signalAbort(CALL_ENDED);
@@ -564,7 +663,8 @@ export class ServerCall extends WheelEntry implements UnaryCall {
     this.#inbox = undefined;
     this.#deframer = undefined;
     this.#leaveHandler();
-    this.#connection.releaseGrant(this);
+    this.#releaseRequest();
+    this.#endCount();
     this.#wakeDrained();
     this.#observeEnd(GrpcStatus.cancelled);
     this.#messages?.closed();
@@ -619,11 +719,17 @@ class Messages implements MessageStream {
   sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean {
     return this.#countSent() && this.#call.sendLarge(head, pieces);
   }
+  mayQueue(bytes: number): boolean {
+    return this.#call.mayQueue(bytes);
+  }
+  sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
+    return this.#countSent(messages.length) && this.#call.sendRepeatable(messages, repeat);
+  }
 
   /** Counts a message; returns false after the end of the call, when it is not sent. */
-  #countSent(): boolean {
+  #countSent(count = 1): boolean {
     if (!this.#call.isRunning) return false;
-    this.#counters?.sent.add(1);
+    this.#counters?.sent.add(count);
     return true;
   }
 

@@ -6,15 +6,19 @@
  *
  * Invariants:
  * - Only one write is pending at a time, and it never exceeds the output's limit.
- * - Unread data of a client is limited to `queuedBytesMax`, plus a share of it for each method, plus the answers of
+ * - Queued data of a client is limited to `queuedBytesMax`, plus a share of it for each method, plus the answers of
  *   calls that were running when the limit was reached.
+ * - A stream that the client does not read does not count for that: it neither holds back the others nor ends the
+ *   connection. Its memory is limited by `repeatableBytesMax` or `unreadBytesMax`.
  * - When the connection ends, all calls are notified, and no timer or socket is left.
  */
 import type { Duplex } from "node:stream";
 import { plainBytes } from "../base/bytes.js";
+import { Fifo } from "../base/fifo.js";
 import type { HeaderMemory } from "../base/header-memory.js";
 import {
   type BodyInParts,
+  type BodyOnDemand,
   ErrorCode,
   type FieldBlock,
   Http2Connection,
@@ -31,16 +35,14 @@ import { GzipQueue } from "./gzip-queue.js";
 import type { CallObserver, ClientSecurity, ErrorMapper, Traffic } from "./handler.js";
 import type { GrpcLimits } from "./limits.js";
 import { HttpCall, type HttpCallHandler } from "./http-call.js";
+import type { LimitLog } from "./limit-log.js";
+import { RepeatableMemory } from "./repeatable-messages.js";
 import type { Router } from "./route.js";
 import { GrpcError, GrpcStatus } from "./status.js";
+import { excessOf } from "./unread-streams.js";
 
 /** The call of a stream. */
 export type ConnectionCall = ServerCall | HttpCall;
-
-interface ParkedRequest {
-  readonly call: ServerCall;
-  readonly message: Uint8Array;
-}
 
 /** Shared by all connections of a server. */
 export interface ConnectionHost {
@@ -53,6 +55,7 @@ export interface ConnectionHost {
   readonly router: Router;
   readonly mapError: ErrorMapper;
   readonly observer: CallObserver | undefined;
+  readonly limitLog: LimitLog;
   readonly wheel: DeadlineWheel;
   /** Handles requests other than gRPC; without it they are rejected. */
   readonly plain: HttpCallService | undefined;
@@ -83,6 +86,12 @@ export interface HttpCallService {
  * reading large ranges would get no events, and its writes would wait.
  */
 const METHOD_SHARE = 1 / 16;
+
+/** The part of `queuedBytesMax` up to which a method queues repeatable messages like any others, which is faster. */
+const SLACK_SHARE = 1 / 4;
+
+/** Calls of a method that continue with one write: streams send only in a later turn, and all would find room. */
+const UNPARKED_MAX = 256;
 
 /** Number of tolerated pings before a connection is closed, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
@@ -129,10 +138,16 @@ export class GrpcConnection
   /** Input that waits for the next turn, while the socket is paused; undefined while it is not. */
   #unread: Uint8Array | undefined;
   #socketHasEnded = false;
-  /** Requests that wait until the client has read enough, by method; undefined while there are none. */
-  #parked: Map<string, ParkedRequest[]> | undefined;
+  /** Calls that wait until the client has read enough or others have ended, by method; undefined while there are none. */
+  #parked: Map<string, Fifo<ServerCall>> | undefined;
+  /** The running calls of methods with large answers. */
+  readonly #running = new Map<string, number>();
+  /** The streams above `unreadBytesMax` at the last sweep, by method. */
+  #excess: ReadonlyMap<string, unknown> | undefined;
+  #requestBytes = 0;
   #grantedBytes = 0;
-  #waitingForGrant: { readonly call: ServerCall; readonly bytes: number }[] = [];
+  readonly #waitingForGrant = new Fifo<{ readonly call: ServerCall; readonly bytes: number }>();
+  #repeatableMemory: RepeatableMemory | undefined;
   #gzipQueue: GzipQueue | undefined;
 
   #pingStrikes = 0;
@@ -187,15 +202,26 @@ export class GrpcConnection
   get gzipQueue(): GzipQueue {
     return (this.#gzipQueue ??= new GzipQueue());
   }
+  get repeatableMemory(): RepeatableMemory {
+    return (this.#repeatableMemory ??= new RepeatableMemory(this.#host.limits.repeatableBytesMax));
+  }
   get callCount(): number {
     return this.#http2.streamCount;
   }
   get #isFull(): boolean {
-    return this.#http2.queuedBytes > this.#host.limits.queuedBytesMax;
+    const { bytes, unreadBytes } = this.#http2.queued;
+    return bytes - unreadBytes > this.#host.limits.queuedBytesMax;
   }
-  /** Whether the client has too much unread data, so that this method should generate no more. */
+  /** Whether too much data waits for the client, so that this method should generate no more. */
   isCongested(path: string): boolean {
-    return this.#isFull && this.#http2.queuedBytesOf(path) > this.#host.limits.queuedBytesMax * METHOD_SHARE;
+    if (this.#excess?.has(path) === true) return true;
+    if (!this.#isFull) return false;
+    const { bytes, unreadBytes } = this.#http2.queuedOf(path);
+    return bytes - unreadBytes > this.#host.limits.queuedBytesMax * METHOD_SHARE;
+  }
+  hasSlack(path: string, bytes: number): boolean {
+    const queued = this.#http2.queuedOf(path).bytes + (this.#gzipQueue?.waitingBytes ?? 0);
+    return queued + bytes <= this.#host.limits.queuedBytesMax * SLACK_SHARE;
   }
 
   answer(
@@ -224,6 +250,14 @@ export class GrpcConnection
   send(stream: Http2Stream<ConnectionCall>, prefix: Uint8Array, body: Uint8Array): boolean {
     return this.#http2.send(stream, prefix, body);
   }
+  sendOnDemand(stream: Http2Stream<ConnectionCall>, body: BodyOnDemand): void {
+    this.#http2.sendOnDemand(stream, body);
+    this.flushSoon();
+  }
+  resumeStream(stream: Http2Stream<ConnectionCall>): void {
+    this.#http2.resume(stream);
+    this.flushSoon();
+  }
   finish(stream: Http2Stream<ConnectionCall>, fields: OutgoingFields): void {
     this.#http2.finish(stream, fields);
   }
@@ -249,12 +283,49 @@ export class GrpcConnection
     else this.#watch(call);
   }
 
-  /** Holds a request back until the client has read enough. */
-  park(call: ServerCall, message: Uint8Array): void {
-    const waiting = this.#parked?.get(call.path) ?? [];
+  admit(call: ServerCall, message: Uint8Array): void {
+    if (this.#parked?.has(call.path) !== true && this.#mayRun(call)) return call.runRequest(message);
+    this.holdRequest(call, call.granted > 0 ? 0 : message.length);
+    if (!call.isRunning) return;
     // Copy it: a small message must not keep its whole input buffer alive.
-    waiting.push({ call, message: message.slice() });
+    call.parkedRequest = message.slice();
+    this.#park(call);
+  }
+
+  awaitRoom(call: ServerCall): void {
+    if (call.awaitsRoom) return;
+    call.awaitsRoom = true;
+    this.#park(call);
+  }
+
+  #mayRun({ path, hasLargeAnswers }: ServerCall): boolean {
+    if (hasLargeAnswers && (this.#running.get(path) ?? 0) >= this.#host.limits.runningCallsMax) return false;
+    return !this.isCongested(path);
+  }
+
+  #park(call: ServerCall): void {
+    const waiting = this.#parked?.get(call.path) ?? new Fifo<ServerCall>();
+    // Calls that were canceled while they waited must not pile up.
+    if (waiting.size > 2 * this.callCount) waiting.keep(({ isRunning }) => isRunning);
+    waiting.push(call);
     (this.#parked ??= new Map()).set(call.path, waiting);
+    this.flushSoon();
+  }
+
+  countRunning(path: string, change: 1 | -1): void {
+    this.#running.set(path, (this.#running.get(path) ?? 0) + change);
+  }
+
+  holdRequest(call: ServerCall, bytes: number): void {
+    const more = bytes - call.requestBytes;
+    const limit = this.#host.limits.requestBytesMax;
+    if (more > 0 && this.#requestBytes + more > limit) {
+      this.#host.limitLog.report("requests", this.peer, this.now, { "limit-bytes": limit });
+      call.reject();
+      return;
+    }
+    this.#requestBytes += more;
+    call.requestBytes = bytes;
   }
 
   /** Requests memory for a large message; granted when earlier ones are complete. */
@@ -271,8 +342,8 @@ export class GrpcConnection
   }
 
   #giveGrants(): void {
-    while (this.#waitingForGrant.length > 0) {
-      const { call, bytes } = this.#waitingForGrant[0]!;
+    while (this.#waitingForGrant.size > 0) {
+      const { call, bytes } = this.#waitingForGrant.first!;
       const wanted = call.isRunning && !call.isOver;
       const fits = this.#grantedBytes === 0 || this.#grantedBytes + bytes <= this.#host.limits.gatheredBytesMax;
       if (wanted && !fits) return;
@@ -317,18 +388,23 @@ export class GrpcConnection
     return this.#host.isTurnOver(this.#host.now());
   }
 
-  /** Ends the calls, which may be a thousand: when many clients leave at once, over several turns. */
+  /** Ends the calls, which may be thousands: when many clients leave at once, over several turns. */
   #onSocketEnd(): void {
     if (this.#closed || this.#socketHasEnded) return;
     this.#socketHasEnded = true;
     if (this.mustPause()) this.#host.resumeLater(this);
-    else this.destroy();
+    else this.resume();
   }
 
   /** Continues after a pause. */
   resume(): void {
-    if (this.#socketHasEnded) this.destroy();
     if (this.#closed) return;
+    if (this.#socketHasEnded || this.#closingAt !== undefined) {
+      if (!this.#endCalls(() => this.mustPause())) this.#host.resumeLater(this);
+      else if (this.#socketHasEnded) this.destroy();
+      else this.#socket.resume(); // to see its end
+      return;
+    }
     const unread = this.#unread;
     this.#unread = undefined;
     if (unread !== undefined && unread.length > 0) this.#receive(unread);
@@ -356,6 +432,16 @@ export class GrpcConnection
    */
   toleratesBreach(fields: FieldBlock): boolean {
     return this.#host.router.routeOf(fields).isGrpc && fields.get("connection") === undefined;
+  }
+
+  onLimit(limit: "streams" | "fields"): void {
+    const { limitLog, limits, http2Limits } = this.#host;
+    if (limit === "fields") limitLog.report("metadata", this.peer, this.now, { "limit-bytes": limits.fieldBytesMax });
+    else
+      limitLog.report("streams", this.peer, this.now, {
+        limit: http2Limits.streamsMax,
+        flag: "--max-concurrent-streams",
+      });
   }
 
   onRequest(stream: Http2Stream<ConnectionCall>, fields: FieldBlock, ended: boolean): void {
@@ -450,7 +536,7 @@ export class GrpcConnection
 
   flush(): void {
     this.#flushScheduled = false;
-    if (this.#closed) return;
+    if (this.#closed || this.#closingAt !== undefined) return;
     if (!this.#writing) {
       if (this.#parked !== undefined) this.#unpark(this.#parked);
       if (this.#http2.hasQueue) this.#http2.pump();
@@ -472,18 +558,26 @@ export class GrpcConnection
     if (!this.#closed) this.#host.buffers.give(this.#written);
     this.#written = NO_BYTES;
     // A write that the kernel accepts at once finishes in the same turn, so a fast reader could keep the event loop busy.
-    if (this.#http2.hasQueue && this.mustPause()) this.flushSoon();
+    if ((this.#http2.hasQueue || this.#parked !== undefined) && this.mustPause()) this.flushSoon();
     else this.flush();
   }
 
-  /** Starts waiting requests one by one, because each may fill the queue again. */
-  #unpark(parked: Map<string, ParkedRequest[]>): void {
+  /** Continues waiting calls one by one, because each may fill the queue again. */
+  #unpark(parked: Map<string, Fifo<ServerCall>>): void {
     for (const [path, waiting] of parked) {
-      while (waiting.length > 0 && !this.isCongested(path)) {
-        const { call, message } = waiting.shift()!;
-        call.runRequest(message);
+      for (let left = UNPARKED_MAX; waiting.size > 0; left--) {
+        const call = waiting.first!;
+        if (call.isRunning && !this.#mayRun(call)) break;
+        if (left === 0) {
+          this.flushSoon();
+          break;
+        }
+        waiting.shift();
+        call.awaitsRoom = false;
+        if (call.parkedRequest !== undefined) call.runRequest(call.parkedRequest);
+        else if (!call.stream.awaitsDrain) call.onDrain();
       }
-      if (waiting.length === 0) parked.delete(path);
+      if (waiting.size === 0) parked.delete(path);
     }
     if (parked.size === 0) this.#parked = undefined;
   }
@@ -492,18 +586,24 @@ export class GrpcConnection
   #beginClosing(): void {
     if (this.#closingAt !== undefined) return;
     this.#closingAt = this.#host.now();
+    const { fault } = this.#http2;
+    if (fault?.code === ErrorCode.enhanceYourCalm) {
+      this.#host.limitLog.report("closed", this.peer, this.#closingAt, { reason: fault.text });
+    }
     // Do not wait for a pending write: nothing follows this output.
     if (this.#http2.outputBytes > 0) this.#socket.write(this.#http2.takeOutput());
-    this.#endCalls();
+    if (!this.#endCalls(() => this.mustPause())) this.#host.resumeLater(this);
     this.#socket.end();
   }
 
-  #endCalls(): void {
-    this.#http2.close();
+  /** Returns false if it has paused. */
+  #endCalls(mustPause: () => boolean): boolean {
+    this.#repeatableMemory?.close();
+    this.#waitingForGrant.clear();
     this.#gzipQueue?.clear();
     this.#parked = undefined;
-    this.#waitingForGrant = [];
     this.#newCalls = [];
+    return this.#http2.closeUntil(mustPause);
   }
 
   // ---- Timeouts and shutdown.
@@ -529,6 +629,8 @@ export class GrpcConnection
     if (this.#shutdownAt !== undefined && now - this.#shutdownAt >= limits.lingerMs) this.#http2.refuseStreams();
     if (this.#writing && now - this.#writingSince >= limits.connectionStallMs) return this.destroy();
     this.#sweepGreeting(now);
+    this.#sweepUnread();
+    this.#repeatableMemory?.sweep();
     this.#sweepStall(now);
     this.#sweepKeepAlive(now);
     // There are many streams, and their timeouts are minutes.
@@ -549,6 +651,34 @@ export class GrpcConnection
     } else if (partialSince !== undefined && now - partialSince >= limits.frameMs) {
       this.#http2.fail(ErrorCode.enhanceYourCalm, "frame not completed in time");
     }
+  }
+
+  /** Resets unread streams above the limit. */
+  #sweepUnread(): void {
+    const { unreadBytesMax, sweepMs } = this.#host.limits;
+    const unread = this.#http2.sweepQueues();
+    const excess = this.#http2.queued.unreadBytes > unreadBytesMax ? excessOf(unread, unreadBytesMax) : undefined;
+    this.#excess = excess;
+    for (const [method, streams] of excess ?? []) {
+      const stallMs = this.#unreadStallMs(method, streams.length);
+      const late = streams.filter(({ idleSweeps }) => idleSweeps * sweepMs >= stallMs);
+      if (late.length === 0) continue;
+      if (late.length === streams.length) excess!.delete(method);
+      const fields = { method, streams: late.length, "limit-bytes": unreadBytesMax };
+      this.#host.limitLog.report("unread", this.peer, this.now, fields);
+      for (const stream of late) {
+        this.#http2.reset(stream, ErrorCode.enhanceYourCalm);
+        stream.user?.abort();
+      }
+    }
+  }
+
+  /** The time after which this number of streams above the limit are reset. */
+  #unreadStallMs(method: string, count: number): number {
+    const { unreadStallMs, connectionStallMs, runningCallsMax } = this.#host.limits;
+    // Requests other than gRPC have no method and cannot be held back, so their number would keep growing.
+    if (method === "" && count > runningCallsMax) return 0;
+    return this.#parked?.has(method) === true ? unreadStallMs : connectionStallMs;
   }
 
   #sweepStall(now: number): void {
@@ -573,7 +703,7 @@ export class GrpcConnection
   }
 
   #sweepCalls(now: number): void {
-    const { requestStallMs, answerStallMs } = this.#host.limits;
+    const { requestStallMs, answerStallMs, sweepMs } = this.#host.limits;
     for (const stream of this.#http2.streams()) {
       const call = stream.user;
       if (call === undefined || stream.closed) continue;
@@ -581,6 +711,7 @@ export class GrpcConnection
       if (call.isRunning && waited >= requestStallMs) {
         call.refuse(new GrpcError(GrpcStatus.cancelled, "the request was not received in time"));
       } else if (!call.isRunning && waited >= answerStallMs) {
+        if (stream.heldBytes > 0 && stream.idleSweeps * sweepMs < answerStallMs) continue;
         // The client does not read the answer; or has read it, but never ended its own side.
         this.#http2.reset(stream, stream.localEnded ? ErrorCode.noError : ErrorCode.cancel);
       }
@@ -591,7 +722,7 @@ export class GrpcConnection
   destroy(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#endCalls();
+    this.#endCalls(() => false);
     this.#socket.destroy();
     this.#host.onClosed(this);
   }

@@ -77,6 +77,11 @@ export class Deframer {
     return this.#prefixBytes === PREFIX_BYTES;
   }
 
+  /** Received bytes of the current message. */
+  get gatheredBytes(): number {
+    return this.midMessage ? this.#messageBytes : 0;
+  }
+
   /** Missing bytes of the current message, or of its prefix if that is incomplete. */
   get missingBytes(): number {
     if (this.#prefixBytes < PREFIX_BYTES) return this.#prefixBytes === 0 ? 0 : PREFIX_BYTES - this.#prefixBytes;

@@ -6,14 +6,21 @@
  */
 import { Readable } from "node:stream";
 import { createGzip, gunzip, gzip } from "node:zlib";
+import { Fifo } from "../base/fifo.js";
 import type { MessageInParts } from "./handler.js";
 import { GrpcError, GrpcStatus } from "./status.js";
 
 type Task = (done: () => void) => void;
 
 export class GzipQueue {
-  readonly #tasks: Task[] = [];
+  readonly #tasks = new Fifo<Task>();
   #busy = false;
+  #waitingBytes = 0;
+
+  /** Size of the messages that are still to be compressed. */
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
 
   /** Passes the message to `then`, or an error for a message above the limit or invalid gzip data. */
   decompress(bytes: Uint8Array, bytesMax: number, then: (message: Uint8Array | GrpcError) => void): void {
@@ -26,10 +33,12 @@ export class GzipQueue {
   }
 
   compress(message: Uint8Array, then: (bytes: Uint8Array) => void): void {
+    this.#waitingBytes += message.length;
     this.#run((done) => {
       gzip(message, (error, bytes) => {
         // This can only fail for lack of memory, which cannot be handled.
         if (error !== null) throw error;
+        this.#waitingBytes -= message.length;
         then(bytes);
         done();
       });
@@ -38,6 +47,7 @@ export class GzipQueue {
 
   /** The same for a message that is generated while it is compressed. */
   compressParts(message: MessageInParts, then: (bytes: Uint8Array) => void): void {
+    this.#waitingBytes += message.size;
     this.#run((done) => {
       // Copy each part: the stream may still read it when the next one is generated.
       const copies = function* (): Generator<Uint8Array> {
@@ -47,6 +57,7 @@ export class GzipQueue {
       const stream = Readable.from(copies(), { objectMode: false, highWaterMark: 1 }).pipe(createGzip());
       stream.on("data", (bytes: Uint8Array) => compressed.push(bytes));
       stream.on("end", () => {
+        this.#waitingBytes -= message.size;
         then(Buffer.concat(compressed));
         done();
       });
@@ -63,7 +74,7 @@ export class GzipQueue {
 
   /** Discards all waiting tasks when the connection has ended. */
   clear(): void {
-    this.#tasks.length = 0;
+    this.#tasks.clear();
   }
 
   #run(task: Task): void {
@@ -71,10 +82,17 @@ export class GzipQueue {
     if (!this.#busy) this.#next();
   }
 
+  /** A loop, because thousands of consecutive tasks may be done at once. */
   #next(): void {
-    const task = this.#tasks.shift();
-    this.#busy = task !== undefined;
-    task?.(() => this.#next());
+    this.#busy = true;
+    for (let task = this.#tasks.shift(); task !== undefined; task = this.#tasks.shift()) {
+      let steps = 0;
+      task(() => {
+        if (++steps === 2) this.#next();
+      });
+      if (++steps < 2) return;
+    }
+    this.#busy = false;
   }
 }
 

@@ -49,6 +49,12 @@ export interface UnaryCall extends Call {
   fail(error: unknown): void;
 }
 
+/** A message in pieces, which may be shared with other streams and must not change. */
+export type MessagePieces = readonly Uint8Array[];
+
+/** Generates the same messages again and passes them on in a later turn; undefined if that is no longer possible. */
+export type RepeatMessages = (then: (messages: readonly MessagePieces[] | undefined) => void) => void;
+
 /** Both directions of a streaming call. Callbacks must be set in the turn in which the handler is called. */
 export interface MessageStream {
   onMessage: (message: Uint8Array) => void;
@@ -67,9 +73,16 @@ export interface MessageStream {
   sendPieces(head: Uint8Array, body: Uint8Array): boolean;
   /** The same for a large message in many parts, which are never joined. */
   sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean;
+  /** Whether messages of this size can wait in the queue; otherwise they should be sent with `sendRepeatable`. */
+  mayQueue(bytes: number): boolean;
   /**
-   * Whether the client has too much unread data on the connection, also from calls of this method, so that no more
-   * should be generated. For handlers that send without a request; there is no event for its end.
+   * Sends messages that need not stay in memory while the client does not read them. If they are needed again and `repeat`
+   * fails, the stream is reset. Returns the same as `send`.
+   */
+  sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean;
+  /**
+   * Whether too much data waits for the connection, also from calls of this method, so that no more should be generated.
+   * For handlers that send without a request. After it was true, `onDrain` is called.
    */
   readonly isCongested: boolean;
   /** Sets the queue size in bytes at which `send` returns false; the port's default is the minimum. */
@@ -87,11 +100,18 @@ export const UNSENT_BYTES_MAX = HTTP2_LIMITS.streamQueueMarkBytes;
 export type Handler =
   | {
       readonly kind: "unary";
+      /**
+       * Whether answers can be much larger than their requests, so that only `runningCallsMax` calls of a connection run at
+       * once. Such a call must not wait for other calls.
+       */
+      readonly hasLargeAnswers?: boolean;
       /** Returns the answer, a promise, or undefined to answer later through the call, which needs no promise. */
       readonly handle: (request: Uint8Array, call: UnaryCall) => Uint8Array | Promise<Uint8Array> | undefined;
     }
   | {
       readonly kind: "serverStreaming";
+      /** As for unary calls; a call counts until its first message. */
+      readonly hasLargeAnswers?: boolean;
       /**
        * The next message is requested when the client can receive it: then at most `UNSENT_BYTES_MAX` of the last
        * messages are not sent yet, and must not change. `return` is called when the call is aborted.

@@ -28,19 +28,32 @@ export interface GrpcLimits {
   readonly requestStallMs: number;
   /** A finished answer of which nothing is read. */
   readonly answerStallMs: number;
-  /** More than `queuedBytesMax` are queued without progress, or a write does not finish. */
+  /** More than `queuedBytesMax` wait for the connection's window without progress, or a write does not finish. */
   readonly connectionStallMs: number;
   /** From our GOAWAY until the socket is destroyed. */
   readonly lingerMs: number;
   /** From the end of a call until the stream of a client that keeps sending is reset. */
   readonly lateClientMs: number;
+  /** A stream above `unreadBytesMax` of which nothing is read, while other calls wait for its memory. */
+  readonly unreadStallMs: number;
   /**
-   * Unread answers of one connection. Above it, no further requests are started (zero-window attacks), except of
-   * methods that have at most a sixteenth of it unread.
+   * Queued answers of one connection, apart from unread streams: those whose window has stayed closed from one sweep to
+   * the next. Above it, no further requests are started, except of methods that have at most a sixteenth of it queued.
    */
   readonly queuedBytesMax: number;
+  /**
+   * Answers of one method on the unread streams of a connection, apart from the largest. Above it, the method's requests
+   * wait, and the streams are reset after a while (zero-window attacks).
+   */
+  readonly unreadBytesMax: number;
+  /** Messages of one connection that can be generated again. Above it, they are dropped until the client reads them. */
+  readonly repeatableBytesMax: number;
+  /** Calls of one method with large answers that a connection runs at once. Further ones wait for their turn. */
+  readonly runningCallsMax: number;
   /** Partial large messages of one connection: each is granted as a whole, one after the other. */
   readonly gatheredBytesMax: number;
+  /** All other requests of one connection that are incomplete or waiting. Above it, such calls are rejected. */
+  readonly requestBytesMax: number;
   /** Large metadata of all connections together. Above it, calls are rejected with a code that clients retry. */
   readonly fieldBytesMax: number;
   /**
@@ -66,8 +79,13 @@ export const GRPC_LIMITS: GrpcLimits = {
   connectionStallMs: 60_000,
   lingerMs: 1_000,
   lateClientMs: 100,
+  unreadStallMs: 10_000,
   queuedBytesMax: mebibytes(16),
+  unreadBytesMax: mebibytes(64),
+  repeatableBytesMax: mebibytes(32),
+  runningCallsMax: 1_000,
   gatheredBytesMax: mebibytes(16),
+  requestBytesMax: mebibytes(256),
   fieldBytesMax: mebibytes(32),
   turnMs: SLICE_MS_MAX / 2, // applying entries and collecting garbage may follow in the same turn
   spareBytesMax: kibibytes(256),

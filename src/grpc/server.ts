@@ -12,12 +12,15 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { remoteText } from "../base/addresses.js";
 import { HeaderMemory } from "../base/header-memory.js";
+import { HTTP2_LIMITS } from "../http2/index.js";
 import type { Clock, Timer } from "../platform/clock.js";
+import { type Log, silentLog } from "../platform/log.js";
 import { setImmediate } from "../platform/node/real-time.js";
 import { BufferPool } from "./buffer-pool.js";
 import { type ConnectionHost, GrpcConnection, type HttpCallService } from "./connection.js";
 import { DeadlineWheel } from "./deadline-wheel.js";
 import type { CallObserver, ClientSecurity, ErrorMapper, HandlerTable, Traffic } from "./handler.js";
+import { LimitLog } from "./limit-log.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
 import { Router } from "./route.js";
 
@@ -45,7 +48,7 @@ export interface GrpcServerOptions {
 
 /** The default options. Only `messageBytesMax` has no default. */
 export const GRPC_SERVER_DEFAULTS: Omit<GrpcServerOptions, "messageBytesMax"> = {
-  streamsMax: 1000,
+  streamsMax: HTTP2_LIMITS.streamsMax,
   pingGapMsMin: 5000,
   keepAliveMs: 7_200_000,
   keepAliveTimeoutMs: 20_000,
@@ -57,6 +60,8 @@ export interface GrpcServerDependencies {
   readonly handlers: HandlerTable;
   readonly mapError: ErrorMapper;
   readonly observer?: CallObserver;
+  /** For warnings about clients that reach a limit. */
+  readonly log?: Log | undefined;
   /** Handles HTTP/2 requests other than gRPC: an `HttpServer`. Without it they are rejected. */
   readonly plain?: HttpCallService;
 }
@@ -83,7 +88,7 @@ export class GrpcServer {
   #onAllClosed: (() => void) | undefined;
 
   constructor(options: GrpcServerOptions, dependencies: GrpcServerDependencies) {
-    const { clock, handlers, mapError, observer, plain } = dependencies;
+    const { clock, handlers, mapError, observer, log = silentLog, plain } = dependencies;
     const { streamsMax, messageBytesMax, pingGapMsMin, keepAliveMs, keepAliveTimeoutMs } = options;
     const { gzip = true, limits = GRPC_LIMITS } = options;
     observer?.serves?.(handlers);
@@ -99,6 +104,7 @@ export class GrpcServer {
       router: new Router(handlers, gzip),
       mapError,
       observer,
+      limitLog: new LimitLog(log),
       wheel: this.#wheel,
       buffers: new BufferPool(limits.spareBytesMax),
       fieldMemory: new HeaderMemory(limits.fieldBytesMax),

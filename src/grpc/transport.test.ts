@@ -745,7 +745,7 @@ test("a pause within a request ends the call; an idle stream stays open", async 
   raw.send(rstStream(5));
 });
 
-test("an unread answer is dropped after a timeout; a connection with too many of them is closed", async (t) => {
+test("an unread answer is dropped after a timeout; a connection whose own window stays closed is closed", async (t) => {
   const { raw, clock, fixture } = await timed(
     t,
     { "/t.T/Echo": echo },
@@ -756,7 +756,8 @@ test("an unread answer is dropped after a timeout; a connection with too many of
   await pass(clock, GRPC_LIMITS.answerStallMs + 10_000);
   await raw.until(() => raw.answers.some(({ kind }) => kind === "reset"));
   assert.equal(fixture.grpc.callCount, 0);
-  for (let i = 1; i < 8; i++) raw.send(headers(i * 2 + 1), data(i * 2 + 1, frameMessage(new Uint8Array(10_000))));
+  raw.send(settings([SettingId.initialWindowSize, 65_535]));
+  for (let i = 1; i < 16; i++) raw.send(headers(i * 2 + 1), data(i * 2 + 1, frameMessage(new Uint8Array(10_000))));
   raw.send(ping);
   await raw.until(() => raw.answers.some(({ kind }) => kind === "ping"));
   await pass(clock, GRPC_LIMITS.connectionStallMs + 2_000);

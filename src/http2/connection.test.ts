@@ -28,9 +28,9 @@ const NONE = new Uint8Array(0);
 const ENDED = Flag.endHeaders | Flag.endStream;
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
-for (const { section, what, bytes, fresh, verdict } of REQUIREMENTS) {
+for (const { section, what, bytes, fresh, streamsMax, verdict } of REQUIREMENTS) {
   test(`RFC 9113 ${section}: ${what}`, () => {
-    const peer = fresh === true ? new TestPeer() : TestPeer.greeted();
+    const peer = fresh === true ? new TestPeer() : TestPeer.greeted(streamsMax === undefined ? {} : { streamsMax });
     peer.send(...bytes);
     const answers = peer.answers();
     const goaway = answers.find((answer) => answer.kind === "goaway");
@@ -58,7 +58,7 @@ test("the server's SETTINGS contain its limits, and the connection's window is e
     kind: "settings",
     entries: {
       [SettingId.headerTableSize]: 4_096,
-      [SettingId.maxConcurrentStreams]: 1_000,
+      [SettingId.maxConcurrentStreams]: 100_000,
       [SettingId.initialWindowSize]: 32_768,
       [SettingId.maxHeaderListSize]: 2_097_152,
     },
@@ -145,7 +145,7 @@ test("data waits for the client's windows, and continues when they grow", () => 
   const sent = (): string[] =>
     peer.answers().map((answer) => (answer.kind === "data" ? text(answer.bytes) : answer.kind));
   assert.deepEqual(sent(), ["headers", "12345abcde"]);
-  assert.equal(peer.connection.queuedBytes, 5);
+  assert.equal(peer.connection.queued.bytes, 5);
   peer.send(windowUpdate(1, 2));
   assert.deepEqual(sent(), ["fg"]);
   peer.send(settings([SettingId.initialWindowSize, 0]), windowUpdate(1, 11));
@@ -376,7 +376,7 @@ test("every answer arrives completely and in order, whatever the client's window
         const expected = Array.from({ length: size }, (_, at) => (at * 7 + id) & 255);
         assert.deepEqual(got.get(id) ?? [], expected);
       }
-      assert.equal(peer.connection.queuedBytes, 0);
+      assert.equal(peer.connection.queued.bytes, 0);
     }),
     { numRuns: 60 },
   );

@@ -34,11 +34,11 @@ import {
 } from "./frames.js";
 import { HpackDecoder, HpackError } from "./hpack-decoder.js";
 import { BLOCK_BYTES_FREE, Budget, ControlCost, type Http2Limits } from "./limits.js";
-import { LINES_FREE, LINES_PER_CONTROL, LIST_BYTES_FREE } from "./limits.js";
+import { LINES_FREE, LINES_PER_CONTROL, LIST_BYTES_FREE, STREAMS_PER_BURST } from "./limits.js";
 import { PartialFrame } from "./partial-frame.js";
 import { goawayPayload, settingsPayload } from "./payloads.js";
-import { type Allocate, Sender } from "./sender.js";
-import { type BodyInParts, Http2Stream } from "./stream.js";
+import { type Allocate, type QueueSize, Sender } from "./sender.js";
+import { type BodyInParts, type BodyOnDemand, Http2Stream } from "./stream.js";
 
 /** Receives the events of a connection. */
 export interface Http2Listener<User> {
@@ -49,6 +49,8 @@ export interface Http2Listener<User> {
   toleratesBreach?(fields: FieldBlock): boolean;
   /** Whether other work must run before more input is processed; by default, all of it is processed. */
   mustPause?(): boolean;
+  /** A limit makes further requests wait or fail: that of concurrent streams, or the memory for large field lists. */
+  onLimit?(limit: "streams" | "fields"): void;
   /** Called when the valid headers of a request were received. `ended`: there is no content. */
   onRequest(stream: Http2Stream<User>, fields: FieldBlock, ended: boolean): void;
   /** Content: `[start, end)` of `bytes`, which are not reused. May be empty. */
@@ -89,6 +91,11 @@ const OVER_LIMIT_COST = 20;
 
 /** Frames that are processed between two checks of `mustPause`: a frame that opens a stream takes up to 50 us. */
 const FRAMES_PER_CHECK = 32;
+/** The same for streams that end with their connection, which takes some 3 us each. */
+const CLOSES_PER_CHECK = 1_024;
+
+/** A stream that is canceled at least this long after its request is no rapid reset: the client has given up waiting. */
+const RAPID_RESET_SECONDS = 1;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -131,6 +138,8 @@ export class Http2Connection<User> {
   #initialReceiveWindow = DEFAULT_WINDOW_BYTES;
   /** Closed streams with work that is still running. */
   #heldStreams = 0;
+  /** The number of streams for which the budgets are sized. */
+  #budgetedStreams = STREAMS_PER_BURST;
 
   readonly #recentResets: number[] = [];
   #recentResetsNext = 0;
@@ -138,7 +147,8 @@ export class Http2Connection<User> {
   #lastServedId: number | undefined;
   #clientHasSentGoaway = false;
   #fault: Http2Fault | undefined;
-  #closed = false;
+  /** The streams that are still to be told of the end of the connection, oldest last. */
+  #closing: Http2Stream<User>[] | undefined;
 
   readonly #fieldMemory: HeaderMemory;
 
@@ -176,9 +186,9 @@ export class Http2Connection<User> {
   get streamCount(): number {
     return this.#streams.size;
   }
-  /** The open streams, oldest first. */
+  /** The open streams, in any order. */
   streams(): readonly Http2Stream<User>[] {
-    return this.#streams.values();
+    return this.#streams.unorderedValues();
   }
   /** Set when the connection has ended: GOAWAY is in the output, and further input is ignored. */
   get fault(): Http2Fault | undefined {
@@ -199,12 +209,13 @@ export class Http2Connection<User> {
   get partialSince(): number | undefined {
     return !this.#partial.isEmpty || this.#blockStream !== 0 ? this.#partialSince : undefined;
   }
-  get queuedBytes(): number {
-    return this.#sender.queuedBytes;
+  /** Size of the data in the queues of all streams. */
+  get queued(): Readonly<QueueSize> {
+    return this.#sender.queued;
   }
   /** The same for the streams of one group. */
-  queuedBytesOf(group: string): number {
-    return this.#sender.queuedBytesOf(group);
+  queuedOf(group: string): Readonly<QueueSize> {
+    return this.#sender.queuedOf(group);
   }
   /** Whether a stream has queued output. */
   get hasQueue(): boolean {
@@ -269,9 +280,30 @@ export class Http2Connection<User> {
   /** `prefix` is copied, `body` must not change. False if the queue is full: wait for `onDrain`. */
   send(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array): boolean {
     if (this.#hasEnded(stream)) return false;
-    const goesOn = this.#sender.send(stream, prefix, body);
-    if (!stream.hasQueue) stream.hasAnswered = true;
-    return goesOn;
+    return this.#sender.send(stream, prefix, body);
+  }
+
+  /** Queues data that is read when the client's window has room for it. Wait for `onDrain` afterwards. */
+  sendOnDemand(stream: Http2Stream<User>, body: BodyOnDemand): void {
+    if (this.#hasEnded(stream)) body.release();
+    else this.#sender.sendOnDemand(stream, body);
+  }
+
+  /** Continues a stream whose data on demand was missing. */
+  resume(stream: Http2Stream<User>): void {
+    this.#sender.resume(stream);
+  }
+
+  /** Call it at regular intervals. Returns the streams with queued data whose window was closed since the last call. */
+  sweepQueues(): Http2Stream<User>[] {
+    const unread: Http2Stream<User>[] = [];
+    if (this.queued.bytes === 0) return unread;
+    for (const stream of this.streams()) {
+      if (stream.heldBytes === 0) continue;
+      this.#sender.sweep(stream);
+      if (stream.isUnread) unread.push(stream);
+    }
+    return unread;
   }
 
   /** Ends an answer with trailers, or with headers and trailers in one block if nothing was sent. */
@@ -336,10 +368,16 @@ export class Http2Connection<User> {
 
   /** Reports the end of the connection to all streams, when the socket is closed or about to be. */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    this.closeUntil(() => false);
+  }
+
+  /** The same in parts, because there may be very many streams. Returns false if it has paused: call it again. */
+  closeUntil(mustPause: () => boolean): boolean {
     this.#fault ??= { code: ErrorCode.noError, text: "the connection is closed" };
-    for (const stream of this.#streams.values()) {
+    const closing = (this.#closing ??= this.#streams.values().reverse());
+    for (let count = 1; closing.length > 0; count++) {
+      if (count % CLOSES_PER_CHECK === 0 && mustPause()) return false;
+      const stream = closing.pop()!;
       if (stream.closed) continue; // closed by the listener in an earlier call
       this.#close(stream);
       this.#listener.onReset(stream);
@@ -347,6 +385,7 @@ export class Http2Connection<User> {
     this.#sender.clear();
     this.#partial.clear();
     this.#takeBlock();
+    return true;
   }
 
   #goaway(lastId: number, code: ErrorCode, text: string): void {
@@ -472,7 +511,7 @@ export class Http2Connection<User> {
     this.#controls.refund((this.#sender.dataFrames - this.#dataFramesSeen) * 2);
     this.#dataFramesSeen = this.#sender.dataFrames;
     if (!this.#controls.spend(cost, this.#now)) this.fail(ErrorCode.enhanceYourCalm, "too many control frames");
-    else if (this.#sender.outputBytes > this.#limits.outputBytesMax) {
+    else if (this.#sender.outputBytes > this.#limits.outputBytesMax * (this.#budgetedStreams / STREAMS_PER_BURST)) {
       this.fail(ErrorCode.enhanceYourCalm, "answers to control frames are not being read");
     }
   }
@@ -585,17 +624,29 @@ export class Http2Connection<User> {
     if (!isTolerant && (fields.breach !== undefined || (ended && fields.contentLength > 0))) {
       return this.#refuse(streamId, ended, ErrorCode.protocolError);
     }
-    if (this.#streams.size + this.#heldStreams >= this.#limits.streamsMax) {
+    const room = this.#limits.streamsMax - this.#streams.size - this.#heldStreams;
+    // A client that obeys the limit sends nothing beyond it, so the last stream is the only sign that it waits.
+    if (room <= 1) this.#listener.onLimit?.("streams");
+    if (room <= 0) return this.#refuse(streamId, ended, ErrorCode.refusedStream);
+    const fieldBytes = fields.listBytes > LIST_BYTES_FREE ? fields.heldBytes : 0;
+    if (!this.#fieldMemory.reserve(fieldBytes)) {
+      this.#listener.onLimit?.("fields");
       return this.#refuse(streamId, ended, ErrorCode.refusedStream);
     }
-    const fieldBytes = fields.listBytes > LIST_BYTES_FREE ? fields.heldBytes : 0;
-    if (!this.#fieldMemory.reserve(fieldBytes)) return this.#refuse(streamId, ended, ErrorCode.refusedStream);
     const stream = new Http2Stream<User>(streamId, this.#initialReceiveWindow, this.#sender.initialWindow);
     stream.fieldBytes = fieldBytes;
     if (!isTolerant) stream.contentLeft = fields.contentLength;
     stream.remoteEnded = ended;
+    stream.openedAt = Math.floor(this.#now / 1000);
     this.#streams.add(streamId, stream);
+    if (this.#streams.size > this.#budgetedStreams) this.#growBudgets();
     this.#listener.onRequest(stream, fields, ended);
+  }
+
+  #growBudgets(): void {
+    this.#budgetedStreams++;
+    this.#resets.grow(this.#limits.resetsBurst / STREAMS_PER_BURST);
+    this.#controls.grow(this.#limits.controlsBurst / STREAMS_PER_BURST);
   }
 
   /** Resets a stream that was not reported to the listener. */
@@ -715,8 +766,8 @@ export class Http2Connection<User> {
     this.#close(stream);
     this.#listener.onReset(stream);
     // Clients may cancel a stream after the answer that they needed, like Go's client after renewing a lease once.
-    if (stream.hasAnswered) this.#spendControl(ControlCost.other);
-    else this.#spendReset();
+    const hasWaited = Math.floor(this.#now / 1000) - stream.openedAt > RAPID_RESET_SECONDS;
+    if (!stream.hasAnswered && !hasWaited) this.#spendReset();
   }
 
   #readPing(bytes: Uint8Array, start: number, end: number, flags: number, streamId: number): void {
@@ -740,7 +791,7 @@ export class Http2Connection<User> {
       return this.fail(ErrorCode.enhanceYourCalm, `more than ${this.#limits.settingsMax} settings in a frame`);
     }
     this.#hasSettings = true;
-    this.#spendControl(ControlCost.settings);
+    this.#spendControl(ControlCost.settings * (this.#budgetedStreams / STREAMS_PER_BURST));
     let window = this.#sender.initialWindow;
     for (let at = start; at < end && this.#fault === undefined; at += 6) {
       const id = (bytes[at]! << 8) | bytes[at + 1]!;
@@ -750,7 +801,7 @@ export class Http2Connection<User> {
     }
     if (this.#fault !== undefined) return;
     // Apply it once for a frame, because it changes every stream: earlier values in the same frame have no effect.
-    if (!this.#sender.setInitialWindow(window, this.#streams.values(), WINDOW_BYTES_MAX)) {
+    if (!this.#sender.setInitialWindow(window, this.streams(), WINDOW_BYTES_MAX)) {
       return this.fail(ErrorCode.flowControlError, `a window larger than ${WINDOW_BYTES_MAX} bytes`);
     }
     this.#sender.control(FrameType.settings, Flag.ack, 0, NO_BYTES);
@@ -805,6 +856,7 @@ export class Http2Connection<User> {
 
   #onSent(stream: Http2Stream<User>): void {
     this.#resets.refund(1);
+    this.#controls.refund(ControlCost.other); // the client's reset may cross the end of the answer
     if (stream.remoteEnded) this.#close(stream);
   }
 

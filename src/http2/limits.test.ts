@@ -283,10 +283,10 @@ test("zero windows: waiting data is counted, but not written", () => {
     peer.send(headers(i * 2 + 1, REQUEST, ENDED));
     peer.connection.answer(peer.stream(i * 2 + 1), HEAD, NONE, new Uint8Array(1_000), TRAILERS);
   }
-  assert.equal(peer.connection.queuedBytes, 100_000);
+  assert.equal(peer.connection.queued.bytes, 100_000);
   assert.ok(peer.connection.outputBytes < 5_000);
   peer.send(...Array.from({ length: 100 }, (_, i) => rstStream(i * 2 + 1)));
-  assert.equal(peer.connection.queuedBytes, 0);
+  assert.equal(peer.connection.queued.bytes, 0);
 });
 
 test("output that is not read ends the connection", () => {

@@ -22,7 +22,7 @@ export interface Http2Limits {
   readonly streamsMax: number;
   /**
    * Window of a stream: SETTINGS_INITIAL_WINDOW_SIZE. Together with `streamsMax`, it limits the memory of incomplete
-   * requests to 1,000 times 32 KiB. Larger messages are granted one after the other.
+   * requests. Larger messages are granted one after the other.
    */
   readonly streamWindowBytes: number;
   /**
@@ -59,7 +59,8 @@ export interface Http2Limits {
   readonly streamQueueMarkBytes: number;
   /**
    * Reset streams: by the client (rapid reset), or by the server because of the client's errors (MadeYouReset). A
-   * burst of 1,000, the number of concurrent streams, and 200 per second. Each answered request refunds one.
+   * burst of 1,000 and 200 per second. Each answered request refunds one. A client may cancel a stream for free once it
+   * has an answer or has waited for one.
    */
   readonly resetsBurst: number;
   readonly resetsPerSecond: number;
@@ -74,7 +75,7 @@ export interface Http2Limits {
 
 /** The default limits. */
 export const HTTP2_LIMITS: Http2Limits = {
-  streamsMax: 1_000,
+  streamsMax: 100_000,
   streamWindowBytes: kibibytes(32),
   connectionWindowBytes: mebibytes(4),
   headerBlockBytesMax: mebibytes(2),
@@ -115,6 +116,12 @@ export const HTTP2_CLIENT_LIMITS: Http2ClientLimits = {
   streamQueueMarkBytes: kibibytes(64),
 };
 
+/**
+ * The bursts and `outputBytesMax` are those of a connection with up to this many streams. They grow in proportion to the
+ * most streams that it has had at once, because a client may cancel or acknowledge all of them together.
+ */
+export const STREAMS_PER_BURST = 1_000;
+
 export const ControlCost = { settings: 20, ping: 5, other: 1 } as const;
 
 /** Above this number of fields in a request, each `LINES_PER_CONTROL` cost one unit of the `controls` budget. */
@@ -128,7 +135,7 @@ invariant(
 
 /** A token bucket. Times are in milliseconds. */
 export class Budget {
-  readonly #burst: number;
+  #burst: number;
   readonly #perMs: number;
   #left: number;
   #filledAt: number;
@@ -145,6 +152,12 @@ export class Budget {
     this.#left = Math.min(this.#burst, this.#left + (now - this.#filledAt) * this.#perMs) - cost;
     this.#filledAt = now;
     return this.#left >= 0;
+  }
+
+  /** Enlarges the burst. */
+  grow(amount: number): void {
+    this.#burst += amount;
+    this.#left += amount;
   }
 
   refund(amount: number): void {

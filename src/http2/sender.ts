@@ -9,9 +9,11 @@
  *   output.
  * - A stream sends its headers, its data in order, and its trailers; nothing after them.
  * - The buffer exceeds its limit by at most one frame or answer, plus control frames, which the connection limits.
- * - `queuedBytes` is the sum over all streams, and over all groups.
+ * - `queued` is the sum of `heldBytes` over all streams, and over all groups.
+ * - The time to send a frame does not depend on the number of streams.
  */
 import { invariant } from "../base/errors.js";
+import { Fifo } from "../base/fifo.js";
 import {
   DEFAULT_FRAME_BYTES_MAX,
   DEFAULT_WINDOW_BYTES,
@@ -23,7 +25,7 @@ import {
 import { OutgoingFields } from "./fields.js";
 import { encodedFieldsBytesMax, HpackEncoder } from "./hpack-encoder.js";
 import type { Http2Limits } from "./limits.js";
-import type { BodyInParts, Http2Stream } from "./stream.js";
+import type { BodyInParts, BodyOnDemand, Http2Stream } from "./stream.js";
 
 const NO_BYTES = new Uint8Array(0);
 const FIRST_BUFFER_BYTES = 4_096;
@@ -45,6 +47,14 @@ export interface SenderEvents<User> {
   onDrained(stream: Http2Stream<User>): void;
 }
 
+/** Size of the data in the queues of some streams, and of those among them that are unread. */
+export interface QueueSize {
+  bytes: number;
+  unreadBytes: number;
+}
+
+const NOTHING_QUEUED: Readonly<QueueSize> = { bytes: 0, unreadBytes: 0 };
+
 export class Sender<User> {
   readonly #limits: SenderLimits;
   readonly #events: SenderEvents<User>;
@@ -53,14 +63,16 @@ export class Sender<User> {
   /** Empty when there is no output, so that idle connections hold no buffer. */
   #buffer: Uint8Array = NO_BYTES;
   #end = 0;
-  #ring: Http2Stream<User>[] = [];
+  readonly #ring = new Fifo<Http2Stream<User>>();
+  /** Streams of the ring whose turn came while the connection's window was closed; they are first when it opens. */
+  readonly #starved = new Fifo<Http2Stream<User>>();
 
   /** The client's windows: for the connection, and for a new stream. */
   #window = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
-  #queuedBytes = 0;
+  readonly #queued: QueueSize = { bytes: 0, unreadBytes: 0 };
   /** Undefined while nothing is queued, so that idle connections hold no map. */
-  #queuedByGroup: Map<string, number> | undefined;
+  #queuedByGroup: Map<string, QueueSize> | undefined;
   #dataFrames = 0;
   #fieldFrames = 0;
 
@@ -71,16 +83,16 @@ export class Sender<User> {
   }
 
   /** Size of the data in the queues of all streams. */
-  get queuedBytes(): number {
-    return this.#queuedBytes;
+  get queued(): Readonly<QueueSize> {
+    return this.#queued;
   }
   /** Size of the data in the queues of the streams of one group. */
-  queuedBytesOf(group: string): number {
-    return this.#queuedByGroup?.get(group) ?? 0;
+  queuedOf(group: string): Readonly<QueueSize> {
+    return this.#queuedByGroup?.get(group) ?? NOTHING_QUEUED;
   }
   /** Whether a stream is waiting for its turn. */
   get hasRing(): boolean {
-    return this.#ring.length > 0;
+    return this.#ring.size > 0 || this.#starved.size > 0;
   }
   /** Size of the data in the buffer. */
   get outputBytes(): number {
@@ -234,6 +246,19 @@ export class Sender<User> {
     return false;
   }
 
+  /** Queues data that takes no memory here. The queue counts as full: wait for `onDrained`. */
+  sendOnDemand(stream: Http2Stream<User>, body: BodyOnDemand): void {
+    (stream.queuedChunks ??= []).push(body);
+    stream.queuedBytes += body.size;
+    stream.awaitsDrain = true;
+    this.#enterRing(stream);
+  }
+
+  /** Continues a stream whose data on demand was missing. */
+  resume(stream: Http2Stream<User>): void {
+    this.#enterRing(stream);
+  }
+
   /** Ends an answer. If nothing was sent, `fields` contains headers and trailers. */
   finish(stream: Http2Stream<User>, fields: OutgoingFields): void {
     if (this.#isFree(stream)) {
@@ -246,19 +271,47 @@ export class Sender<User> {
 
   /** Discards the queue of a stream. */
   drop(stream: Http2Stream<User>): void {
-    if (stream.queuedBytes > 0) this.#countQueued(stream, -stream.queuedBytes);
+    if (stream.heldBytes > 0) this.#countQueued(stream, -stream.heldBytes);
+    const chunks = stream.queuedChunks;
+    stream.queuedBytes = 0;
     stream.queuedHead = undefined;
     stream.queuedChunks = undefined;
     stream.queuedParts = undefined;
     stream.queuedFrom = 0;
     stream.queuedTrailers = undefined;
+    if (chunks !== undefined) for (const chunk of chunks) if (!(chunk instanceof Uint8Array)) chunk.release();
+  }
+
+  /** Call it at regular intervals for each stream with queued data: finds out whether it is unread. */
+  sweep(stream: Http2Stream<User>): void {
+    if (stream.idleSweeps++ > 0 && stream.sendWindow <= 0) this.#setUnread(stream, true);
+  }
+
+  #setUnread(stream: Http2Stream<User>, isUnread: boolean): void {
+    if (stream.isUnread === isUnread) return;
+    stream.isUnread = isUnread;
+    if (stream.heldBytes > 0) this.#count(stream.group, 0, isUnread ? stream.heldBytes : -stream.heldBytes);
   }
 
   #countQueued(stream: Http2Stream<User>, change: number): void {
     stream.queuedBytes += change;
-    this.#queuedBytes += change;
-    if (this.#queuedBytes === 0) this.#queuedByGroup = undefined;
-    else (this.#queuedByGroup ??= new Map()).set(stream.group, this.queuedBytesOf(stream.group) + change);
+    stream.heldBytes += change;
+    this.#count(stream.group, change, stream.isUnread ? change : 0);
+  }
+
+  #count(group: string, bytes: number, unreadBytes: number): void {
+    this.#queued.bytes += bytes;
+    this.#queued.unreadBytes += unreadBytes;
+    if (this.#queued.bytes === 0) {
+      this.#queuedByGroup = undefined;
+      return;
+    }
+    const size = (this.#queuedByGroup ??= new Map<string, QueueSize>()).get(group);
+    if (size === undefined) this.#queuedByGroup.set(group, { bytes, unreadBytes });
+    else {
+      size.bytes += bytes;
+      size.unreadBytes += unreadBytes;
+    }
   }
 
   /** Whether a stream can write to the buffer immediately, apart from its window. */
@@ -285,7 +338,7 @@ export class Sender<User> {
   growStreamWindow(stream: Http2Stream<User>, increment: number, max: number): boolean {
     if (stream.sendWindow + increment > max) return false;
     stream.sendWindow += increment;
-    if (stream.hasQueue) this.#enterRing(stream);
+    if (this.#canSend(stream)) this.#enterRing(stream);
     return true;
   }
 
@@ -305,21 +358,17 @@ export class Sender<User> {
   /** Moves queued data to the buffer, up to its limit. */
   pump(): void {
     // Streams that cannot send leave the ring, and enter it again when they can.
-    while (this.#ring.length > 0 && this.#end < this.#limits.outputMarkBytes) {
-      const turn = this.#ring;
-      this.#ring = [];
-      let moved = false;
-      for (const [i, stream] of turn.entries()) {
-        if (this.#end >= this.#limits.outputMarkBytes) {
-          for (let rest = i; rest < turn.length; rest++) this.#ring.push(turn[rest]!);
-          return;
-        }
-        stream.inRing = false;
-        if (stream.closed) continue;
-        if (this.#sendOne(stream)) moved = true;
+    while (this.#end < this.#limits.outputMarkBytes) {
+      const stream = (this.#window > 0 ? this.#starved.shift() : undefined) ?? this.#ring.shift();
+      if (stream === undefined) return;
+      stream.inRing = false;
+      if (stream.closed) continue;
+      if (this.#sendOne(stream)) {
         if (this.#canSend(stream)) this.#enterRing(stream);
+      } else if (this.#window <= 0 && this.#canSend(stream)) {
+        stream.inRing = true;
+        this.#starved.push(stream);
       }
-      if (!moved) return;
     }
   }
 
@@ -339,8 +388,7 @@ export class Sender<User> {
     }
     if (stream.queuedBytes > 0) {
       const size = Math.min(stream.queuedBytes, SENT_FRAME_BYTES_MAX, stream.sendWindow, this.#window);
-      if (size <= 0) return false;
-      this.#writeQueued(stream, size);
+      if (size <= 0 || !this.#writeQueued(stream, size)) return false;
     }
     if (stream.queuedBytes > 0) return true;
     stream.queuedParts = undefined; // it references the source of the parts
@@ -366,16 +414,22 @@ export class Sender<User> {
     this.#events.onSent(stream);
   }
 
-  #writeQueued(stream: Http2Stream<User>, size: number): void {
-    const buffer = this.#reserve(FRAME_HEADER_BYTES + size);
-    writeFrameHeader(buffer, this.#end, size, FrameType.data, Flag.none, stream.id);
-    let at = this.#end + FRAME_HEADER_BYTES;
-    const end = at + size;
+  /** Writes a frame of at most this size. Returns false if its first bytes are on demand and missing. */
+  #writeQueued(stream: Http2Stream<User>, sizeMax: number): boolean {
+    stream.idleSweeps = 0;
+    this.#setUnread(stream, false);
     const chunks = stream.queuedChunks!;
+    const first = chunks[0];
+    if (first !== undefined && !(first instanceof Uint8Array)) return this.#writeOnDemand(stream, first, sizeMax);
+    const buffer = this.#reserve(FRAME_HEADER_BYTES + sizeMax);
+    const start = this.#end + FRAME_HEADER_BYTES;
+    const end = start + sizeMax;
+    let at = start;
     let used = 0;
     while (at < end) {
       if (used === chunks.length) chunks.push(nextPart(stream));
       const chunk = chunks[used]!;
+      if (!(chunk instanceof Uint8Array)) break;
       const from = stream.queuedFrom;
       const count = Math.min(chunk.length - from, end - at);
       buffer.set(from === 0 && count === chunk.length ? chunk : chunk.subarray(from, from + count), at);
@@ -386,9 +440,24 @@ export class Sender<User> {
       } else stream.queuedFrom = from + count;
     }
     if (used > 0) chunks.splice(0, used);
-    this.#countQueued(stream, -size);
-    this.#spend(stream, size);
-    this.#end = end;
+    writeFrameHeader(buffer, this.#end, at - start, FrameType.data, Flag.none, stream.id);
+    this.#countQueued(stream, start - at);
+    this.#spend(stream, at - start);
+    this.#end = at;
+    return true;
+  }
+
+  #writeOnDemand(stream: Http2Stream<User>, body: BodyOnDemand, sizeMax: number): boolean {
+    const bytes = body.read(stream.queuedFrom)?.subarray(0, sizeMax);
+    if (bytes === undefined) return false;
+    this.#writeData(stream, NO_BYTES, bytes);
+    stream.queuedBytes -= bytes.length;
+    stream.queuedFrom += bytes.length;
+    if (stream.queuedFrom < body.size) return true;
+    stream.queuedFrom = 0;
+    stream.queuedChunks!.shift();
+    body.release();
+    return true;
   }
 
   #writeData(stream: Http2Stream<User>, prefix: Uint8Array, body: Uint8Array, flags: number = Flag.none): void {
@@ -407,6 +476,7 @@ export class Sender<User> {
 
   #spend(stream: Http2Stream<User>, size: number): void {
     stream.sendWindow -= size;
+    stream.hasAnswered = true;
     this.#window -= size;
     this.#dataFrames++;
   }
@@ -448,7 +518,8 @@ export class Sender<User> {
 
   /** Releases the memory of a closed connection. */
   clear(): void {
-    this.#ring = [];
+    this.#ring.clear();
+    this.#starved.clear();
     this.#buffer = NO_BYTES;
     this.#end = 0;
   }

@@ -7,6 +7,15 @@ export interface BodyInParts {
   parts(): Iterable<Uint8Array>;
 }
 
+/** Data that need not be in memory until the client's window has room for it. */
+export interface BodyOnDemand {
+  readonly size: number;
+  /** Some bytes from an offset on, which never decreases; undefined if they are not there yet: call `resume` when they are. */
+  read(offset: number): Uint8Array | undefined;
+  /** Called once, when all of it was sent or the stream has ended. */
+  release(): void;
+}
+
 /** A request and its answer on a connection. Its user may change only `user`, `group` and `queueMarkBytes`. */
 export class Http2Stream<User> {
   readonly id: number;
@@ -27,6 +36,8 @@ export class Http2Stream<User> {
   /** Remaining content according to the content-length; -1 if there was none. */
   contentLeft = -1;
 
+  /** When the request's headers were received, in whole seconds. */
+  openedAt = 0;
   /** Whether content was sent: the stream then does not count as reset, however it ends. */
   hasAnswered = false;
   /** Bytes of the connection's `HeaderMemory` for the request's fields. */
@@ -34,12 +45,18 @@ export class Http2Stream<User> {
 
   /** The output queue, in the order of sending. */
   queuedHead: OutgoingFields | undefined = undefined;
-  queuedChunks: Uint8Array[] | undefined = undefined;
+  queuedChunks: (Uint8Array | BodyOnDemand)[] | undefined = undefined;
   /** Data after the last chunk; included in `queuedBytes`. */
   queuedParts: Iterator<Uint8Array> | undefined = undefined;
   /** Number of bytes of the first chunk that were sent. */
   queuedFrom = 0;
   queuedBytes = 0;
+  /** The part of `queuedBytes` that is not on demand, and so takes memory. */
+  heldBytes = 0;
+  /** Number of sweeps since queued data was last sent. */
+  idleSweeps = 0;
+  /** Whether the client has left the stream's window closed from one sweep to the next, and until now. */
+  isUnread = false;
   queuedTrailers: OutgoingFields | undefined = undefined;
   /** Queue limit above which the sender is paused, if larger than the connection's default. */
   queueMarkBytes = 0;

@@ -62,9 +62,9 @@ export class WatcherBatch {
   bytes = 0;
   #isUnreadable = false;
 
-  constructor(first: Watcher) {
+  constructor(first: Watcher, next = first.next) {
     this.span = first.span;
-    this.next = first.next;
+    this.next = next;
     this.watchers = [first];
   }
 

@@ -34,7 +34,7 @@ export * from "./store.js";
 export { readStoredRevision } from "./stored-revision.js";
 export { applyTxn, type EncodedTxn, isLongTxn, isReadOnlyTxn, readTxnInSlices, applyTxnInSteps } from "./txn.js";
 export type { WatchLimits } from "./history-scan.js";
-export { PackedEvents, type WatchEvents } from "./packed-events.js";
+export { PackedEvents, type RevisionRange, revisionsOf, type WatchEvents } from "./packed-events.js";
 export type { WatchEvent } from "./watch-event.js";
 export { Watcher, type WatcherOptions, type WatchReceiver } from "./watcher.js";
 export { Watchers } from "./watchers.js";

@@ -21,12 +21,25 @@ const EVENT_PREVIOUS = 3;
 /** What a watcher receives at once, in order; packed where a revision has too many events to hold them as objects. */
 export type WatchEvents = readonly WatchEvent[] | PackedEvents;
 
+/** The first and the last revision of some events. */
+export interface RevisionRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** @param events at least one */
+export function revisionsOf(events: WatchEvents): RevisionRange {
+  return events instanceof PackedEvents ? events.revisions : { from: events[0]!.revision, to: events.at(-1)!.revision };
+}
+
 export class PackedEvents implements Iterable<WatchEvent> {
   readonly #full: Uint8Array[] = [];
   #block = new Uint8Array(0);
   #used = 0;
   #length = 0;
   #bytes = 0;
+  #firstRevision = 0;
+  #lastRevision = 0;
 
   /** How many events there are. */
   get length(): number {
@@ -36,6 +49,10 @@ export class PackedEvents implements Iterable<WatchEvent> {
   /** Bytes of all blocks. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  get revisions(): RevisionRange {
+    return { from: this.#firstRevision, to: this.#lastRevision };
   }
 
   /** The events in order. Call it only after all have been added. */
@@ -52,7 +69,8 @@ export class PackedEvents implements Iterable<WatchEvent> {
     }
     const previous = withPrevious ? event.previous : undefined;
     this.#used = writeEventField(this.#block, this.#used, event.deleted, event.pair, previous);
-    this.#length++;
+    if (this.#length++ === 0) this.#firstRevision = event.revision;
+    this.#lastRevision = event.revision;
     this.#bytes += size;
   }
 

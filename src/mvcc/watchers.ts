@@ -29,13 +29,15 @@
  * This module does not wait and uses no clock: the owner of the watchers calls `catchUp` repeatedly, between other work, while `hasWork`.
  */
 import { invariant } from "../base/errors.js";
+import { Fifo } from "../base/fifo.js";
 import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_BYTES_MAX, WATCH_SCAN_ROWS_MAX } from "../base/limits.js";
 import type { Steps } from "../base/steps.js";
 import { latin1FromBytes } from "../base/text.js";
 import { encodeKeyValue } from "../proto/fast/key-value.js";
 import { StoredPair } from "../proto/fast/stored-pair.js";
 import type { KeyValue } from "../proto/generated/mvccpb/kv.js";
-import { type History, HistoryScan, type WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
+import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
+import type { RevisionRange, WatchEvents } from "./packed-events.js";
 import type { Change, HistoryVisitor, Observer } from "./store.js";
 import { WatchEvent, type FindPrevious } from "./watch-event.js";
 import type { Watcher, WatchReceiver } from "./watcher.js";
@@ -77,6 +79,12 @@ interface LargeTransaction {
   readonly release: () => void;
 }
 
+/** A request for events that a watcher has received before. */
+interface Reread extends RevisionRange {
+  readonly watcher: Watcher;
+  readonly done: (events: WatchEvents | undefined) => void;
+}
+
 export class Watchers implements Observer {
   readonly #onWork: () => void;
   #store: WatchedStore | undefined;
@@ -96,6 +104,9 @@ export class Watchers implements Observer {
   readonly #large: LargeTransaction[] = [];
   #delivery: Steps<void> | undefined;
   #isDeliveryNext = false;
+  /** The first one is being read. */
+  readonly #rereads = new Fifo<Reread>();
+  #rereading: Steps<WatchEvents | undefined> | undefined;
   readonly #findPrevious: FindPrevious = (key, revision) => this.#store?.pairBefore(key, revision);
   readonly #limits: WatchLimits;
   #deliveriesLeft: number;
@@ -126,6 +137,7 @@ export class Watchers implements Observer {
   /** Whether `catchUp` would do something. */
   get hasWork(): boolean {
     if (this.#store === undefined) return false;
+    if (this.#rereads.size > 0) return true;
     return this.#queue.size > 0 || this.#resuming.size > 0 || this.#scan !== undefined || this.#large.length > 0;
   }
 
@@ -157,6 +169,8 @@ export class Watchers implements Observer {
     this.#scan = undefined;
     this.#delivery?.return();
     this.#delivery = undefined;
+    this.#rereading?.return(undefined);
+    this.#rereading = undefined;
     for (const { groups, release } of this.#large.splice(0)) {
       release();
       for (const watcher of groups.all()) if (watcher.state === "delayed") this.#enqueue(watcher);
@@ -195,6 +209,15 @@ export class Watchers implements Observer {
   resume(receiver: WatchReceiver): void {
     if (!this.#stalled.has(receiver)) return;
     this.#resuming.add(receiver);
+    if (this.hasWork) this.#onWork();
+  }
+
+  /**
+   * Reads events again that a watcher has received, even if it has ended since. `done` is called in a later turn, with undefined if they
+   * are compacted.
+   */
+  reread(watcher: Watcher, { from, to }: RevisionRange, done: Reread["done"]): void {
+    this.#rereads.push({ watcher, from, to, done });
     if (this.hasWork) this.#onWork();
   }
 
@@ -341,11 +364,31 @@ export class Watchers implements Observer {
     const store = this.#store;
     if (store === undefined) return;
     for (const receiver of this.#resuming) this.#requeueStalled(receiver);
+    if (this.#rereads.size > 0) this.#continueReread(store, this.#rereads.first!);
     // Alternate between the two, so that neither waits until the other has no work.
     this.#isDeliveryNext = !this.#isDeliveryNext;
     const hasQueue = this.#scan !== undefined || this.#queue.size > 0;
     if (this.#large.length > 0 && (this.#isDeliveryNext || !hasQueue)) this.#continueDelivery(store, this.#large[0]!);
     else if (hasQueue) this.#continueScan(store);
+  }
+
+  #continueReread(store: WatchedStore, reread: Reread): void {
+    this.#rereading ??= this.#readAgain(store, reread);
+    const step = this.#rereading.next();
+    if (step.done !== true) return;
+    this.#rereading = undefined;
+    this.#rereads.shift();
+    reread.done(step.value);
+  }
+
+  *#readAgain(store: WatchedStore, { watcher, from: first, to }: Reread): Steps<WatchEvents | undefined> {
+    const batch = new WatcherBatch(watcher, first);
+    for (let from = first; from <= to;) {
+      const { compactRevision } = store;
+      if (from < compactRevision || to > store.revision) return undefined;
+      from = yield* new HistoryScan(store, [batch], { from, to, compactRevision, limits: this.#limits }).read();
+    }
+    return batch.events.length > 0 ? batch.events : undefined;
   }
 
   #continueScan(store: WatchedStore): void {

@@ -5,7 +5,8 @@
  * because their revisions mean nothing there; the stream itself stays open.
  */
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
-import type { Watcher, WatchEvents } from "../mvcc/index.js";
+import type { RevisionRange, Watcher, WatchEvents } from "../mvcc/index.js";
+import { setImmediate } from "../platform/node/real-time.js";
 import type {
   CallContext,
   MemberService,
@@ -112,6 +113,8 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
   readonly #onOver: () => void;
   readonly #ids = new Set<number>();
   #stream: WatchStream | undefined;
+  /** The stream whose history has the events of a watcher. */
+  readonly #sources = new WeakMap<Watcher, WatchStream>();
 
   constructor(
     receiver: WatchStreamReceiver,
@@ -160,6 +163,12 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
     this.#stream?.resume();
   }
 
+  reread(watcher: Watcher, revisions: RevisionRange, done: (events: WatchEvents | undefined) => void): void {
+    const source = this.#sources.get(watcher);
+    if (source !== undefined && source === this.#stream) source.reread(watcher, revisions, done);
+    else setImmediate(() => done(undefined));
+  }
+
   close(): void {
     this.#onOver();
     this.#stream?.close();
@@ -172,7 +181,12 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
   }
 
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
+    if (this.#stream !== undefined) this.#sources.set(watcher, this.#stream);
     this.#receiver.onEvents(watcher, events, revision);
+  }
+
+  onBacklog(isFull: boolean): void {
+    this.#receiver.onBacklog?.(isFull);
   }
 
   onNotice(notice: WatchNotice): void {

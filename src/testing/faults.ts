@@ -130,6 +130,7 @@ export class CallFaults {
     switch (handler.kind) {
       case "unary":
         return {
+          ...handler,
           kind: "unary",
           handle: (request, call) => {
             const effect = this.#effectOn(path);
@@ -141,6 +142,7 @@ export class CallFaults {
         };
       case "serverStreaming":
         return {
+          ...handler,
           kind: "serverStreaming",
           handle: (request, call) => this.#stream(path, handler.handle, request, call),
         };

@@ -285,7 +285,7 @@ class Run implements Http2Listener<undefined> {
       assert.equal(stream.closed, false);
       assert.ok(stream.sendWindow <= 0x7fff_ffff);
     }
-    assert.equal(connection.queuedBytes, queued);
+    assert.equal(connection.queued.bytes, queued);
   }
 }
 
@@ -305,7 +305,7 @@ function feed(seed: number, input: Uint8Array, cuts: SeededRandom | undefined): 
   run.check();
   run.connection.close();
   assert.equal(run.connection.streamCount, 0);
-  assert.equal(run.connection.queuedBytes, 0);
+  assert.equal(run.connection.queued.bytes, 0);
   return run;
 }
 

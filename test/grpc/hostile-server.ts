@@ -21,7 +21,11 @@ export const IMPATIENT: GrpcLimits = {
   requestStallMs: 6_000,
   answerStallMs: 12_000,
   connectionStallMs: 6_000,
+  unreadStallMs: 1_000,
 };
+
+/** Few enough that a short script reaches the limit. */
+const STREAMS_MAX = 1_000;
 
 const LARGE = new Uint8Array(1_000_000);
 
@@ -54,7 +58,7 @@ export const HANDLERS: Readonly<Record<string, Handler>> = {
 export async function hostileServer(): Promise<{ grpc: GrpcServer; shared: SharedPort; port: number }> {
   const clock = new NodeClock();
   const grpc = new GrpcServer(
-    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: 1_500_000, gzip: true, limits: IMPATIENT },
+    { ...GRPC_SERVER_DEFAULTS, streamsMax: STREAMS_MAX, messageBytesMax: 1_500_000, gzip: true, limits: IMPATIENT },
     {
       clock,
       handlers: new Map(Object.entries(HANDLERS)),

@@ -455,6 +455,12 @@ export class FakeWatch implements WatchStream {
     this.calls.push("resume");
   }
 
+  /** There is no history. */
+  reread(...[, , done]: Parameters<WatchStream["reread"]>): void {
+    this.calls.push("reread");
+    setImmediate(() => done(undefined));
+  }
+
   close(): void {
     this.calls.push("close");
   }

@@ -102,9 +102,9 @@ const MEMBER = {
   "max-concurrent-streams": {
     kind: "number",
     max: 4_294_967_295,
-    default: "1000",
+    default: "100000",
     unit: "calls",
-    help: "Maximum number of concurrent calls on a connection. Walnut always has a limit: if you pass one of etcd's values for no limit (0 or 4294967295), it uses 1000.",
+    help: "Maximum number of concurrent calls on a connection. Further calls wait, and a warning is logged. 0 means no limit.",
   },
   "enable-grpc-gateway": { kind: "boolean", default: "true", help: "Serve the JSON gateway under /v3/." },
   "grpc-keepalive-min-time": {

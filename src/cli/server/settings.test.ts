@@ -235,7 +235,8 @@ test("an empty value is a list with one empty name, which no certificate has", (
   assert.deepEqual(clientTls?.allowedHostnames, ["a", ""]);
   assert.deepEqual(http.hostWhitelist, [""]);
   assert.equal(settings().peerTls, undefined);
-  assert.equal(settings("--max-concurrent-streams=0").clientLimits.maxConcurrentStreams, undefined);
+  assert.equal(settings("--max-concurrent-streams=0").clientLimits.maxConcurrentStreams, 4_294_967_295);
+  assert.equal(settings("--max-concurrent-streams=4294967295").clientLimits.maxConcurrentStreams, 4_294_967_295);
   const twice = settings("--listen-peer-urls=http://127.0.0.1:1", "--listen-peer-urls=");
   assert.deepEqual(twice.listenPeerUrls, ["http://127.0.0.1:1"]);
 });

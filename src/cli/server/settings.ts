@@ -194,11 +194,10 @@ const SAMPLES_MAX = 1_000_000;
 /** etcd uses its default instead of a shorter timeout. */
 const PEER_TIMEOUT_MS_MIN = 5_000;
 
-/** 0 selects the default, as in etcd. */
+/** 0 means no limit, as in etcd. */
 function streamsOf(limit: string): number | undefined {
-  return [flagDescription("max-concurrent-streams").default, "0", "4294967295"].includes(limit)
-    ? undefined
-    : Number(limit);
+  if (limit === flagDescription("max-concurrent-streams").default) return undefined;
+  return Number(limit) || 0xffff_ffff;
 }
 
 type Text = (name: FlagName) => string;

@@ -5,6 +5,7 @@ import type { TlsOptions } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { type HttpHandler, HttpServer } from "../../http/index.js";
 import type { Clock } from "../../platform/clock.js";
+import type { Log } from "../../platform/log.js";
 import type { Call, CallObserver, Handler } from "../handler.js";
 import { type PortTls, SharedPort } from "../port.js";
 import { GRPC_SERVER_DEFAULTS, GrpcServer, type GrpcServerOptions } from "../server.js";
@@ -57,6 +58,7 @@ export async function grpcFixture(
     plain?: boolean;
     observer?: CallObserver;
     clock?: Clock;
+    log?: Log;
     tls?: TlsOptions;
     /** Further TLS settings of the port, and whether it accepts clients without TLS. */
     port?: Omit<PortTls, "options"> & { readonly allowPlaintext?: boolean };
@@ -70,6 +72,7 @@ export async function grpcFixture(
     { ...GRPC_SERVER_DEFAULTS, messageBytesMax: 1024 * 1024, ...parts.options },
     {
       clock,
+      log: parts.log,
       handlers: new Map(Object.entries(handlers)),
       mapError: (error) => ({ status: 2, text: error instanceof Error ? error.message : String(error) }),
       ...(parts.observer === undefined ? {} : { observer: parts.observer }),

@@ -29,6 +29,8 @@ export interface Requirement {
   /** Sent after the preface and SETTINGS, unless `fresh` is set. */
   readonly bytes: readonly Uint8Array[];
   readonly fresh?: true;
+  /** The limit of concurrent streams, if not the default. */
+  readonly streamsMax?: number;
   readonly verdict: Verdict;
 }
 
@@ -190,6 +192,7 @@ export const REQUIREMENTS: readonly Requirement[] = [
   {
     section: "5.1.2",
     what: "streams above the limit are refused",
+    streamsMax: 1_000,
     bytes: Array.from({ length: 1_001 }, (_, i) => headers(i * 2 + 1)),
     verdict: stream("refusedStream"),
   },

@@ -4,7 +4,7 @@
  *     caller ── create, cancel, requestProgress ──▶ WatchStream
  *     caller ◀── onEvents, onNotice, onEnd ──────── member, in the order in which the client must receive them
  */
-import type { KeySpan, Watcher, WatcherOptions, WatchEvents } from "../../mvcc/index.js";
+import type { KeySpan, RevisionRange, Watcher, WatcherOptions, WatchEvents } from "../../mvcc/index.js";
 
 /** A request to create a watcher. */
 export interface WatchCreation extends WatcherOptions {
@@ -35,6 +35,8 @@ export interface WatchStreamReceiver {
   /** @param revision the store's revision, which is newer than the last event if the watcher was unsynced */
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void;
   onNotice(notice: WatchNotice): void;
+  /** Whether so many requests wait for a permission check that no more should be made. A stream that gets twice as many ends. */
+  onBacklog?(isFull: boolean): void;
   /** The stream has ended, because the member stops or has no leader. No calls follow. */
   onEnd(error: unknown): void;
 }
@@ -44,7 +46,7 @@ export interface WatchStreamOptions {
   readonly requiresLeader: boolean;
 }
 
-/** The watchers of one client. After the end of the stream, all methods do nothing. */
+/** The watchers of one client. After the end of the stream, all methods but `reread` do nothing. */
 export interface WatchStream {
   create(request: WatchCreation): void;
   /** Ends a watcher and confirms it. An unknown ID is ignored. */
@@ -53,6 +55,8 @@ export interface WatchStream {
   requestProgress(): void;
   /** The receiver accepts events again. */
   resume(): void;
+  /** Reads events again that were passed to `onEvents`, also after the end. `done` is called later, with undefined if they are compacted. */
+  reread(watcher: Watcher, revisions: RevisionRange, done: (events: WatchEvents | undefined) => void): void;
   /** Closes the stream, because the client has gone. */
   close(): void;
 }

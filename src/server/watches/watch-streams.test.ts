@@ -300,3 +300,17 @@ test("a watcher that resumes after a restart misses no events", async () => {
   assert.deepEqual(received.lines, ["0 created @4", "0 +a@3 +a@4 @4"]);
   await stopMember(second);
 });
+
+test("a client with many requests that wait for a permission check is paused, not ended", async (t) => {
+  const { streams } = await fixture(t, { mayWatch: () => Promise.resolve() });
+  let isPaused = false;
+  const received = Object.assign(new RecordingReceiver(), { onBacklog: (isFull: boolean) => void (isPaused = isFull) });
+  const stream = streams.open(received, { requiresLeader: false }, {});
+  const mustWait = (): boolean => isPaused;
+  for (let i = 0; i < 1_200; i++) {
+    while (mustWait()) await settle();
+    stream.create(creation());
+  }
+  await settle();
+  assert.deepEqual([received.lines.length, received.lines.at(-1)], [1_200, "1199 created @1"]);
+});

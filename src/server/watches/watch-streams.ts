@@ -18,6 +18,7 @@ import {
   Watcher,
   Watchers,
   type KeySpan,
+  type RevisionRange,
   type Store,
   type WatchEvents,
   type WatchLimits,
@@ -193,6 +194,7 @@ class Stream implements WatchStream, WatchReceiver {
   #lastOptions: WatcherOptions | undefined;
   /** Pending requests; the first one is running. */
   #waiting: (() => void | Promise<void>)[] = [];
+  #hasBacklog = false;
 
   constructor(receiver: WatchStreamReceiver, watchers: Watchers, context: CallContext, callbacks: StreamCallbacks) {
     this.#receiver = receiver;
@@ -264,6 +266,7 @@ class Stream implements WatchStream, WatchReceiver {
     if (this.#isClosed) return;
     if (this.#waiting.length > 0) {
       this.#waiting.push(run);
+      if (this.#waiting.length >= WATCH_REQUESTS_WAITING_MAX / 2) this.#setBacklog(true);
       if (this.#waiting.length > WATCH_REQUESTS_WAITING_MAX) {
         this.end(
           new RequestError(
@@ -287,6 +290,13 @@ class Stream implements WatchStream, WatchReceiver {
     const [, ...rest] = this.#waiting;
     this.#waiting = [];
     for (const run of rest) this.#runInOrder(run);
+    if (this.#waiting.length === 0) this.#setBacklog(false);
+  }
+
+  #setBacklog(isFull: boolean): void {
+    if (this.#hasBacklog === isFull || this.#isClosed) return;
+    this.#hasBacklog = isFull;
+    this.#receiver.onBacklog?.(isFull);
   }
 
   #freeId(): number {
@@ -320,6 +330,10 @@ class Stream implements WatchStream, WatchReceiver {
 
   resume(): void {
     this.#watchers.resume(this);
+  }
+
+  reread(watcher: Watcher, revisions: RevisionRange, done: (events: WatchEvents | undefined) => void): void {
+    this.#watchers.reread(watcher, revisions, done);
   }
 
   close(): void {

@@ -238,7 +238,7 @@ async function onTerminal(words: readonly string[], served: string): Promise<str
 }
 
 test(
-  "a terminal shows the progress of the start and a command to try; with --log-outputs it shows only the log",
+  "a terminal shows a command to try, and no bar for a short start; with --log-outputs it shows only the log",
   { skip: skipWithout("script", "bsdutils") },
   async (t) => {
     const testServers = TestServers.for(t);
@@ -248,7 +248,7 @@ test(
     await server.kill();
     const words = [...walnut().command, ...seatFlags(memberConfig)];
     const shown = await onTerminal(words, "Stop it with Ctrl-C");
-    assert.match(shown, /Reading the log .*%/);
+    assert.doesNotMatch(shown, /Reading the log|Restoring keys/);
     assert.match(shown, /ready to serve client requests/);
     assert.match(shown, /Try: {2}walnut put greeting hello --endpoints=127/);
 

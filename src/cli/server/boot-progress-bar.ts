@@ -1,18 +1,25 @@
 /** The progress bar of a long start, on a terminal. */
 import { SingleBar } from "cli-progress";
+import { monotonicNow } from "../../platform/node/real-time.js";
 import type { BootProgress } from "../../server/index.js";
 
 const TITLES = { log: "Reading the log", keys: "Restoring keys" } as const;
 
-/** Shows one bar for each phase of the start. */
+/** A phase that ends earlier gets no bar. */
+export const SHOWN_AFTER_MS = 1_000;
+
+/** Shows one bar for each long phase of the start. A bar has its line to itself, if `close` is called before anything else is written. */
 export class BootProgressBar {
   readonly #stream: NodeJS.WriteStream | undefined;
+  readonly #now: () => number;
   #bar: SingleBar | undefined;
   #phase: BootProgress["phase"] | undefined;
+  #phaseBegan = 0;
 
-  /** @param stream undefined where no bar may be drawn */
-  constructor(stream: NodeJS.WriteStream | undefined) {
+  /** @param stream undefined where no bar may be drawn @param now monotonic milliseconds */
+  constructor(stream: NodeJS.WriteStream | undefined, now: () => number = monotonicNow) {
     this.#stream = stream;
+    this.#now = now;
   }
 
   show({ phase, done, total }: BootProgress): void {
@@ -20,14 +27,18 @@ export class BootProgressBar {
     if (phase !== this.#phase) {
       this.close();
       this.#phase = phase;
+      this.#phaseBegan = this.#now();
+    }
+    if (this.#bar !== undefined) this.#bar.update(done);
+    else if (this.#now() - this.#phaseBegan >= SHOWN_AFTER_MS) {
       const format =
         total === undefined ? `${TITLES[phase]}: {value}` : `${TITLES[phase]} {bar} {percentage}% {eta_formatted}`;
-      this.#bar = new SingleBar({ format, stream: this.#stream, clearOnComplete: true, hideCursor: true });
+      this.#bar = new SingleBar({ format, stream: this.#stream, hideCursor: true });
       this.#bar.start(total ?? 0, done);
     }
-    this.#bar?.update(done);
   }
 
+  /** Ends the bar with a line break. Erasing it would leave escape codes before the next line of a recorded log. */
   close(): void {
     this.#bar?.stop();
     this.#bar = undefined;

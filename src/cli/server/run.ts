@@ -81,6 +81,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   // Loaded after the flags are checked, so that an invalid one is reported at once.
   const { Walnut } = await import("../../embed/index.js");
   const bar = new BootProgressBar(reporter.textStream("stderr"));
+  log.beforeEachLine(() => bar.close());
   let walnut: Walnut;
   try {
     const { peerTls, ...found } = await withDiscoveredCluster(settings, given, log);

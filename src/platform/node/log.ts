@@ -35,6 +35,7 @@ export class LineWriter {
   readonly #format: "json" | "console";
   readonly #sinks: readonly LineSink[];
   #levelMin: number;
+  beforeLine: (() => void) | undefined;
 
   constructor(options: LogOptions, sinks: readonly LineSink[]) {
     this.#format = options.format ?? "json";
@@ -53,6 +54,7 @@ export class LineWriter {
       this.#format === "json"
         ? jsonText({ level, ts: timestamp(), caller, msg: message, ...rest })
         : consoleText(level, caller, message, rest);
+    this.beforeLine?.();
     for (const sink of this.#sinks) sink.write(`${line}\n`);
   }
 }
@@ -70,6 +72,11 @@ export class NodeLog implements Log {
   /** Applies to this log and to all logs that share its writer. */
   setLevel(level: LogLevel): void {
     this.#writer.setLevel(level);
+  }
+
+  /** Sets a function that runs before each line is written, by this log or one that shares its writer. */
+  beforeEachLine(run: () => void): void {
+    this.#writer.beforeLine = run;
   }
 
   debug(message: string, fields?: LogFields): void {

@@ -386,6 +386,8 @@ export function connectParts(d: PartsDependencies): MemberParts {
       ...local,
       attributes,
       propose: () => requests.proposeMembershipUpdate({ kind: "attributes", memberId: local.memberId, attributes }),
+      isFollowing: () => leadership.hasLeader && !leadership.isLeader,
+      electionMs: options.electionMs,
       isRunning: () => lifecycle.isRunning,
       onPublished: d.onPublished,
     },

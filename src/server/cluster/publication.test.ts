@@ -16,6 +16,8 @@ test("after a received snapshot, a member publishes its attributes again at once
       attributes: { name: "a", clientUrls: [] },
       propose: () => new Promise<void>((resolve, reject) => proposals.push({ resolve, reject })),
       isRunning: () => true,
+      isFollowing: () => true,
+      electionMs: 1_000,
       onPublished: () => published++,
     },
     100,
@@ -34,4 +36,36 @@ test("after a received snapshot, a member publishes its attributes again at once
   await settled();
   publication.onSnapshotInstalled();
   assert.deepEqual([proposals.length, published], [2, 1]);
+});
+
+test("a proposal that a known leader does not commit is repeated long before it times out, at growing intervals", async () => {
+  const clock = new SimClock();
+  const proposals: (() => void)[] = [];
+  let isFollowing = false;
+  const publication = new Publication(
+    {
+      clock,
+      log: silentLog,
+      memberId: 1n,
+      clusterId: 2n,
+      attributes: { name: "a", clientUrls: [] },
+      propose: () => new Promise<void>((resolve) => proposals.push(resolve)),
+      isRunning: () => true,
+      isFollowing: () => isFollowing,
+      electionMs: 1_000,
+      onPublished: () => undefined,
+    },
+    100,
+  );
+  publication.begin();
+  await clock.run(3_000);
+  assert.equal(proposals.length, 1, "without a leader it has not been sent");
+  isFollowing = true;
+  await clock.run(2_000);
+  assert.equal(proposals.length, 2);
+  await clock.run(6_000);
+  assert.equal(proposals.length, 4);
+  proposals[0]!();
+  await clock.run(60_000);
+  assert.deepEqual([proposals.length, clock.timers], [4, 0]);
 });

@@ -4,7 +4,7 @@
  */
 import { describeError } from "../../base/errors.js";
 import { memberIdText, type MemberAttributes } from "../../membership/member.js";
-import type { Clock, Log } from "../../platform/index.js";
+import type { Clock, Log, Timer } from "../../platform/index.js";
 
 export interface PublicationDependencies {
   readonly clock: Clock;
@@ -15,6 +15,9 @@ export interface PublicationDependencies {
   /** Proposes the attributes; resolves when they are applied on this member. */
   readonly propose: () => Promise<unknown>;
   readonly isRunning: () => boolean;
+  /** Whether another member is known to lead, so that proposals are sent over the network. */
+  readonly isFollowing: () => boolean;
+  readonly electionMs: number;
   readonly onPublished: () => void;
 }
 
@@ -24,6 +27,7 @@ export class Publication {
   readonly #retryMs: number;
   #attempts = 0;
   #isPublished = false;
+  #lossCheck: Timer | undefined;
 
   constructor(d: PublicationDependencies, retryMs: number) {
     this.#d = d;
@@ -31,7 +35,22 @@ export class Publication {
   }
 
   begin(): void {
+    this.#checkForLoss(this.#d.electionMs, false);
     void this.#attempt();
+  }
+
+  /**
+   * A proposal is easily lost while the connections are being opened, and its timeout would delay the start by 7 s. It does no harm twice, so it is
+   * repeated when a leader was known for a whole interval. The interval doubles, since the member may only be far behind.
+   */
+  #checkForLoss(intervalMs: number, wasFollowing: boolean): void {
+    this.#lossCheck = this.#d.clock.after(intervalMs, () => {
+      if (!this.#d.isRunning()) return;
+      const isFollowing = this.#d.isFollowing();
+      const isOverdue = wasFollowing && isFollowing;
+      this.#checkForLoss(isOverdue ? 2 * intervalMs : intervalMs, isFollowing);
+      if (isOverdue) void this.#attempt();
+    });
   }
 
   /**
@@ -48,6 +67,7 @@ export class Publication {
     try {
       await propose();
     } catch (error) {
+      if (!isRunning()) this.#lossCheck?.cancel();
       if (!isRunning() || this.#isPublished || attempt !== this.#attempts) return;
       log.warn("failed to publish local member to cluster through raft", { error: describeError(error) });
       clock.after(this.#retryMs, () => {
@@ -57,6 +77,7 @@ export class Publication {
     }
     if (this.#isPublished) return;
     this.#isPublished = true;
+    this.#lossCheck?.cancel();
     log.info("published local member to cluster through raft", {
       "local-member-id": memberIdText(memberId),
       "local-member-attributes": attributes,

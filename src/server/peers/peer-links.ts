@@ -6,6 +6,7 @@ import { type ConfChange, type Message, MessageType } from "../../proto/raft.js"
 import { CatchUpThrottle } from "./catch-up-throttle.js";
 import type { DiskStall } from "../stalls/disk-stall.js";
 import { withDiskWait } from "../stalls/handover.js";
+import { RepeatedAppends } from "./repeated-appends.js";
 import type { Abstention } from "../start/damaged-end.js";
 import type { LocalIdentity, PeerTransport, PeerReceiver, Peers } from "../../membership/peer-transport.js";
 
@@ -34,11 +35,13 @@ export class PeerLinks {
   readonly #d: PeerLinksDependencies;
   /** Limits the rate of missing entries to learners, so that they do not delay other members. */
   readonly catchUp: CatchUpThrottle;
+  readonly #repeated: RepeatedAppends;
   #peers = NO_PEERS;
 
   constructor(d: PeerLinksDependencies) {
     this.#d = d;
     const { clock, membership, abstention } = d;
+    this.#repeated = new RepeatedAppends(() => clock.now());
     this.catchUp = new CatchUpThrottle({
       clock,
       isLearner: (id) => membership.member(id)?.isLearner ?? false,
@@ -59,7 +62,8 @@ export class PeerLinks {
     this.sync();
   }
 
-  send(messages: readonly Message[]): void {
+  send(all: readonly Message[]): void {
+    const messages = all.filter((message) => this.#repeated.maySend(message));
     const waitMs = this.#d.stall.recentWaitMs;
     this.catchUp.send(
       waitMs === 0

@@ -12,8 +12,8 @@ import type { BoundClientPorts } from "./client-ports.js";
 import type { WalnutOptions } from "./options.js";
 import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
 
-/** Time for calls in progress to finish when a member stops. */
-const GRACE_MS = 5_000;
+/** Time for calls in progress to finish when a member stops: the default request timeout, as in etcd. */
+const GRACE_MS = 7_000;
 
 type ServedUrls = Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrls">;
 

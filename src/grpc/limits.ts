@@ -65,15 +65,18 @@ export interface GrpcLimits {
   readonly spareBytesMax: number;
 }
 
+/** The time that Go's gRPC server gives a new connection. */
+const CONNECTING_MS = 120_000;
+
 export const GRPC_LIMITS: GrpcLimits = {
   http2: HTTP2_LIMITS,
   sweepMs: 1_000,
-  firstBytesMs: 20_000,
-  tlsHandshakeMs: 10_000,
-  greetingMs: 10_000,
-  settingsMs: 20_000,
+  firstBytesMs: CONNECTING_MS,
+  tlsHandshakeMs: CONNECTING_MS,
+  greetingMs: CONNECTING_MS,
+  settingsMs: CONNECTING_MS,
   firstRequestMs: 300_000,
-  frameMs: 20_000,
+  frameMs: 60_000,
   requestStallMs: 60_000,
   answerStallMs: 120_000,
   connectionStallMs: 60_000,

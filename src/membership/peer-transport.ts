@@ -40,8 +40,8 @@ export interface DatabaseStream {
 export interface PeerTransport {
   /** Starts to serve the peer port, and to connect to the members added with `Peers.add`. */
   connect(local: LocalIdentity, receiver: PeerReceiver): Peers;
-  /** The cluster of the first member that answers; undefined if none does. @param timeoutMs for each URL, instead of the default */
-  fetchCluster(urls: readonly string[], local?: LocalIdentity, timeoutMs?: number): Promise<RemoteCluster | undefined>;
+  /** The cluster of the first member that answers; undefined if none does. @param checkMs timeout for each URL, for a check in which no answer is normal */
+  fetchCluster(urls: readonly string[], local?: LocalIdentity, checkMs?: number): Promise<RemoteCluster | undefined>;
   /** Undefined if no member answers. */
   fetchVersions(urls: readonly string[], local?: LocalIdentity): Promise<PeerVersions | undefined>;
   /** Undefined if no member answers. @throws RequestError, MvccError as returned by the other member */

@@ -133,12 +133,8 @@ export class HttpPeers implements PeerTransport {
     return transport;
   }
 
-  fetchCluster(
-    urls: readonly string[],
-    _local?: LocalIdentity,
-    timeoutMs?: number,
-  ): Promise<RemoteCluster | undefined> {
-    return this.#client.fetchCluster(urls, timeoutMs);
+  fetchCluster(urls: readonly string[], _local?: LocalIdentity, checkMs?: number): Promise<RemoteCluster | undefined> {
+    return this.#client.fetchCluster(urls, checkMs);
   }
 
   fetchVersions(urls: readonly string[]): Promise<PeerVersions | undefined> {

@@ -33,17 +33,22 @@ export class PeerClient {
     this.#d = d;
   }
 
-  fetchCluster(urls: readonly string[], timeoutMs = this.#d.timeouts.requestMs): Promise<RemoteCluster | undefined> {
-    return this.#first(urls, async (url) => {
-      const answer = await this.#send(url, { method: "GET", path: "/members", timeoutMs });
-      if (answer.status !== 200) throw refusedBy(url, answer.status, answer.text);
-      const members = decodeMembers(answer.text);
-      const clusterId = idFromText(answer.header(CLUSTER_ID_HEADER) ?? "");
-      if (clusterId === undefined || members.length === 0) {
-        throw new PeerError("PEER_MALFORMED", `${url} reports a cluster without an ID or without members`);
-      }
-      return { clusterId, members };
-    });
+  fetchCluster(urls: readonly string[], checkMs?: number): Promise<RemoteCluster | undefined> {
+    const timeoutMs = checkMs ?? this.#d.timeouts.requestMs;
+    return this.#first(
+      urls,
+      async (url) => {
+        const answer = await this.#send(url, { method: "GET", path: "/members", timeoutMs });
+        if (answer.status !== 200) throw refusedBy(url, answer.status, answer.text);
+        const members = decodeMembers(answer.text);
+        const clusterId = idFromText(answer.header(CLUSTER_ID_HEADER) ?? "");
+        if (clusterId === undefined || members.length === 0) {
+          throw new PeerError("PEER_MALFORMED", `${url} reports a cluster without an ID or without members`);
+        }
+        return { clusterId, members };
+      },
+      checkMs !== undefined,
+    );
   }
 
   fetchVersions(urls: readonly string[]): Promise<PeerVersions | undefined> {
@@ -134,14 +139,18 @@ export class PeerClient {
   }
 
   /** Returns the first answer. A rejection is final, because all URLs belong to the same member. */
-  async #first<Value>(urls: readonly string[], ask: (url: string) => Promise<Value>): Promise<Value | undefined> {
+  async #first<Value>(
+    urls: readonly string[],
+    ask: (url: string) => Promise<Value>,
+    isQuiet = false,
+  ): Promise<Value | undefined> {
     for (const url of urls) {
       try {
         return await ask(url);
       } catch (error) {
         if (error instanceof PeerRefusal) throw error;
         if (!(error instanceof Error)) throw error;
-        this.#d.log[isNotRunning(error) ? "debug" : "warn"]("failed to reach the peer URL", {
+        this.#d.log[isQuiet || isNotRunning(error) ? "debug" : "warn"]("failed to reach the peer URL", {
           address: url,
           error: describeError(error),
         });

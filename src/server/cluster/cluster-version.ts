@@ -24,7 +24,7 @@ import type { Clock, Log, Timer } from "../../platform/index.js";
 import type { LocalIdentity, PeerTransport } from "../../membership/peer-transport.js";
 
 /** Interval between checks of the members' versions (etcd's value). */
-const CHECK_INTERVAL_MS = 5_000;
+const CHECK_INTERVAL_MS = 4_000;
 
 export interface ClusterVersionDependencies {
   readonly local: LocalIdentity;

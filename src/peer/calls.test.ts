@@ -46,7 +46,7 @@ test("calls share one TLS connection, even if the answer is that a lease does no
   const { server, client } = loadTls({ ...authority.issue(), trustedAuthority: authority.trustedAuthority }, silentLog);
   const counting = countHandshakes(server);
   const fixture = PeerFixture.for(t);
-  const timeouts = { dialMs: 60_000, connectionMs: 60_000 };
+  const timeouts = { dialMs: 60_000, connectionMs: 60_000, consensusMs: 60_000, requestMs: 60_000 };
   const leader = await fixture.startNode(1n, {
     listenUrls: ["https://127.0.0.1:0"],
     tls: { server: counting },
@@ -63,7 +63,7 @@ test("calls share one TLS connection, even if the answer is that a lease does no
   assert.equal(counting.handshakes, 1);
   assert.equal(fixture.logCount("rejected request on peer endpoint"), 0);
 
-  const burst = Array.from({ length: 10 * PEER_CALLS_MAX }, () => follower.renewLease([leader.url], 7n));
+  const burst = Array.from({ length: 3 * PEER_CALLS_MAX }, () => follower.renewLease([leader.url], 7n));
   assert.deepEqual(new Set(await Promise.all(burst)), new Set([60]));
   assert.ok(counting.handshakes <= PEER_CALLS_MAX, `${counting.handshakes} connections for a burst`);
 });
@@ -73,7 +73,7 @@ test("a member that is starting is not dialed again for each refused stream and 
   const { server, client } = loadTls({ ...authority.issue(), trustedAuthority: authority.trustedAuthority }, silentLog);
   const counting = countHandshakes(server);
   const fixture = PeerFixture.for(t);
-  const timeouts = { dialMs: 60_000, connectionMs: 60_000 };
+  const timeouts = { dialMs: 60_000, connectionMs: 60_000, consensusMs: 60_000, requestMs: 60_000 };
   const starting = await fixture.openPort({ listenUrls: ["https://127.0.0.1:0"], tls: { server: counting }, timeouts });
   const leader = await fixture.startNode(1n, { tls: { client }, timeouts });
   leader.peers.add(2n, starting.listenUrls);

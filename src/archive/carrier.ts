@@ -10,7 +10,7 @@
 import { textFromUtf8, utf8FromText } from "../base/text.js";
 import { joinPath, type Disk } from "../platform/disk.js";
 import { publishFile } from "../platform/publish.js";
-import { listSegments } from "../wal/index.js";
+import { listSegments, parseSegmentName } from "../wal/index.js";
 import {
   CARRIED_FILE,
   listSnapshots,
@@ -25,7 +25,7 @@ import {
   WAL_FOLDER,
 } from "./layout.js";
 import { copyOpenSegment, copyOpenTimes, removePartials } from "./partial-copy.js";
-import { nextPartialName, withCarried } from "./partial-names.js";
+import { finishedName, nextPartialName, withCarried } from "./partial-names.js";
 import type { Throttle } from "./throttle.js";
 
 /** Runs the command for a file. @param path relative to the archive's folder. Rejects when the command fails */
@@ -38,17 +38,20 @@ export function pathInArchive(name: string): string {
   return joinPath(segmentOfTimes(name) === undefined ? WAL_FOLDER : TIMES_FOLDER, name);
 }
 
-/** Reads the names of the files that were carried, oldest first. */
-export async function readCarried(disk: Disk, archive: string): Promise<string[]> {
-  const path = joinPath(archive, CARRIED_FILE);
+/** Whether a line of the list is a name that an archiver carries. No other line may become a part of a path or a command. */
+export function isCarriedName(name: string): boolean {
+  const finished = finishedName(name);
+  return (parseSnapshotName(name) ?? parseSegmentName(finished) ?? segmentOfTimes(finished)) !== undefined;
+}
+
+/** Reads the lines of a list of carried files, oldest first, unchecked; none if there is no list. */
+export async function readListLines(disk: Disk, path: string): Promise<string[]> {
   if ((await disk.stat(path)) === undefined) return [];
   const file = await disk.open(path, "read");
   try {
     const bytes = new Uint8Array(await file.size());
     await file.read(bytes, 0);
-    return textFromUtf8(bytes)
-      .split("\n")
-      .filter((name) => name !== "");
+    return textFromUtf8(bytes).split("\n");
   } finally {
     await file.close();
   }
@@ -70,7 +73,9 @@ export class Carrier {
   }
 
   static async open(disk: Disk, archive: string, run: RunCommand): Promise<Carrier> {
-    return new Carrier(disk, archive, run, new Set(await readCarried(disk, archive)));
+    // Other lines are dropped, so that the next list is valid. At worst a file is carried again.
+    const names = (await readListLines(disk, joinPath(archive, CARRIED_FILE))).filter(isCarriedName);
+    return new Carrier(disk, archive, run, new Set(names));
   }
 
   has(name: string): boolean {

@@ -4,10 +4,10 @@
  * A partial copy gets the name of the finished file, so that all tools read it. An empty file of that name in `partial/` marks it, so that the
  * next fetch replaces it. The mark is durable before the copy appears, and is removed after the finished file has replaced it.
  */
-import { joinPath, type Disk } from "../platform/disk.js";
+import { joinPath, parentPath, type Disk } from "../platform/disk.js";
 import { makeFolders } from "../platform/make-folders.js";
 import { parseSegmentName } from "../wal/index.js";
-import { pathInArchive, readCarried, type RunCommand } from "./carrier.js";
+import { isCarriedName, pathInArchive, readListLines, type RunCommand } from "./carrier.js";
 import { bestSnapshot } from "./coverage.js";
 import { ArchiveError } from "./errors.js";
 import {
@@ -25,6 +25,9 @@ import { finishedName, isPartial } from "./partial-names.js";
 import { expiredFiles } from "./retention.js";
 import { readState, writeState } from "./state.js";
 
+/** Shown of an invalid line of the list. */
+const SHOWN_CHARS_MAX = 100;
+
 /** Names of files by what happened to them. */
 export interface Fetched {
   readonly fetched: readonly string[];
@@ -36,7 +39,7 @@ export interface Fetched {
  * Fetches the files that are missing in the folder. What was fetched stays when a command fails, so a second run continues.
  *
  * @param from the first entry after which the state must be recoverable; undefined for the newest snapshot
- * @throws ArchiveError `ARCHIVE_NOT_FOUND`, `ARCHIVE_FETCH_FAILED`
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND`, `ARCHIVE_FETCH_FAILED`, `ARCHIVE_LIST_INVALID`
  */
 export async function fetchArchive(
   disk: Disk,
@@ -48,8 +51,7 @@ export async function fetchArchive(
   await makeFolders(disk, archive);
   for (const folder of [WAL_FOLDER, TIMES_FOLDER, SNAPSHOTS_FOLDER, PARTIAL_FOLDER])
     await disk.makeFolder(joinPath(archive, folder));
-  await fetchFile(disk, archive, run, CARRIED_FILE);
-  const carried = await readCarried(disk, archive);
+  const carried = await fetchList(disk, archive, run);
   const marks = joinPath(archive, PARTIAL_FOLDER);
   const marked = new Set(await listNames(disk, marks));
   const needed = new Set(neededFiles(carried.map(finishedName), from));
@@ -67,7 +69,7 @@ export async function fetchArchive(
       await (await disk.open(joinPath(marks, finished), "replace")).close();
       await disk.syncFolder(marks);
     }
-    await fetchFile(disk, archive, run, name);
+    await publish(disk, await fetchTemporary(disk, archive, run, name));
     if (!isPartial(name) && marked.has(name)) await disk.removeFile(joinPath(marks, name));
     fetched.push(name);
   }
@@ -94,8 +96,26 @@ export function neededFiles(names: readonly string[], from: number | undefined):
   return names.filter((name) => !isOld.has(segmentOfTimes(name)?.name ?? name));
 }
 
-/** The file appears complete: the command writes it under a temporary name. */
-async function fetchFile(disk: Disk, archive: string, run: RunCommand, name: string): Promise<void> {
+/** Returns the names in the list. It comes from other storage, so it is checked before it is used or replaces the list in the folder. */
+async function fetchList(disk: Disk, archive: string, run: RunCommand): Promise<string[]> {
+  const temporary = await fetchTemporary(disk, archive, run, CARRIED_FILE);
+  const lines = await readListLines(disk, temporary);
+  const bad = lines.findIndex((line) => line !== "" && !isCarriedName(line));
+  if (bad >= 0) {
+    await disk.removeFile(temporary);
+    throw new ArchiveError(
+      "ARCHIVE_LIST_INVALID",
+      `line ${bad + 1} of the fetched ${CARRIED_FILE} is not the name of an archive's file: ${JSON.stringify(lines[bad]!.slice(0, SHOWN_CHARS_MAX))}. ` +
+        "Nothing was fetched. Check that --restore-command copies the file %f to the path %p. If it does, the list in the storage was " +
+        "damaged or changed: remove the line there, then run `walnut archive fetch` again",
+    );
+  }
+  await publish(disk, temporary);
+  return lines.filter((line) => line !== "");
+}
+
+/** Lets the command write a file under a temporary name, and returns its path. */
+async function fetchTemporary(disk: Disk, archive: string, run: RunCommand, name: string): Promise<string> {
   const path = pathInArchive(finishedName(name));
   const temporary = joinPath(archive, path + UNFINISHED);
   // What an interrupted command left must not pass for the result of this one.
@@ -115,12 +135,17 @@ async function fetchFile(disk: Disk, archive: string, run: RunCommand, name: str
       `the restore command succeeded for ${name}, but did not write ${temporary}`,
     );
   }
+  return temporary;
+}
+
+/** Gives a fetched file its name, so that it appears complete. */
+async function publish(disk: Disk, temporary: string): Promise<void> {
   const file = await disk.open(temporary, "write");
   try {
     await file.sync();
   } finally {
     await file.close();
   }
-  await disk.rename(temporary, joinPath(archive, path));
-  await disk.syncFolder(joinPath(archive, path).replace(/\/[^/]*$/, ""));
+  await disk.rename(temporary, temporary.slice(0, -UNFINISHED.length));
+  await disk.syncFolder(parentPath(temporary));
 }

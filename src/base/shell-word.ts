@@ -1,6 +1,35 @@
-/** Quotes a word for a command line that users paste into a shell. */
+/** Quotes words for a command line that users paste into a shell. The result is one line without control characters. */
+import { hasControls } from "./control-characters.js";
+import { utf8FromText } from "./text.js";
 
-/** The word as a POSIX shell reads it: unchanged where it has no special characters, otherwise in single quotes. */
+/** zsh expands a word that begins with `=`. */
+const PLAIN = /^(?!=)[\w@%+=:,./-]+$/;
+/** What is written in octal in a format of `printf`. A leading dash would be an option. */
+const SPECIAL_IN_FORMAT = /^-|[^\p{L}\p{N}_@+=:,./ -]/gu;
+
+/** The word as a POSIX shell reads it: unchanged where it has no special characters, otherwise quoted. */
 export function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+  if (PLAIN.test(word)) return word;
+  return hasControls(word) ? printedWord(word) : `'${word.replaceAll("'", `'\\''`)}'`;
+}
+
+/** The same for a path, which the command must not take for a flag. */
+export function shellPath(path: string): string {
+  return shellWord(path.startsWith("-") ? `./${path}` : path);
+}
+
+/** The arguments of a command that takes one name or key. One that begins with a dash goes to the end, after `--`. @param flags already quoted */
+export function shellArguments(name: string, flags: string): string {
+  return name.startsWith("-") ? `${flags} -- ${shellWord(name)}` : `${shellWord(name)} ${flags}`;
+}
+
+/** Uses `printf`, because dash has no `$'…'`. Only line feeds at the end need that form: `$(…)` drops them. */
+function printedWord(word: string): string {
+  const body = word.replace(/\n+$/, "");
+  const end = body === word ? "" : `$'${"\\n".repeat(word.length - body.length)}'`;
+  return `"$(printf '${body.replace(SPECIAL_IN_FORMAT, octalOf)}')"${end}`;
+}
+
+function octalOf(character: string): string {
+  return [...utf8FromText(character)].map((byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");
 }

@@ -14,6 +14,7 @@
  * takes about 30 MB more memory for it (`docs/performance.md`). Commands have 8 MB, which saves up to 100 MB of memory.
  */
 import { basename } from "node:path";
+import { escapeLines } from "../base/control-characters.js";
 import { CodedError, describeError } from "../base/errors.js";
 import {
   arrangeArguments,
@@ -154,7 +155,7 @@ main(rawArguments()).then(
         : error instanceof Error
           ? (error.stack ?? error.message)
           : String(error);
-    process.stderr.write(`walnut: ${text}\n`);
+    process.stderr.write(`walnut: ${escapeLines(text)}\n`);
     process.exit(exitCodeOfFailedStart(error));
   },
 );

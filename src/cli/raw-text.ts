@@ -38,6 +38,11 @@ export function hasRawBytes(text: string): boolean {
   return RAW_BYTE.test(text);
 }
 
+/** The text with `\xff` for each byte that is not valid UTF-8. */
+export function escapeRawBytes(text: string): string {
+  return text.replace(/[\udc80-\udcff]/gu, (byte) => `\\x${(byte.charCodeAt(0) - 0xdc00).toString(16)}`);
+}
+
 /** The text of one byte, which need not be valid UTF-8. */
 export function rawByte(byte: number): string {
   return String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte);

@@ -1,4 +1,5 @@
 /** What to do about a large database. */
+import { shellWord } from "../base/shell-word.js";
 import { gibibytes, mebibytes } from "../base/units.js";
 import type { SizesReport } from "./sizes.js";
 
@@ -47,9 +48,4 @@ export function adviseOnSizes(report: SizesReport, { endpointFlag, stoppedPath }
   }
   if (hasSpaceAlarm) advice.push({ reason: "alarm", bytes: 0, command: running("alarm disarm") });
   return advice;
-}
-
-/** A word for a POSIX shell, quoted where necessary. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,5 +1,5 @@
 /** A moment on the timeline: the requests around it, and the command that recovers the database as it was then. */
-import { shellWord } from "../base/shell-word.js";
+import { shellPath } from "../base/shell-word.js";
 import { indexAtTime, readKeyHistory, writeLog } from "../history/index.js";
 import { describeTime } from "../history/time-text.js";
 import { fileTimes } from "../platform/node/file-times.js";
@@ -220,5 +220,5 @@ function undoWay(source: MomentSource, index: number): CommandsView {
 }
 
 function directoryWords({ path, walDir }: MomentSource): string {
-  return `${shellWord(path)}${walDir === undefined ? "" : ` --wal-dir ${shellWord(walDir)}`}`;
+  return `${shellPath(path)}${walDir === undefined ? "" : ` --wal-dir ${shellPath(walDir)}`}`;
 }

@@ -1,4 +1,5 @@
 /** The history of a key as text and as JSON lines. */
+import { escapeLine } from "../base/control-characters.js";
 import { base64FromBytes } from "../proto/base64.js";
 import { quoteBytes } from "../base/go-quote.js";
 import { utf8FromText } from "../base/text.js";
@@ -33,7 +34,7 @@ interface ShownValue {
 /** Longer values are shortened in text; what changed in them is shown. */
 const VALUE_BYTES_MAX = 300;
 
-/** Returns the lines of one version after another, oldest first. */
+/** Returns the lines of one version after another, oldest first, without control characters. */
 export function* historyLines(
   versions: readonly KeyVersion[],
   time: TimeText,
@@ -53,8 +54,8 @@ export function* historyLines(
         : isSecret || previous === undefined || version.value === undefined
           ? []
           : describeChanges(previous, version.value);
-    if (json) yield JSON.stringify(jsonOf(shown, changes, time, showSecrets));
-    else yield* textLines(shown, { object, changes }, time, options);
+    if (json) yield escapeLine(JSON.stringify(jsonOf(shown, changes, time, showSecrets)));
+    else for (const line of textLines(shown, { object, changes }, time, options)) yield escapeLine(line);
     previousObject = object;
     previous = isSecret || version.deleted ? undefined : version.value;
   }

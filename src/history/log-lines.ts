@@ -2,9 +2,10 @@
  * Writes a line for each request in a log that changed something or tried to: when, who, what. Lines are written when their entries are committed,
  * since a new leader may replace an entry until then.
  */
+import { escapeLine } from "../base/control-characters.js";
 import { describeError } from "../base/errors.js";
 import { MASK } from "../base/mask.js";
-import { latin1FromBytes, utf8FromText } from "../base/text.js";
+import { textFromUtf8, utf8FromText } from "../base/text.js";
 import { describeEntryRequest, entryRequestJson } from "../inspect/describe-request.js";
 import { withoutSecrets } from "../inspect/secrets.js";
 import type { Clock, Disk, Log } from "../platform/index.js";
@@ -262,7 +263,7 @@ class LogLines extends IgnoringReceiver {
     if (isPlain && kind === RequestField.put && this.#addPlainPut(index, bytes)) return;
     // Decoded requests have views of the data.
     const data = bytes.subarray(from, to);
-    const user = latin1FromBytes(bytes, parts.userStart, parts.userEnd);
+    const user = textFromUtf8(bytes.subarray(parts.userStart, parts.userEnd));
     let decoded: ReturnType<typeof decodeRaftRequest>;
     try {
       decoded = decodeRaftRequest(data);
@@ -308,7 +309,7 @@ class LogLines extends IgnoringReceiver {
     if (valueStart + varintAt(bytes, keyEnd + 1) !== end) return false;
     if (isKubernetesObject(bytes, valueStart) && this.#options.objects !== undefined) return false;
     if (this.#options.showSecrets !== true && isKubernetesSecret(bytes, valueStart, end)) return false;
-    this.#beginLine(index, userStart === userEnd ? "" : latin1FromBytes(bytes, userStart, userEnd));
+    this.#beginLine(index, userStart === userEnd ? "" : textFromUtf8(bytes.subarray(userStart, userEnd)));
     const lines = this.#lines;
     lines.text("put ");
     lines.quoted(bytes, keyStart, keyEnd);
@@ -323,7 +324,7 @@ class LogLines extends IgnoringReceiver {
   #addLine(index: number, user: string, text: string | (() => string), json: () => unknown): void {
     if (this.#options.json !== true) {
       this.#beginLine(index, user);
-      this.#lines.text(`${typeof text === "string" ? text : text()}\n`);
+      this.#lines.text(`${escapeLine(typeof text === "string" ? text : text())}\n`);
       return;
     }
     const { member } = this.#times;
@@ -337,7 +338,7 @@ class LogLines extends IgnoringReceiver {
       request: json(),
     };
     this.#lines.begin(index);
-    this.#lines.text(`${JSON.stringify(line)}\n`);
+    this.#lines.text(`${escapeLine(JSON.stringify(line))}\n`);
   }
 
   #beginLine(index: number, user: string): void {
@@ -369,7 +370,7 @@ class LogLines extends IgnoringReceiver {
     this.#columnsFor = { after, before, member, user, version };
     const time = describeTime(bounds, this.#d.timeText).padEnd(this.#timeWidth);
     const names = [this.#names.textOf(member), user === "" ? "-" : user];
-    const columns = names.map((name) => JSON.stringify(name).slice(1, -1).padEnd(NAME_WIDTH));
+    const columns = names.map((name) => escapeLine(JSON.stringify(name).slice(1, -1)).padEnd(NAME_WIDTH));
     this.#columns = utf8FromText(`  ${[time, ...columns].join("  ")}  `);
     return this.#columns;
   }

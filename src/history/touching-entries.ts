@@ -1,5 +1,5 @@
 /** Collects from a log the requests that may have changed one key, with their dates and who made them. */
-import { latin1FromBytes } from "../base/text.js";
+import { textFromUtf8 } from "../base/text.js";
 import type { Log } from "../platform/index.js";
 import type { ReplayDependencies } from "../replay/index.js";
 import { EntryParts, RequestField } from "../proto/entry-parts.js";
@@ -159,7 +159,7 @@ class Collector extends IgnoringReceiver {
     const decoded = decode(data);
     if (decoded?.kind !== "v3" || !this.#filter.matches(decoded.request)) return;
     const { userStart, userEnd } = this.#parts;
-    const user = latin1FromBytes(bytes, userStart, userEnd);
+    const user = textFromUtf8(bytes.subarray(userStart, userEnd));
     const { member } = this.#times;
     let mayBeRejected = user !== "" || this.#hadAlarm;
     forEachPut(decoded.request, ({ lease }) => (mayBeRejected ||= lease !== 0n));

@@ -1,4 +1,5 @@
 /** Keys and values for an export: JSON lines, or a stream of YAML documents. */
+import { escapeLine } from "../base/control-characters.js";
 import { hexText } from "../base/text.js";
 import { base64FromBytes } from "../proto/base64.js";
 import { formatJson, type JsonObject } from "./json.js";
@@ -72,6 +73,6 @@ function yamlValue(key: string, value: Uint8Array, options: ShownOptions): strin
       return `!!binary ${base64FromBytes(value)}\n`;
     case "encrypted":
     case "damaged":
-      return `# ${shown.why}: ${value.length} bytes\n`;
+      return `# ${escapeLine(shown.why)}: ${value.length} bytes\n`;
   }
 }

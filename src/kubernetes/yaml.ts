@@ -2,9 +2,10 @@
  * YAML in the form in which kubectl prints it, and reads it again.
  *
  * The library decides how a text is written. Maps and lists are written here, and so are the most common texts: that is twenty times as
- * fast, and an export has millions of them. The result is the library's own.
+ * fast, and an export has millions of them. The result is the library's own, except for texts with control characters.
  */
 import { stringify } from "yaml";
+import { escapeLine, hasControls } from "../base/control-characters.js";
 import { isJsonObject, type Json, type JsonObject } from "./json.js";
 
 /** Texts that begin with a letter and have no character with a meaning; a colon only where no space follows. */
@@ -48,7 +49,7 @@ function mapText(value: JsonObject, names: string[], indent: string): string {
     // The items of a list are not indented.
     const item = value[name]!;
     const shown = nodeText(item, Array.isArray(item) ? indent : `${indent}  `);
-    const shownName = name.includes("\n") ? JSON.stringify(name) : scalarText(name, indent);
+    const shownName = name.includes("\n") ? doubleQuoted(name) : scalarText(name, indent);
     text += `\n${indent}${shownName}:${shown.startsWith("\n") ? "" : " "}${shown}`;
   }
   return text;
@@ -67,6 +68,8 @@ function scalarText(text: string, indent: string): string {
     const needsQuotes = INDICATOR.test(text) || text.includes(": ") || text.endsWith(":") || text.endsWith(" ");
     return needsQuotes ? `'${text}'` : text;
   }
+  // The library leaves some control characters as they are, and only double quotes have escapes.
+  if (hasControls(text.replaceAll("\n", ""))) return doubleQuoted(text);
   let found = written.get(text);
   if (found === undefined) {
     // As the value of a map, so that the lines of a longer text are indented.
@@ -78,6 +81,10 @@ function scalarText(text: string, indent: string): string {
     }
   }
   return found.includes("\n") ? found.replace(/\n(?=[^\n])/g, `\n${indent.slice(2)}`) : found;
+}
+
+function doubleQuoted(text: string): string {
+  return escapeLine(JSON.stringify(text));
 }
 
 /** The object without `metadata.managedFields`. */

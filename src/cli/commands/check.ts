@@ -7,6 +7,7 @@
 import { performance } from "node:perf_hooks";
 import type { Command } from "commander";
 import { quoteBytes } from "../../base/go-quote.js";
+import { shellWord } from "../../base/shell-word.js";
 import { utf8FromText } from "../../base/text.js";
 import { type Client, prefixRange } from "../../client/index.js";
 import { DeleteRangeRequest, RangeRequest } from "../../proto/index.js";
@@ -84,7 +85,7 @@ export const checkPerf: Run<CheckFlags> = async (context, _args, flags) => {
   const { perSecond, clients: count } = PERF_LOADS[loadOf(flags.load)];
   const { io } = context;
   const prefix = utf8FromText(flags.prefix);
-  await rejectUsedPrefix(context, flags.prefix, `'walnut del --prefix ${flags.prefix}'`);
+  await rejectUsedPrefix(context, flags.prefix, `'${deleteCommand(flags.prefix)}'`);
   const { figures, busy } = await withClients(context, count, (clients) =>
     untilInterrupted(io, async (interrupted) => {
       const stop = new AbortController();
@@ -166,7 +167,7 @@ export const checkDatascale: Run<CheckFlags> = async (context, _args, flags) => 
   const { pairs, clients: count } = DATASCALE_LOADS[loadOf(flags.load)];
   const { io } = context;
   const prefix = utf8FromText(flags.prefix);
-  await rejectUsedPrefix(context, flags.prefix, `walnut del --prefix ${flags.prefix}`);
+  await rejectUsedPrefix(context, flags.prefix, deleteCommand(flags.prefix));
   const bytesBefore = await residentBytes(context, "before");
   const bytesPerPair = DATASCALE_SIZES.keyBytes + DATASCALE_SIZES.valueBytes;
   io.out(
@@ -238,6 +239,10 @@ async function withClients<Value>(
   } finally {
     for (const client of clients) client.close();
   }
+}
+
+function deleteCommand(prefix: string): string {
+  return `walnut del --prefix ${prefix.startsWith("-") ? "-- " : ""}${shellWord(prefix)}`;
 }
 
 async function rejectUsedPrefix({ client }: CommandContext, prefix: string, remedy: string): Promise<void> {

@@ -1,9 +1,10 @@
 /** The commands' environment: streams, variables, signals, timers, processes and DNS. Tests replace it. */
 import { spawn, spawnSync } from "node:child_process";
+import { escapeLines } from "../../base/control-characters.js";
 import { cleanEnvironment } from "../environment.js";
 import { isHangupIgnored } from "../ignored-signals.js";
 import { writeOutput } from "../output.js";
-import { bytesFromRaw, hasRawBytes } from "../raw-text.js";
+import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
 
 /** All input and output of the commands but the client's connections and files. */
 export interface CommandIo {
@@ -49,11 +50,11 @@ export function processIo(): CommandIo {
   return {
     env: cleanEnvironment(),
     stdin: () => process.stdin,
-    out: (data) => void writeOutput(printable(data)),
+    out: (data) => void writeOutput(process.stdout.isTTY ? forTerminal(data) : printable(data)),
     setEcho: (isShown) => {
       if (process.stdin.isTTY) spawnSync("stty", [isShown ? "echo" : "-echo"], { stdio: "inherit" });
     },
-    err: (text) => void process.stderr.write(printable(text)),
+    err: (text) => void process.stderr.write(process.stderr.isTTY ? forTerminal(text) : printable(escapeLines(text))),
     errIsTerminal: process.stderr.isTTY,
     argumentBytes: bytesFromRaw,
     run: runCommand,
@@ -139,6 +140,11 @@ const GO_SIGNALS: Readonly<Record<string, string>> = {
 /** Restores the original bytes of arguments in a text. */
 function printable(data: string | Uint8Array): string | Uint8Array {
   return typeof data === "string" && hasRawBytes(data) ? bytesFromRaw(data) : data;
+}
+
+/** Control characters become escapes, and so do bytes that are not UTF-8: some terminals take them for C1. */
+function forTerminal(data: string | Uint8Array): string {
+  return escapeRawBytes(escapeLines(typeof data === "string" ? data : textFromRaw(data)));
 }
 
 /** Reads a stream to its end. */

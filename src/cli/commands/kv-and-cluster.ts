@@ -135,12 +135,17 @@ export const memberAdd: Run<MemberUrlOptions> = async ({ io, client, printer }, 
     member.peerURLs.map((url) => `${member.ID === response.member?.ID ? name : member.name}=${url}`),
   );
   io.out(
-    `\nETCD_NAME=${quoteText(name)}\n` +
-      `ETCD_INITIAL_CLUSTER=${quoteText(cluster.join(","))}\n` +
-      `ETCD_INITIAL_ADVERTISE_PEER_URLS=${quoteText(peerUrls ?? "")}\n` +
+    `\nETCD_NAME=${variableText(name)}\n` +
+      `ETCD_INITIAL_CLUSTER=${variableText(cluster.join(","))}\n` +
+      `ETCD_INITIAL_ADVERTISE_PEER_URLS=${variableText(peerUrls ?? "")}\n` +
       `ETCD_INITIAL_CLUSTER_STATE="existing"\n`,
   );
 };
+
+/** Scripts run these lines, and a shell expands `$` and backquotes in double quotes. systemd reads the escapes, too. */
+function variableText(value: string): string {
+  return quoteText(value).replace(/[$`]/g, "\\$&");
+}
 
 /** `member remove` */
 export const memberRemove: Run<object> = async ({ client, printer }, args) => {

@@ -1,5 +1,6 @@
 /** Lets an offline command read a running server, too: the flags for a connection, with the names and variables of the client's commands. */
 import { type Command, Option } from "commander";
+import { escapeLines } from "../../base/control-characters.js";
 import type { Client } from "../../client/index.js";
 import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
 
@@ -69,7 +70,7 @@ export async function withClientErrors(exitCode: number, work: () => Promise<num
     ]);
     const isExpected = [CommandFailure, RpcError, UnreachableError].some((kind) => error instanceof kind);
     if (!isExpected) throw error;
-    process.stderr.write(`${failureLines(error).lines.join("\n")}\n`);
+    process.stderr.write(`${escapeLines(failureLines(error).lines.join("\n"))}\n`);
     return exitCode;
   }
 }

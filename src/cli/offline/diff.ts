@@ -11,7 +11,7 @@ import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
 import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { counted, print, writeSlowly } from "./print.js";
+import { counted, note, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
 import { base64, shownKey } from "./shown-key.js";
 
@@ -59,7 +59,7 @@ async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFla
     return await compare(opened[0]!, opened[1]!, flags);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    process.stderr.write(`walnut: ${describeError(error)}\n`);
+    note(describeError(error));
     return EXIT_FAILED;
   } finally {
     for (const database of opened) await database.close();

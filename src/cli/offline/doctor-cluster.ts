@@ -1,5 +1,5 @@
 /** Compares the directories of several members of a cluster: which one is the newest, and what to do with the others. Pure. */
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath, shellWord } from "../../base/shell-word.js";
 import { memberIdText } from "../../membership/member.js";
 import { groupByCluster, inferOwner, type ClusterDirectories, type Examined } from "../../server/directory/clusters.js";
 import { contentOf, historyOf, identityOf, membersOf, ownerOf } from "../../server/directory/judge.js";
@@ -105,7 +105,7 @@ function restoreAll(newest: Examined, members: readonly Examined[]): string[] {
     return ["No majority can be repaired, and no db is readable: restore a backup."];
   const cluster = known.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
   const lines = ["No majority can be repaired. Make a new cluster from the newest readable db:"];
-  const db = shellWord(source.facts.layout.dbPath);
+  const db = shellPath(source.facts.layout.dbPath);
   const moves: string[] = [];
   for (const { facts } of members) {
     const owner = identityOf(facts).member;
@@ -121,8 +121,8 @@ function restoreAll(newest: Examined, members: readonly Examined[]): string[] {
       `--data-dir=${directory}.restored`,
     ];
     lines.push(`  walnut snapshot restore ${db} --skip-hash-check ${flags.map(shellWord).join(" ")}`);
-    moves.push(`  mv ${shellWord(directory)} ${shellWord(`${directory}.broken`)}`);
-    moves.push(`  mv ${shellWord(`${directory}.restored`)} ${shellWord(directory)}`);
+    moves.push(`  mv ${shellPath(directory)} ${shellPath(`${directory}.broken`)}`);
+    moves.push(`  mv ${shellPath(`${directory}.restored`)} ${shellPath(directory)}`);
   }
   return [...lines, ...moves];
 }

@@ -1,5 +1,5 @@
 /** The verdict on a directory as text and as JSON (docs/tools/doctor.md). Pure. */
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath } from "../../base/shell-word.js";
 import type { IndexRange } from "../../wal/index.js";
 import {
   contentOf,
@@ -143,7 +143,7 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
 
 /** The verdict applies to Walnut. This is the advice for a user of etcd, for a directory on which Walnut starts. */
 function etcdAdvice(facts: DirectoryFacts, plan: NonNullable<Verdict["plan"]>, kind: Verdict["kind"]): string[] {
-  const command = `  walnut --data-dir ${shellWord(facts.directory)} …`;
+  const command = `  walnut --data-dir ${shellPath(facts.directory)} …`;
   if (isEtcdStuck(facts)) {
     return [
       "",

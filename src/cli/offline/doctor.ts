@@ -10,7 +10,7 @@ import { CodedError, describeError } from "../../base/errors.js";
 import type { Examined } from "../../server/directory/clusters.js";
 import type { VerdictKind } from "../../server/directory/judge.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { print } from "./print.js";
+import { note, print } from "./print.js";
 import { openBar } from "./progress-bar.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = { healthy: 0, repairable: 2, rebuildable: 3, lossy: 4 };
@@ -42,7 +42,7 @@ interface Treated extends Examined {
 
 async function doctor(platform: NodePlatform, dirs: readonly string[], options: DoctorOptions): Promise<number> {
   if (options.walDir !== undefined && dirs.length > 1) {
-    process.stderr.write("walnut: --wal-dir can only be used with one directory\n");
+    note("--wal-dir can only be used with one directory");
     return EXIT_FAILED;
   }
   const { compareMembers } = await import("./doctor-cluster.js");
@@ -54,7 +54,7 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
         examined.push(await examine(platform, dir, options));
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
-        process.stderr.write(`walnut: ${describeError(error)}\n`);
+        note(describeError(error));
         unreadable.push(dir);
       }
     }

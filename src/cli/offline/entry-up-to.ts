@@ -1,7 +1,7 @@
 /** The last entry up to a time, for commands that go back to a moment. */
 import { entryAt } from "../../archive/arrival-times.js";
 import { listTimes } from "../../archive/layout.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath } from "../../base/shell-word.js";
 import { fileTimes } from "../../platform/node/file-times.js";
 import { LOCAL_TIME } from "./local-time.js";
 import type { NodePlatform } from "./offline-command.js";
@@ -29,6 +29,6 @@ export async function entryUpTo(
     high === 0
       ? `the log has no entry from before ${time}`
       : `the last entry up to ${time} is one of ${Math.max(1, low)} to ${high}: etcd's entries have no time. ` +
-          `\`walnut log ${shellWord(path)} --from ${Math.max(1, low)} --to ${high}\` shows them; give the index of one instead of the time`,
+          `\`walnut log ${shellPath(path)} --from ${Math.max(1, low)} --to ${high}\` shows them; give the index of one instead of the time`,
   );
 }

@@ -5,7 +5,7 @@ import { isOutputLost } from "../output.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { writeSlowly } from "./print.js";
+import { note, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
 import { shownKey } from "./shown-key.js";
 
@@ -48,7 +48,7 @@ function parseRevision(text: string): number {
 async function exportKeys(platform: NodePlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
   const [endpoint] = (flags.endpoints ?? "").split(",");
   if ((path === undefined) === (endpoint === "")) {
-    process.stderr.write("walnut: name either a data directory, a database file or a snapshot, or --endpoints URL\n");
+    note("name either a data directory, a database file or a snapshot, or --endpoints URL");
     return EXIT_FAILED;
   }
   const { openPairs } = await import("../../database-view/index.js");

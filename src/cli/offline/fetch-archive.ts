@@ -1,6 +1,7 @@
 /** `walnut archive fetch`. Loaded only for this command. */
 import { resolve } from "node:path";
 import { fetchArchive } from "../../archive/index.js";
+import { shellPath } from "../../base/shell-word.js";
 import { NodeDisk } from "../../platform/node/index.js";
 import type { FetchFlags } from "./archive-flags.js";
 import { print } from "./print.js";
@@ -16,6 +17,6 @@ export async function fetchFiles(path: string, { restoreCommand, all, index }: F
   );
   print(
     `${archive}: ${fetched.length} files fetched, ${present.length} were there already`,
-    `Check the archive with: walnut archive verify ${path}`,
+    `Check the archive with: walnut archive verify ${shellPath(path)}`,
   );
 }

@@ -1,7 +1,7 @@
 /** Finds the database that an argument names, and says what to do if it names an archive or a server instead. */
 import { resolve } from "node:path";
 import { STATE_FILE } from "../../archive/layout.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath } from "../../base/shell-word.js";
 import { findDb, InspectError } from "../../inspect/data-files.js";
 import { joinPath, type Disk } from "../../platform/disk.js";
 
@@ -27,7 +27,7 @@ export async function findDatabase(disk: Disk, given: string, urlFlag: "--endpoi
 }
 
 function archiveAdvice(given: string): string {
-  return `${given} is an archive: write a database with \`walnut recover ${shellWord(given)} --to end -o FILE\`, and name that file`;
+  return `${given} is an archive: write a database with \`walnut recover ${shellPath(given)} --to end -o FILE\`, and name that file`;
 }
 
 function maybeServerAdvice(given: string, urlFlag: string): string | undefined {

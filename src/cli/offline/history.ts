@@ -7,7 +7,7 @@ import { readerOfValues } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { dbSource, findLogSource, WAL_DIR_HELP } from "./log-source.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { writeSlowly } from "./print.js";
+import { note, writeSlowly } from "./print.js";
 import { withScratch } from "./scratch.js";
 
 const EXIT_FAILED = 1;
@@ -41,7 +41,7 @@ async function history(platform: NodePlatform, dir: string, key: string, flags: 
         readKeyHistory(d, await findLogSource(d.disk, dir, flags.walDir), utf8FromText(key), options),
       );
   if ("why" in found) {
-    process.stderr.write(`walnut: ${found.why}\n`);
+    note(found.why);
     return EXIT_FAILED;
   }
   const { versions, notes } = found;
@@ -52,7 +52,7 @@ async function history(platform: NodePlatform, dir: string, key: string, flags: 
   for (const line of historyLines(versions, LOCAL_TIME, { ...flags, key: utf8FromText(key), objects }))
     await writeSlowly(`${line}\n`);
   const where = isFile ? `not in ${dir}` : "neither in the log nor in db";
-  if (versions.length === 0) process.stderr.write(`walnut: ${JSON.stringify(key)} is ${where}\n`);
-  for (const note of notes) process.stderr.write(`walnut: ${note}\n`);
+  if (versions.length === 0) note(`${JSON.stringify(key)} is ${where}`);
+  for (const text of notes) note(text);
   return 0;
 }

@@ -15,6 +15,7 @@ import { LOCAL_TIME } from "./local-time.js";
 import { findLogSource, WAL_DIR_HELP } from "./log-source.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { parsePoint, POINT_HELP, type Point } from "./point.js";
+import { note } from "./print.js";
 import { openBar } from "./progress-bar.js";
 import { withScratch } from "./scratch.js";
 
@@ -144,10 +145,6 @@ function isAfter(from: Point, to: Point): boolean {
 function rejectOrder(): number {
   note("--from is after --to: give the earlier point to --from, and times with their date");
   return EXIT_FAILED;
-}
-
-function note(text: string): void {
-  process.stderr.write(`walnut: ${text}\n`);
 }
 
 async function writeBytes(bytes: Uint8Array): Promise<void> {

@@ -1,5 +1,6 @@
 /** What the files of the offline commands share: how a command is registered. */
 import { Command, InvalidArgumentError } from "commander";
+import { escapeLines } from "../../base/control-characters.js";
 import { openFileMemory } from "../../platform/node/file-memory.js";
 import { nodePlatform } from "../../platform/node/index.js";
 import { describeCommand, examplesText, HELP_FORMAT } from "../commands/descriptions.js";
@@ -23,7 +24,10 @@ export type RegisterCommands = (program: Command, context: OfflineContext) => vo
 
 /** The program `walnut`, to which commands are added. */
 export function emptyProgram(): Command {
-  return new Command("walnut").exitOverride().configureHelp(HELP_FORMAT);
+  return new Command("walnut")
+    .exitOverride()
+    .configureHelp(HELP_FORMAT)
+    .configureOutput({ outputError: (text, write) => write(escapeLines(text)) });
 }
 
 /**

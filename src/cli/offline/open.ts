@@ -12,7 +12,7 @@ import type { ExplorerPlace } from "../../explorer/index.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { print } from "./print.js";
+import { note, print } from "./print.js";
 import { shownKey } from "./shown-key.js";
 
 const EXIT_FAILED = 1;
@@ -47,9 +47,7 @@ function parsePort(text: string): number {
 async function open(platform: NodePlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
   const [endpoint] = (flags.endpoints ?? "").split(",");
   if ((path === undefined) === (endpoint === "")) {
-    process.stderr.write(
-      "walnut: name one thing to open: a data directory, a database file, a snapshot, or --endpoints URL\n",
-    );
+    note("name one thing to open: a data directory, a database file, a snapshot, or --endpoints URL");
     return EXIT_FAILED;
   }
   if (path !== undefined) {
@@ -76,7 +74,7 @@ async function serve(platform: NodePlatform, place: ExplorerPlace, { port, brows
     const explorer = await Explorer.open({ ...platform, wording }, place, scratch);
     const server = await serveExplorer(explorer, port, reportBug).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EADDRINUSE" && error.code !== "EACCES") throw error;
-      process.stderr.write(`walnut: port ${port} cannot be used (${error.code}): choose another --port\n`);
+      note(`port ${port} cannot be used (${error.code}): choose another --port`);
       return undefined;
     });
     if (server === undefined) return EXIT_FAILED;
@@ -93,13 +91,13 @@ async function serve(platform: NodePlatform, place: ExplorerPlace, { port, brows
 }
 
 function reportBug(error: unknown): void {
-  process.stderr.write(`walnut: ${error instanceof Error ? error.stack : String(error)}\n`);
+  note(error instanceof Error ? (error.stack ?? error.message) : String(error));
 }
 
 /** The address is already printed, so a failure needs only a word. */
 function openBrowser(url: string): void {
   const command = process.platform === "darwin" ? "open" : "xdg-open";
   const child = spawn(command, [url], { stdio: "ignore", detached: true });
-  child.once("error", () => process.stderr.write(`walnut: ${command} is missing: open the address yourself\n`));
+  child.once("error", () => note(`${command} is missing: open the address yourself`));
   child.unref();
 }

@@ -1,5 +1,6 @@
-/** Output of the offline commands. */
+/** Output of the offline commands. It has no control characters, even in a pipe: that often ends on a terminal, too. */
 import { once } from "node:events";
+import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { writeOutput } from "../output.js";
 
 /** A number with its noun: `1 byte`, `2 bytes`. */
@@ -7,10 +8,15 @@ export const counted = (count: number, noun: string): string => `${count} ${noun
 
 /** Prints lines. For a few of them; `writeSlowly` is for output of any size. */
 export function print(...lines: readonly string[]): void {
-  writeOutput(`${lines.join("\n")}\n`);
+  writeOutput(`${lines.map(escapeLine).join("\n")}\n`);
 }
 
-/** Writes, and waits while the reader is slow, so that an output of any size uses little memory. */
+/** Writes whole lines, and waits while the reader is slow, so that an output of any size uses little memory. */
 export async function writeSlowly(text: string): Promise<void> {
-  if (!writeOutput(text)) await once(process.stdout, "drain");
+  if (!writeOutput(escapeLines(text))) await once(process.stdout, "drain");
+}
+
+/** Prints an error or a remark on standard error. */
+export function note(text: string): void {
+  process.stderr.write(`walnut: ${escapeLines(text)}\n`);
 }

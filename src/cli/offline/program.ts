@@ -12,6 +12,7 @@ import { registerHistory } from "./history.js";
 import { registerLog } from "./log.js";
 import { emptyProgram, offlinePlatform, type RegisterCommands } from "./offline-command.js";
 import { registerOpen } from "./open.js";
+import { note } from "./print.js";
 import { registerRecover } from "./recover.js";
 import { registerSizes } from "./sizes.js";
 import { registerUndo } from "./undo.js";
@@ -44,8 +45,12 @@ export async function runOfflineCommand(args: readonly string[]): Promise<number
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode;
     const text =
-      error instanceof CodedError ? describeError(error) : error instanceof Error ? error.stack : String(error);
-    process.stderr.write(`walnut: ${text}\n`);
+      error instanceof CodedError
+        ? describeError(error)
+        : error instanceof Error
+          ? (error.stack ?? error.message)
+          : String(error);
+    note(text);
     return EXIT_FAILED;
   }
 }

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath } from "../../base/shell-word.js";
 import type { Recovered, ReplayProgress, ReplayTarget } from "../../replay/index.js";
 import { parsePoint } from "../../replay/point.js";
 import { entryUpTo } from "./entry-up-to.js";
@@ -92,6 +92,6 @@ function describeRecovered(output: string, recovered: Recovered): string[] {
     ...leases,
     "",
     "Create the data directory of a new cluster from it (etcdutl accepts the same):",
-    `  walnut snapshot restore ${shellWord(output)} --data-dir ${shellWord(`${output.replace(/\.db$/, "")}.etcd`)}`,
+    `  walnut snapshot restore ${shellPath(output)} --data-dir ${shellPath(`${output.replace(/\.db$/, "")}.etcd`)}`,
   ];
 }

@@ -1,11 +1,19 @@
 /** Runs the command that carries a file to or from its place, with PostgreSQL's placeholders. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { invariant } from "../../base/errors.js";
 
 /** Shown of the command's output when it fails. */
 const OUTPUT_CHARS_MAX = 500;
 
-/** Replaces `%p`, `%f` and `%%`. Paths are relative to the archive's folder, so they have no characters that a shell treats specially. */
+/** A file in the archive's folder or one below, which is the same word inside and outside of quotes, and no flag. */
+const PLAIN_PATH = /^(?:\w+\/)?\w[\w.-]*$/;
+
+/**
+ * Replaces `%p`, `%f` and `%%`. Nothing is quoted, because the command may have quotes of its own around them, or pass them to another shell. So
+ * only the archive's own names are allowed.
+ */
 export function fillIn(command: string, path: string, name: string): string {
+  for (const word of [path, name]) invariant(PLAIN_PATH.test(word), `${JSON.stringify(word)} is no file of an archive`);
   return command.replace(/%([pf%])/g, (_all, what: string) => ({ p: path, f: name })[what] ?? "%");
 }
 

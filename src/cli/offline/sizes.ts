@@ -1,5 +1,6 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { type Command, InvalidArgumentError } from "commander";
+import { shellWord } from "../../base/shell-word.js";
 import { FILE_PARTS } from "../../database-view/file-parts.js";
 import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../database-view/index.js";
 import { gibibytes } from "../../base/units.js";
@@ -7,7 +8,7 @@ import { humanBytes } from "../commands/go-text.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { print } from "./print.js";
+import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
 import { base64, shownKey } from "./shown-key.js";
 
@@ -46,7 +47,7 @@ function parseDepth(text: string): number {
 async function sizes(platform: NodePlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
   const [endpoint] = (flags.endpoints ?? "").split(",");
   if ((path === undefined) === (endpoint === "")) {
-    process.stderr.write("walnut: name either a data directory, a database file or a snapshot, or --endpoints URL\n");
+    note("name either a data directory, a database file or a snapshot, or --endpoints URL");
     return EXIT_FAILED;
   }
   const { adviseOnSizes, measureSizes, openDatabase } = await import("../../database-view/index.js");
@@ -67,7 +68,7 @@ async function sizes(platform: NodePlatform, path: string | undefined, flags: Si
       const report = await withBar("Reading", (onProgress) => measureSizes(database, { ...options, onProgress }));
       const isDirectory = database.name.endsWith("/member/snap/db");
       const advice = adviseOnSizes(report, {
-        endpointFlag: path === undefined ? `--endpoints=${endpoint}` : "",
+        endpointFlag: path === undefined ? `--endpoints=${shellWord(endpoint!)}` : "",
         stoppedPath: isDirectory && !database.isInUse ? path : undefined,
       });
       print(...(json ? jsonLines(database.name, report, advice) : textLines(database.name, report, advice)));

@@ -6,12 +6,12 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { Command } from "commander";
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath } from "../../base/shell-word.js";
 import { memberIdText } from "../../membership/member.js";
 import type { ChangedKeys, KeyChange, PutBackOutcome, PutBackServer, ReplayProgress } from "../../replay/index.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { counted, print, writeSlowly } from "./print.js";
+import { counted, note, print, writeSlowly } from "./print.js";
 import { openBar } from "./progress-bar.js";
 import { addSourceFlags, findSources, type SourceFlags } from "./replay-sources.js";
 import { base64, shownKey } from "./shown-key.js";
@@ -146,13 +146,13 @@ class Report {
         },
         onMissingLease: (lease) => {
           const id = memberIdText(BigInt.asUintN(64, lease));
-          process.stderr.write(`walnut: lease ${id} does not exist any more: its keys are restored without it\n`);
+          note(`lease ${id} does not exist any more: its keys are restored without it`);
         },
       });
     } catch (error) {
       await this.#flush();
-      process.stderr.write(
-        `walnut: ${counted(this.#outcomes.restored, "key")} restored before the error; the same command continues with the others\n`,
+      note(
+        `${counted(this.#outcomes.restored, "key")} restored before the error; the same command continues with the others`,
       );
       throw error;
     }
@@ -188,7 +188,7 @@ class Report {
     const request = entry === undefined ? `--revision ${revision}` : `--index ${entry.index}`;
     print(
       "Nothing was written. Put the old values back, except for keys that were changed later:",
-      `  walnut undo ${shellWord(this.#dir)} ${request} --endpoints URL`,
+      `  walnut undo ${shellPath(this.#dir)} ${request} --endpoints URL`,
     );
   }
 

@@ -5,6 +5,7 @@
  */
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { escapeLine } from "../../base/control-characters.js";
 import { findWal, oldestReadable } from "../../inspect/data-files.js";
 import { memberIdText } from "../../membership/member.js";
 import { decodeWalMetadata } from "../../proto/wal.js";
@@ -134,7 +135,7 @@ async function dump(platform: NodePlatform, dir: string, options: DumpCommandOpt
     });
     let batch = "";
     for await (const line of lines) {
-      batch += `${line}\n`;
+      batch += `${escapeLine(line)}\n`;
       if (batch.length < 64 * 1024) continue;
       await writeSlowly(batch);
       if (isOutputLost()) return outcome.exitCode;

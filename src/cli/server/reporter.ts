@@ -4,7 +4,9 @@
  * Log collectors parse every line of standard output and standard error as JSON, and containers join the two. So text is written only to a terminal
  * with the default log, or where the log is written to files alone. Elsewhere the message is a line of the log.
  */
+import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { CodedError, describeError } from "../../base/errors.js";
+import { shellWord } from "../../base/shell-word.js";
 import type { Log } from "../../platform/log.js";
 import { nodeLog } from "../../platform/node/log.js";
 import { writeOutput } from "../output.js";
@@ -32,9 +34,9 @@ export class Reporter {
   ready(clientUrls: readonly string[], dataDir: string): void {
     const endpoint = (clientUrls[0] ?? "").replace("http://", "");
     const served = `Walnut serves etcd's API at ${clientUrls.join(", ")}; its data is in ${dataDir}`;
-    const command = `walnut put greeting hello --endpoints=${endpoint}`;
+    const command = `walnut put greeting hello --endpoints=${shellWord(endpoint)}`;
     if (this.textStream("stdout") === undefined) this.#log?.info(served, { try: command });
-    else writeOutput(`${served}\nTry:  ${command}   (or use etcdctl)\nStop it with Ctrl-C.\n`);
+    else writeOutput(`${escapeLine(served)}\nTry:  ${command}   (or use etcdctl)\nStop it with Ctrl-C.\n`);
   }
 
   /** Reports why the process ends, or why it does not start. */
@@ -45,6 +47,6 @@ export class Reporter {
     if (this.#log !== undefined || stderr === undefined) {
       (this.#log ?? nodeLog()).error(message, { error: describeError(error), ...stack });
     }
-    stderr?.write(`walnut: ${isBug ? error.stack : describeError(error)}\n`);
+    stderr?.write(escapeLines(`walnut: ${isBug ? error.stack : describeError(error)}\n`));
   }
 }

@@ -8,6 +8,7 @@
 import { existsSync, openSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { destination } from "pino";
+import { escapeLine } from "../../base/control-characters.js";
 import type { Log, LogFields, LogLevel } from "../log.js";
 import type { LineSink } from "./line-sink.js";
 import { monotonicNow, TIME_ORIGIN, wallNow } from "./real-time.js";
@@ -52,7 +53,7 @@ export class LineWriter {
     const { caller = callSite(), ...rest } = fields === undefined ? always : { ...always, ...fields };
     const line =
       this.#format === "json"
-        ? jsonText({ level, ts: timestamp(), caller, msg: message, ...rest })
+        ? escapeLine(jsonText({ level, ts: timestamp(), caller, msg: message, ...rest }))
         : consoleText(level, caller, message, rest);
     this.beforeLine?.();
     for (const sink of this.#sinks) sink.write(`${line}\n`);
@@ -164,7 +165,7 @@ function consoleText(level: LogLevel, caller: unknown, message: string, fields: 
   if (typeof caller === "string") parts.push(caller);
   parts.push(message);
   if (Object.keys(fields).length > 0) parts.push(jsonText(fields));
-  return parts.join("\t");
+  return parts.map(escapeLine).join("\t");
 }
 
 /** Fields as JSON: IDs in hexadecimal, errors as text, bytes in base64. A value that JSON does not support never loses the line. */

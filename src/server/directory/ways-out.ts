@@ -4,7 +4,7 @@
  * The commands work exactly as printed: names, URLs and IDs come from the directory, and paths are quoted. What needs values from the user is a
  * `template`.
  */
-import { shellWord } from "../../base/shell-word.js";
+import { shellArguments, shellPath, shellWord } from "../../base/shell-word.js";
 import { memberIdText, type Member } from "../../membership/member.js";
 import type { IndexRange } from "../../wal/index.js";
 import { doctorCommand } from "../start/refusal.js";
@@ -48,12 +48,12 @@ export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Memb
 }
 
 function ownerWay({ directory, layout, walDir, hasLogFolder }: DirectoryFacts): WayOut {
-  const paths = [layout.memberDir, ...(walDir === undefined || !hasLogFolder ? [] : [walDir])].map(shellWord).join(" ");
+  const paths = [layout.memberDir, ...(walDir === undefined || !hasLogFolder ? [] : [walDir])].map(shellPath).join(" ");
   return {
     title: "As root, give the files to the owner of the directory, and check it again",
     loses: null,
     commands: [
-      `chown -R --reference=${shellWord(directory)} ${paths}`,
+      `chown -R --reference=${shellPath(directory)} ${paths}`,
       `chmod -R u+rwX ${paths}`,
       doctorCommand({ dataDir: directory, walDir }),
     ],
@@ -117,19 +117,19 @@ function restoreWays(facts: DirectoryFacts): WayOut[] {
     ...(walDir === undefined ? [] : [`--wal-dir=${walDir}.restored`]),
   ];
   const commands = [
-    `walnut snapshot restore ${shellWord(layout.dbPath)} --skip-hash-check ${flags.map(shellWord).join(" ")}`,
-    `mv ${shellWord(directory)} ${shellWord(`${directory}.broken`)}`,
-    `mv ${shellWord(restored)} ${shellWord(directory)}`,
+    `walnut snapshot restore ${shellPath(layout.dbPath)} --skip-hash-check ${flags.map(shellWord).join(" ")}`,
+    `mv ${shellPath(directory)} ${shellPath(`${directory}.broken`)}`,
+    `mv ${shellPath(restored)} ${shellPath(directory)}`,
   ];
   if (walDir !== undefined) {
-    commands.push(...moveLogAside(facts), `mv ${shellWord(`${walDir}.restored`)} ${shellWord(walDir)}`);
+    commands.push(...moveLogAside(facts), `mv ${shellPath(`${walDir}.restored`)} ${shellPath(walDir)}`);
   }
   return [{ title: "Or make a new directory from db (`etcdutl snapshot restore` works, too)", loses, commands }];
 }
 
 /** For a separate folder of the log, if it still exists. */
 function moveLogAside({ walDir, hasLogFolder }: DirectoryFacts): string[] {
-  return walDir === undefined || !hasLogFolder ? [] : [`mv ${shellWord(walDir)} ${shellWord(`${walDir}.broken`)}`];
+  return walDir === undefined || !hasLogFolder ? [] : [`mv ${shellPath(walDir)} ${shellPath(`${walDir}.broken`)}`];
 }
 
 /** This member, the others, and a flag with the URLs of the others; empty if they are not known. */
@@ -161,11 +161,12 @@ function replaceWay(facts: DirectoryFacts, inferred: Member | undefined): WayOut
       : `The other directories belong to the other members, so this one belongs to ${name} (${id}), unless it is a copy. `;
   const title = `${reason}If a majority of the other members is healthy, replace this one, and start it with --initial-cluster-state=existing`;
   const target = endpoints === "" ? "--endpoints=CLIENT_URLS" : endpoints;
+  const peerUrls = shellWord(`--peer-urls=${self?.peerUrls.join(",") ?? "URLS"}`);
   const commands = [
     `walnut member remove ${id ?? "ID"} ${target}`,
-    `mv ${shellWord(directory)} ${shellWord(`${directory}.broken`)}`,
+    `mv ${shellPath(directory)} ${shellPath(`${directory}.broken`)}`,
     ...moveLogAside(facts),
-    `walnut member add ${shellWord(name)} ${shellWord(`--peer-urls=${self?.peerUrls.join(",") ?? "URLS"}`)} ${target}`,
+    `walnut member add ${shellArguments(name, `${peerUrls} ${target}`)}`,
   ];
   if (self !== undefined && endpoints !== "") return { title, loses: null, commands };
   const template = [

@@ -1,6 +1,6 @@
 /** The advice at the end of the message of a refused start. */
 import { CodedError } from "../../base/errors.js";
-import { shellWord } from "../../base/shell-word.js";
+import { shellPath } from "../../base/shell-word.js";
 
 /** Errors for which the state of the data directory is the reason. */
 const IS_ABOUT_DATA =
@@ -28,5 +28,5 @@ export function doctorCommand({
   readonly dataDir: string;
   readonly walDir?: string | undefined;
 }): string {
-  return `walnut doctor ${shellWord(dataDir)}${walDir === undefined ? "" : ` --wal-dir ${shellWord(walDir)}`}`;
+  return `walnut doctor ${shellPath(dataDir)}${walDir === undefined ? "" : ` --wal-dir ${shellPath(walDir)}`}`;
 }

@@ -8,12 +8,14 @@
  * - A request is sent again only if the server has stated that it did not process it.
  * - An idle channel does not keep the process alive; a closed one holds no socket and no timer.
  */
+import process from "node:process";
 import { Fifo } from "../base/fifo.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { Farewell } from "../http2/client-listener.js";
 import { ErrorCode } from "../http2/frames.js";
 import { Connection, type KeepAlive } from "./connection.js";
 import { dial, type Security } from "./dial.js";
+import { type Environment, placeText, type Proxy, proxyFor } from "./proxy.js";
 import type { QueuedCall } from "./queued-call.js";
 import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
 import { RequestHeads } from "./request-heads.js";
@@ -29,6 +31,8 @@ export interface ChannelOptions {
   /** Replaces the target's name in `:authority`. */
   readonly authority?: string;
   readonly keepAlive?: Partial<KeepAlive>;
+  /** The variables that select a proxy; those of the process when omitted. */
+  readonly proxyVariables?: Environment | undefined;
 }
 
 /** Pause after a failed attempt: it doubles up to the maximum, and varies by a fifth so that clients spread out. */
@@ -65,6 +69,8 @@ export class Channel {
   #pauseMs: number = PAUSE_MS.first;
   #keepAliveMs: number;
   #failure: Error | undefined;
+  /** Of the last attempt. */
+  #proxy: Proxy | undefined;
   #security: Promise<Security> | undefined;
 
   constructor(options: ChannelOptions) {
@@ -83,6 +89,11 @@ export class Channel {
   /** Why the last attempt to connect has failed; undefined if it has not. */
   get failure(): Error | undefined {
     return this.#failure;
+  }
+
+  /** `host:port` of the proxy of the last attempt to connect; undefined if that was direct. */
+  get proxy(): string | undefined {
+    return this.#proxy === undefined ? undefined : placeText(this.#proxy);
   }
 
   /**
@@ -184,7 +195,9 @@ export class Channel {
       return this.#refuse(error as Error);
     }
     try {
-      const socket = await dial(this.#target, security, attempt.signal);
+      const target = this.#target;
+      if (target.kind === "tcp") this.#proxy = proxyFor(target, this.#options.proxyVariables ?? process.env);
+      const socket = await dial(target, this.#proxy, security, attempt.signal);
       if (attempt.signal.aborted) return void socket.destroy();
       this.#connection = new Connection(socket, this.#keepAlive, this);
     } catch (error) {
@@ -216,7 +229,8 @@ export class Channel {
     const connection = this.#connection;
     this.#connection = undefined;
     connection?.close(failure);
-    const text = `No connection established. Last error: ${failure.message}`;
+    const via = this.proxy === undefined ? "" : ` through proxy ${this.proxy}`;
+    const text = `No connection established${via}. Last error: ${failure.message}`;
     this.#failQueue(new GrpcError(GrpcStatus.unavailable, text, { cause: failure }));
     const pause = this.#pauseMs * (1 + PAUSE_MS.spread * (Math.random() * 2 - 1));
     this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MS.max);

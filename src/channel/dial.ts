@@ -1,10 +1,9 @@
 /** Opens the socket of a connection: TCP with all addresses of a name, unix sockets, proxies, and TLS. */
 import { lookup } from "node:dns";
 import { connect, isIP, type Socket } from "node:net";
-import process from "node:process";
 import type { SecureContext, TLSSocket } from "node:tls";
 import { connectToHost } from "../platform/node/host-connection.js";
-import { connectThrough, proxyFor } from "./proxy.js";
+import { connectThrough, type Proxy } from "./proxy.js";
 import { realClock, withNextTick } from "./real-time.js";
 import type { Target } from "./target.js";
 
@@ -22,16 +21,18 @@ export interface Security {
  *
  * @throws Error with the cause: the system's, the proxy's, or why the certificate is rejected
  */
-export async function dial(target: Target, security: Security | undefined, signal: AbortSignal): Promise<Socket> {
-  const socket = await openSocket(target, signal);
+export async function dial(
+  target: Target,
+  proxy: Proxy | undefined,
+  security: Security | undefined,
+  signal: AbortSignal,
+): Promise<Socket> {
+  const socket = await openSocket(target, proxy, signal);
   const onAbort = (): void => void socket.destroy(signal.reason as Error);
   signal.addEventListener("abort", onAbort, { once: true });
   try {
     signal.throwIfAborted();
-    if (target.kind === "tcp") {
-      const proxy = proxyFor(target.host, process.env);
-      if (proxy !== undefined) await withNextTick(() => connectThrough(socket, proxy, target));
-    }
+    if (target.kind === "tcp" && proxy !== undefined) await withNextTick(() => connectThrough(socket, proxy, target));
     if (security === undefined) return socket;
     const name = security.serverName ?? (target.kind === "tcp" ? target.host : "localhost");
     return await secure(socket, security, name);
@@ -43,10 +44,9 @@ export async function dial(target: Target, security: Security | undefined, signa
   }
 }
 
-function openSocket(target: Target, signal: AbortSignal): Promise<Socket> {
+function openSocket(target: Target, proxy: Proxy | undefined, signal: AbortSignal): Promise<Socket> {
   if (target.kind === "unix") return connected(withNextTick(() => connect({ path: target.path })));
-  const place = proxyFor(target.host, process.env) ?? target;
-  return connectToHost(place, signal, {
+  return connectToHost(proxy ?? target, signal, {
     clock: realClock,
     open: (host, port) => withNextTick(() => connect({ host, port, noDelay: true, keepAlive: true })),
     resolve,

@@ -5,7 +5,7 @@ import { parseTarget } from "./target.js";
 
 test("the proxy comes from the first variable that is set", () => {
   const placeOf = (environment: Record<string, string>): string | undefined => {
-    const proxy = proxyFor("etcd.example", environment);
+    const proxy = proxyFor({ host: "etcd.example", port: 2379 }, environment);
     return proxy === undefined ? undefined : `${proxy.host}:${proxy.port}`;
   };
   assert.equal(placeOf({}), undefined);
@@ -34,11 +34,33 @@ test("excluded hosts are connected to directly", () => {
     ["10.1.2.3", "10.0.0.0/99", false],
     ["fd00::1", "fd00::/8", true],
     ["10.1.2.3", "10.1.2.3", true],
+    ["a.example.com", "a.example.com:2379", true],
+    ["a.example.com", ".example.com:2379", true],
+    ["a.example.com", "a.example.com:2380", false],
+    ["a.example.com", ":2379", false],
+    ["10.1.2.3", "10.1.2.3:2379", true],
+    ["10.1.2.3", "10.1.2.3:2380", false],
+    ["10.1.2.3", "2.3", false],
+    ["10.1.2.3", "10.0.0.0/", false],
+    ["10.1.2.3", "fd00::/8", false],
+    ["fd00::1", "fd00:0::1", true],
+    ["fd00::1", "[fd00::1]:2379", true],
+    ["fd00::1", "[fd00::1]:2380", false],
+    ["0:0:0:0:0:0:0:1", "", true],
+    ["::ffff:127.0.0.1", "", true],
   ];
   for (const [host, excluded, isDirect] of cases) {
-    const proxy = proxyFor(host, { https_proxy: "http://a:1", no_proxy: excluded });
+    const proxy = proxyFor({ host, port: 2379 }, { https_proxy: "http://a:1", no_proxy: excluded });
     assert.equal(proxy === undefined, isDirect, `${host}, excluded: ${excluded}`);
   }
+});
+
+test("any user and password of a proxy are sent", () => {
+  const sent = (user: string): string => {
+    const proxy = proxyFor({ host: "a", port: 1 }, { https_proxy: `http://${user}@b:2` });
+    return Buffer.from(proxy!.authorization!.replace("Basic ", ""), "base64").toString();
+  };
+  assert.deepEqual(["me", "me:p%40ss", "me:100%"].map(sent), ["me:", "me:p@ss", "me:100%"]);
 });
 
 test("targets are parsed like gRPC's", () => {

@@ -1,27 +1,33 @@
 /**
  * Which proxy a connection uses, by the environment, as other gRPC clients do: `grpc_proxy`, `https_proxy` or
  * `http_proxy`, except for the hosts in `no_grpc_proxy` or `no_proxy`. Capital letters are accepted, too. The proxy must
- * support CONNECT.
+ * support CONNECT. The exceptions have the syntax of Go's `NO_PROXY`.
  */
 import { BlockList, isIP, isIPv6, type Socket } from "node:net";
+import { unescape } from "node:querystring";
 
-export interface Proxy {
-  readonly host: string;
-  readonly port: number;
+export interface Proxy extends Place {
   /** The value of `Proxy-Authorization`. */
   readonly authorization: string | undefined;
 }
 
+/** A host and a port. */
+interface Place {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The proxy for a host; undefined for a direct connection. Loopback addresses are always connected to directly. */
-export function proxyFor(host: string, environment: Environment): Proxy | undefined {
+export function proxyFor(place: Place, environment: Environment): Proxy | undefined {
   const valueOf = (...names: readonly string[]): string | undefined =>
     names.flatMap((name) => [environment[name], environment[name.toUpperCase()]]).find((value) => (value ?? "") !== "");
   const text = valueOf("grpc_proxy", "https_proxy", "http_proxy");
-  if (text === undefined || isLoopback(host)) return undefined;
+  if (text === undefined || isLoopback(place.host)) return undefined;
   const excluded = valueOf("no_grpc_proxy", "no_proxy") ?? "";
-  if (excluded.split(",").some((entry) => matches(host, entry.trim().toLowerCase()))) return undefined;
+  if (excluded.split(",").some((entry) => matches(place, entry.trim().toLowerCase()))) return undefined;
   return parseProxy(text);
 }
 
@@ -31,36 +37,47 @@ function parseProxy(text: string): Proxy | undefined {
   if (!URL.canParse(address)) return undefined;
   const { protocol, hostname, port, username, password } = new URL(address);
   if (protocol !== "http:") return undefined;
-  const user = decodeURIComponent(password === "" ? username : `${username}:${password}`);
+  const user = unescape(`${username}:${password}`); // unlike decodeURIComponent, it accepts a lone %
   return {
     host: hostname.replace(/^\[(.*)\]$/, "$1"),
     port: port === "" ? 80 : Number(port),
-    authorization: user === "" ? undefined : `Basic ${Buffer.from(user).toString("base64")}`,
+    authorization: user === ":" ? undefined : `Basic ${Buffer.from(user).toString("base64")}`,
   };
 }
 
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
+/** `host:port`, for a request or a message. It never has a password. */
+export function placeText({ host, port }: Place): string {
+  return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
 
-/** @param entry `*`, a name with all below it, `.name` for those below it only, an address, or a range of addresses */
-function matches(host: string, entry: string): boolean {
-  if (entry === "") return false;
+function isLoopback(host: string): boolean {
+  return host.toLowerCase() === "localhost" || isInRange(host, "127.0.0.0", 8) || isInRange(host, "::1");
+}
+
+/**
+ * @param entry `*`; a range of addresses; or, with an optional port: an address, a name with all below it, `.name` for those below it only
+ */
+function matches({ host, port }: Place, entry: string): boolean {
   if (entry === "*") return true;
+  const [, range, bits] = /^(.*)\/(\d+)$/.exec(entry) ?? [];
+  if (range !== undefined) return isInRange(host, range, Number(bits));
+  // An IPv6 address without brackets has no port.
+  const [, bracketed, plain, onlyPort = ""] = /^(?:\[(.*)\]|([^:]*))(?::(\d*))?$/.exec(entry) ?? [];
+  const pattern = (bracketed ?? plain ?? entry).replace(/^\*\./, ".");
+  if (pattern === "" || (onlyPort !== "" && Number(onlyPort) !== port)) return false;
+  if (isIP(host) !== 0) return isInRange(host, pattern);
   const name = host.toLowerCase();
-  const [range, bits] = entry.split("/") as [string, string?];
-  if (bits !== undefined) return isInRange(name, range, Number(bits));
-  const pattern = entry.replace(/^\*\./, ".");
   return name === pattern || name.endsWith(pattern.startsWith(".") ? pattern : `.${pattern}`);
 }
 
-function isInRange(host: string, range: string, bits: number): boolean {
-  const family = isIP(range);
-  if (family === 0 || isIP(host) !== family || !(bits >= 0 && bits <= (family === 4 ? 32 : 128))) return false;
+/** Compares addresses, not their texts. @param bits of the prefix; all when omitted */
+function isInRange(host: string, range: string, bits?: number): boolean {
+  const bitsMax = isIPv6(range) ? 128 : 32;
+  if (isIP(host) === 0 || isIP(range) === 0 || (bits ?? 0) > bitsMax) return false;
+  const familyOf = (address: string): "ipv4" | "ipv6" => (isIPv6(address) ? "ipv6" : "ipv4");
   const list = new BlockList();
-  const name = family === 4 ? "ipv4" : "ipv6";
-  list.addSubnet(range, bits, name);
-  return list.check(host, name);
+  list.addSubnet(range, bits ?? bitsMax, familyOf(range));
+  return list.check(host, familyOf(host));
 }
 
 /** Largest answer to CONNECT. */
@@ -71,13 +88,8 @@ const ANSWER_BYTES_MAX = 65_536;
  *
  * @throws Error with the proxy's answer if it refuses
  */
-export function connectThrough(
-  socket: Socket,
-  proxy: Proxy,
-  { host, port }: { readonly host: string; readonly port: number },
-): Promise<void> {
-  const place = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
-  const via = `proxy ${proxy.host}:${proxy.port}`;
+export function connectThrough(socket: Socket, proxy: Proxy, target: Place): Promise<void> {
+  const place = placeText(target);
   const lines = [`CONNECT ${place} HTTP/1.1`, `Host: ${place}`];
   if (proxy.authorization !== undefined) lines.push(`Proxy-Authorization: ${proxy.authorization}`);
   return new Promise((resolve, reject) => {
@@ -87,16 +99,16 @@ export function connectThrough(
       if (error === undefined) resolve();
       else reject(error);
     };
-    const onClose = (): void => finish(new Error(`${via} closed the connection`));
+    const onClose = (): void => finish(new Error("the proxy closed the connection"));
     const onData = (bytes: Buffer): void => {
       answer = Buffer.concat([answer, bytes]);
       const end = answer.indexOf("\r\n\r\n");
       if (end === -1) {
-        if (answer.length > ANSWER_BYTES_MAX) finish(new Error(`${via} does not answer in HTTP`));
+        if (answer.length > ANSWER_BYTES_MAX) finish(new Error("the proxy does not answer in HTTP"));
         return;
       }
       const [first = ""] = answer.toString("latin1", 0, end).split("\r\n");
-      if (!/^HTTP\/1\.[01] 2\d\d/.test(first)) return finish(new Error(`${via} refused ${place}: ${first}`));
+      if (!/^HTTP\/1\.[01] 2\d\d/.test(first)) return finish(new Error(`the proxy refused ${place}: ${first}`));
       finish();
       if (answer.length > end + 4) socket.unshift(answer.subarray(end + 4));
     };

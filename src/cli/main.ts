@@ -26,6 +26,7 @@ import {
 import { describeUnknown, resolveCommand } from "./commands/command-names.js";
 import { commandVersion, emulateFlagIn } from "./commands/command-version.js";
 import { cleanEnvironment } from "./environment.js";
+import { endFirstProcessOnSignals } from "./first-process.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
 import { isOfflineCommand } from "./offline/is-offline-command.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
@@ -143,6 +144,7 @@ function unfinished(): void {
   process.exit(EXIT_BUG);
 }
 process.once("beforeExit", unfinished);
+endFirstProcessOnSignals();
 keepIgnoredSignals();
 
 main(rawArguments()).then(

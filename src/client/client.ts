@@ -64,13 +64,14 @@ import {
 } from "../proto/index.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
 import { isTransient, LoginError, RpcError } from "./errors.js";
+import { checkRequest, checkResponse, limitedStream, type MessageLimits } from "./message-limits.js";
 import { checkOptions } from "./options.js";
 import type { ClientTls } from "./secure-credentials.js";
-import { UnreachableError } from "./unreachable.js";
+import { type Attempt, UnreachableError } from "./unreachable.js";
 import { Watch, type WatchCall, type WatchObserver, type WatchStreams } from "./watch.js";
 
 /** The options of a client. Times are in milliseconds. */
-export interface ClientOptions {
+export interface ClientOptions extends MessageLimits {
   /** `host:port`, or URLs that begin with `http`, `https`, `unix` or `unixs`. */
   readonly endpoints: readonly string[];
   /** How long to wait for one endpoint before the next is tried. */
@@ -92,10 +93,8 @@ export interface ClientOptions {
   readonly user?: { readonly name: string; readonly password: string };
   /** A token that was issued elsewhere, such as a JWT, instead of `user`. It is never renewed. */
   readonly token?: string;
-  /** Largest request that is sent; 2 MiB when omitted. */
-  readonly requestBytesMax?: number;
-  /** Largest response that is accepted, except in watches and renewals of leases; no limit when omitted. */
-  readonly responseBytesMax?: number;
+  /** The variables that select a proxy, such as `HTTPS_PROXY` and `NO_PROXY`; those of the process when omitted. */
+  readonly proxyVariables?: Readonly<Record<string, string | undefined>>;
 }
 
 /** Options of a single call. */
@@ -118,11 +117,9 @@ const CLIENT_OPTIONS = [
   "token",
   "requestBytesMax",
   "responseBytesMax",
+  "proxyVariables",
 ] as const satisfies readonly (keyof ClientOptions)[];
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const satisfies readonly (keyof CallOptions)[];
-
-/** Largest request that etcd's client sends. */
-const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Shortest interval between keepalive pings. */
 const KEEP_ALIVE_MS_MIN = 5_000;
@@ -235,7 +232,7 @@ export class Client {
    */
   async *leaseKeepAlive(id: bigint, signal?: AbortSignal): AsyncGenerator<LeaseKeepAliveResponse> {
     const channel = await this.#connectAny(this.#deadline(), signal);
-    const { path, encode, decode } = wire(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive);
+    const { path, encode, decode } = wire(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive, this.#options);
     const stream = await this.#openStream(channel, path);
     const cancel = (): void => stream.cancel();
     let timer: NodeJS.Timeout | undefined;
@@ -373,12 +370,12 @@ export class Client {
 
   /** Streams for watch requests, of which one at a time is open. Their answers are encoded `WatchResponse`s. */
   watchStreams(): WatchStreams {
-    const { path } = wire(WatchDefinition, WatchDefinition.methods.watch);
+    const { path } = wire(WatchDefinition, WatchDefinition.methods.watch, this.#options);
     let channel: Channel | undefined;
     const open = async (): Promise<WatchCall> => {
       channel = undefined;
       channel = await this.#connectAny(this.#deadline());
-      return this.#openStream(channel, path);
+      return limitedStream(await this.#openStream(channel, path), this.#options);
     };
     const asError = (thrown: unknown): Error => {
       const error = asRpcError(thrown);
@@ -483,7 +480,7 @@ export class Client {
       const first = await this.#connectFirst(candidates, until, signal);
       if (first !== undefined) return (this.#last = first);
     }
-    const attempts = this.#endpoints.map(({ text }, i) => ({ endpoint: text, failure: channels[i]!.failure }));
+    const attempts = this.#endpoints.map(({ text }, i) => attemptOf(text, channels[i]!));
     const cause = new UnreachableError(attempts);
     if (deadline >= callDeadline) throw cause;
     const endpoints = this.#endpoints.map(({ text }) => text).join(", ");
@@ -535,7 +532,7 @@ export class Client {
       signal?.throwIfAborted();
       const error = asRpcError(thrown);
       const isLate = error instanceof RpcError && error.status === GrpcStatus.deadlineExceeded;
-      throw isLate ? new UnreachableError([{ endpoint, failure: channel.failure }]) : error;
+      throw isLate ? new UnreachableError([attemptOf(endpoint, channel)]) : error;
     }
   }
 
@@ -585,12 +582,13 @@ export class Client {
   #channel(endpoint: Endpoint): Channel {
     let channel = this.#channels.get(endpoint.target);
     if (channel === undefined) {
-      const { keepAliveMs, keepAliveTimeoutMs, tls } = this.#options;
+      const { keepAliveMs, keepAliveTimeoutMs, tls, proxyVariables } = this.#options;
       const { target } = endpoint;
       // TLS takes a while to load, and many clients need none.
       const security = async (): Promise<Security> => (await import("./secure-credentials.js")).securityOf(target, tls);
       channel = new Channel({
         target,
+        proxyVariables,
         ...((endpoint.secure ?? tls !== undefined) ? { security } : {}),
         keepAlive: {
           ...(keepAliveMs === undefined ? {} : { intervalMs: Math.max(keepAliveMs, KEEP_ALIVE_MS_MIN) }),
@@ -638,6 +636,10 @@ function metadataWith(token: string): Metadata {
   return [["client-api-version", CLIENT_API_VERSION], ...(token === "" ? [] : [["token", token] as const])];
 }
 
+function attemptOf(endpoint: string, { failure, proxy }: Channel): Attempt {
+  return { endpoint, failure, proxy };
+}
+
 function isUnavailable(error: RpcError): boolean {
   return error.status === GrpcStatus.unavailable;
 }
@@ -645,7 +647,7 @@ function isUnavailable(error: RpcError): boolean {
 function wire<Request, Response>(
   service: Service,
   method: Method<Request, Response>,
-  { requestBytesMax = REQUEST_BYTES_MAX, responseBytesMax = Number.POSITIVE_INFINITY }: Partial<ClientOptions> = {},
+  limits: MessageLimits,
 ): {
   readonly path: string;
   readonly encode: (message: Request) => Uint8Array;
@@ -653,16 +655,9 @@ function wire<Request, Response>(
 } {
   return {
     path: `/${service.fullName}/${method.name}`,
-    encode: (message) => limited(method.requestType.encode(message).finish(), requestBytesMax, "trying to send"),
-    decode: (bytes) => method.responseType.decode(limited(bytes, responseBytesMax, "grpc: received")),
+    encode: (message) => checkRequest(method.requestType.encode(message).finish(), limits),
+    decode: (bytes) => method.responseType.decode(checkResponse(bytes, limits)),
   };
-}
-
-/** @throws RpcError with gRPC's text for a message above the limit */
-function limited(message: Uint8Array, bytesMax: number, action: string): Uint8Array {
-  if (message.length <= bytesMax) return message;
-  const text = `${action} message larger than max (${message.length} vs. ${bytesMax})`;
-  throw new RpcError(GrpcStatus.resourceExhausted, text);
 }
 
 function asRpcError(error: unknown): Error {

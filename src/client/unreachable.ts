@@ -8,6 +8,8 @@ export interface Attempt {
   readonly endpoint: string;
   /** Why the last attempt to connect has failed; undefined if it has not ended yet. */
   readonly failure: Error | undefined;
+  /** `host:port` of the proxy, if one was used. */
+  readonly proxy?: string | undefined;
 }
 
 /** What the system's error codes mean; the other errors have a readable message. */
@@ -26,15 +28,22 @@ const MEANINGS: Readonly<Record<string, string>> = {
 /** No endpoint was reached in time. The call was not sent. The message is that of etcd's client. */
 export class UnreachableError extends RpcError {
   override readonly name = "UnreachableError";
-  /** Why, for each endpoint: `HOST:PORT: connection refused`. */
+  /** Why, for each endpoint: `HOST:PORT: connection refused`, or `HOST:PORT through proxy HOST:PORT: connection refused`. */
   readonly reason: string;
+  /** Whether a proxy was used for any endpoint. */
+  readonly isProxied: boolean;
 
   constructor(attempts: readonly Attempt[]) {
-    const reason = attempts.map(({ endpoint, failure }) => `${endpoint}: ${reasonOf(failure)}`).join("; ");
+    const reason = attempts.map(describeAttempt).join("; ");
     const cause = attempts.find(({ failure }) => failure !== undefined)?.failure;
     super(GrpcStatus.deadlineExceeded, "context deadline exceeded", { cause: new Error(reason, { cause }) });
     this.reason = reason;
+    this.isProxied = attempts.some(({ proxy }) => proxy !== undefined);
   }
+}
+
+function describeAttempt({ endpoint, failure, proxy }: Attempt): string {
+  return `${endpoint}${proxy === undefined ? "" : ` through proxy ${proxy}`}: ${reasonOf(failure)}`;
 }
 
 function reasonOf(failure: Error | undefined): string {

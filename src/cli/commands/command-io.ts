@@ -2,6 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { escapeLines } from "../../base/control-characters.js";
 import { cleanEnvironment } from "../environment.js";
+import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { isHangupIgnored } from "../ignored-signals.js";
 import { writeOutput } from "../output.js";
 import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
@@ -18,8 +19,16 @@ export interface CommandIo {
   readonly errIsTerminal: boolean;
   /** The bytes of an argument, which need not be UTF-8. */
   readonly argumentBytes: (argument: string) => Uint8Array;
-  /** Runs a command with additional variables; it inherits stdout and stderr. Undefined where it succeeded. */
-  readonly run: (words: readonly string[], env: Readonly<Record<string, string>>) => Promise<ChildFailure | undefined>;
+  /**
+   * Runs a command with additional variables; it inherits stdout and stderr. Undefined where it succeeded.
+   *
+   * @param interrupted process 1 then sends SIGTERM to the command: the signal that stops a container reaches no other process
+   */
+  readonly run: (
+    words: readonly string[],
+    env: Readonly<Record<string, string>>,
+    interrupted?: AbortSignal,
+  ) => Promise<ChildFailure | undefined>;
   /** Calls a function on SIGINT and SIGTERM instead of ending the process. Returns a function that removes the listener. */
   readonly onInterrupt: (listener: () => void) => () => void;
   /** Calls a function at an interval. Returns a function that stops it. */
@@ -66,10 +75,9 @@ export function processIo(): CommandIo {
 }
 
 function onInterrupt(listener: () => void): () => void {
-  const signals = ["SIGINT", "SIGTERM"] as const;
-  for (const signal of signals) process.on(signal, listener);
+  for (const signal of STOP_SIGNALS) process.on(signal, listener);
   return () => {
-    for (const signal of signals) process.off(signal, listener);
+    for (const signal of STOP_SIGNALS) process.off(signal, listener);
   };
 }
 
@@ -103,9 +111,11 @@ const IGNORING_HANGUP = ["sh", "-c", 'trap "" HUP; exec "$@"', "sh"];
 function runCommand(
   words: readonly string[],
   env: Readonly<Record<string, string>>,
+  interrupted?: AbortSignal,
 ): Promise<ChildFailure | undefined> {
   const [command, ...args] = [...(isHangupIgnored() ? IGNORING_HANGUP : []), ...words] as [string, ...string[]];
   const child = spawn(command, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...process.env, ...env } });
+  if (IS_FIRST_PROCESS) interrupted?.addEventListener("abort", () => child.kill("SIGTERM"));
   return new Promise((resolve) => {
     child.once("error", (error: NodeJS.ErrnoException) =>
       resolve({ message: notStarted(command, error), exitCode: 1 }),

@@ -1,4 +1,5 @@
 /** Errors of commands: etcdctl's message and exit code, and what to do next. */
+import { describeError } from "../../base/errors.js";
 import { LoginError, SessionError, UnreachableError } from "../../client/index.js";
 
 /** etcdctl's exit codes. */
@@ -79,7 +80,14 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
     /custom content in v2store$/,
     "etcd 3.6 does not start on it: copy the v2 keys to v3, then delete them with etcd 3.5",
   ],
-  [/larger than max/, "split the value, or increase the member's --max-request-bytes"],
+  [
+    /trying to send message larger than max/,
+    "split the value, or increase --max-request-bytes, of this command and of the member",
+  ],
+  [
+    /larger than max/,
+    "split the value, or increase the member's --max-request-bytes; for a response, increase --max-recv-bytes",
+  ],
   [/request is too large$/, "split the value, or increase the member's --max-request-bytes"],
   [/too many operations/, "split the transaction, or increase the member's --max-txn-ops"],
   [/duplicate key/, "a transaction can write each key only once"],
@@ -98,11 +106,24 @@ export function nextStep(sentence: string): string | undefined {
 export function failureLines(error: unknown): { readonly lines: readonly string[]; readonly exitCode: number } {
   const sentence = sentenceOf(error);
   const exitCode = exitCodeOf(error);
-  const reason = error instanceof UnreachableError ? ` (${error.reason})` : "";
+  const unreachable = unreachableIn(error);
+  const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
   const next = nextStep(sentence)?.replace(/^no response in time/, (start) => start + reason);
   const isReported = error instanceof CommandFailure && error.isReported;
   const first = isReported ? [] : [`Error: ${sentence}`];
   return { lines: [...first, ...(next === undefined ? [] : [`walnut: ${next}`])], exitCode };
+}
+
+/** The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that did not connect, and why. */
+export function describeCallError(error: unknown): string {
+  const unreachable = unreachableIn(error);
+  return unreachable?.isProxied === true ? `${describeError(error)}: ${unreachable.reason}` : describeError(error);
+}
+
+/** The error, or its cause: a login and some commands wrap it. */
+function unreachableIn(error: unknown): UnreachableError | undefined {
+  if (error instanceof UnreachableError) return error;
+  return error instanceof Error ? unreachableIn(error.cause) : undefined;
 }
 
 function exitCodeOf(error: unknown): number {

@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { Client, type ClientOptions } from "../../client/index.js";
 import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../versions/index.js";
+import { proxyVariables } from "../proxy-variables.js";
 import type { CommandIo } from "./command-io.js";
 import { commandVersion } from "./command-version.js";
 import { discoverEndpoints } from "./discovery.js";
@@ -116,6 +117,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
       ...(tls === undefined ? {} : { tls }),
       ...(user === undefined ? {} : { user }),
       ...(token === "" ? {} : { token }),
+      proxyVariables: proxyVariables(io.env),
       ...messageLimits(text("max-request-bytes"), text("max-recv-bytes")),
     },
     asksForPassword: user !== undefined && text("password") === "" && !text("user").includes(":"),

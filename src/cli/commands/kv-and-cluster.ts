@@ -1,12 +1,13 @@
 /** The commands for keys, members, endpoints and alarms. They run after their flags are parsed. */
 import { setTimeout as pause } from "node:timers/promises";
+import { describeError } from "../../base/errors.js";
 import { parsePeerUrls } from "../../base/peer-urls.js";
 import { type Client, RpcError } from "../../client/index.js";
 import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest, RangeResponse } from "../../proto/index.js";
 import type { TimeoutFlag } from "../offline/file-flags.js";
 import type { CommandContext, Run } from "./command-context.js";
 import { readAll } from "./command-io.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { CommandFailure, describeCallError, ExitCode } from "./failure.js";
 import { type Globals, openClient } from "./global-flags.js";
 import { formatGoDuration, parseHexId, quoteText } from "./go-text.js";
 import {
@@ -246,7 +247,7 @@ export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDi
       io.out(`Finished defragmenting etcd member[${endpoint}]${took("")}\n`);
     } catch (error) {
       failed = true;
-      io.err(`Failed to defragment etcd member[${endpoint}]${took(".")} (${sentence(error)})\n`);
+      io.err(`Failed to defragment etcd member[${endpoint}]${took(".")} (${describeCallError(error)})\n`);
     }
   }
   if (failed) throw new CommandFailure(ExitCode.error, "a member was not defragmented", { isReported: true });
@@ -256,7 +257,7 @@ export const defrag: Run<DefragFlags> = async (context, _args, { cluster, dataDi
 export const endpointStatus: Run<{ cluster?: boolean }> = async (context, _args, { cluster }) => {
   const { list, last } = await askEach(context, cluster, "status", (endpoint) => context.client.status(endpoint));
   context.printer.endpointStatus(list);
-  if (last !== undefined) throw new CommandFailure(ExitCode.error, sentence(last), { isReported: true });
+  if (last !== undefined) throw new CommandFailure(ExitCode.error, describeError(last), { isReported: true });
 };
 
 /** `endpoint hashkv` */
@@ -279,7 +280,7 @@ async function askEach<Response>(
       list.push({ endpoint, response: await ask(endpoint) });
     } catch (error) {
       last = error instanceof Error ? error : new Error(String(error));
-      context.io.err(`Failed to get the ${what} of endpoint ${endpoint} (${sentence(error)})\n`);
+      context.io.err(`Failed to get the ${what} of endpoint ${endpoint} (${describeCallError(error)})\n`);
     }
   }
   return { list, last };
@@ -311,7 +312,7 @@ async function checkHealth(globals: Globals, endpoint: string): Promise<Endpoint
     const error = await alarmsOf(client);
     return { endpoint, health: error === "", took, error };
   } catch (error) {
-    return { endpoint, health: false, took, error: sentence(error) };
+    return { endpoint, health: false, took, error: describeCallError(error) };
   } finally {
     client.close();
   }
@@ -353,15 +354,11 @@ async function endpointsOf(
     const { members } = await client.memberList(true);
     return members.flatMap(({ clientURLs }) => clientURLs);
   } catch (cause) {
-    const detail = `failed to fetch endpoints from etcd cluster member list: ${sentence(cause)}`;
+    const detail = `failed to fetch endpoints from etcd cluster member list: ${describeCallError(cause)}`;
     throw new CommandFailure(ExitCode.error, detail, { cause });
   }
 }
 
 function rejectArguments(args: readonly string[], sentence: string): void {
   if (args.length > 0) throw new CommandFailure(ExitCode.badArguments, sentence);
-}
-
-function sentence(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -39,17 +39,22 @@ export const lock: Run<LockFlags> = async (context, args, { ttl }) => {
   await withLease(context, ttl, async (lease, signal) => {
     const mutex = new Mutex(lease, io.argumentBytes(name));
     await mutex.lock({ signal });
-    if (command.length > 0) await runLocked(context, mutex, command);
+    if (command.length > 0) await runLocked(signal, context, mutex, command);
     else await holdUntil(signal, context, mutex);
   });
 };
 
 /** Runs a command while the lock is held, and returns its exit code. */
-async function runLocked({ io }: CommandContext, mutex: Mutex, command: readonly string[]): Promise<void> {
+async function runLocked(
+  signal: AbortSignal,
+  { io }: CommandContext,
+  mutex: Mutex,
+  command: readonly string[],
+): Promise<void> {
   const variables = { ETCD_LOCK_KEY: textFromUtf8(mutex.key), ETCD_LOCK_REV: String(mutex.revision) };
   // Variables that are set already are kept, as in etcdctl.
   const missing = Object.entries(variables).filter(([name]) => io.env[name] === undefined);
-  const failure = await io.run(command, Object.fromEntries(missing));
+  const failure = await io.run(command, Object.fromEntries(missing), signal);
   await mutex.unlock();
   if (failure !== undefined) throw new CommandFailure(failure.exitCode, failure.message);
 }

@@ -5,6 +5,7 @@ import { SERVERS } from "../../versions/index.js";
 import type { Log } from "../../platform/log.js";
 import { nodeLog } from "../../platform/node/log.js";
 import { notifyServiceManager } from "../../platform/node/service-manager.js";
+import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
 import { rawEnvironment } from "../raw-text.js";
@@ -17,10 +18,6 @@ import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 import { warningsOfVersion } from "./ignored-settings.js";
-
-const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
-/** In a container. The kernel drops the signals for which such a process has no handler, so they do not end it. */
-const IS_FIRST_PROCESS = process.pid === 1;
 
 /** Starts a member and returns when it serves clients. The process runs until a signal or a failure ends it. */
 export async function runServer(commandLine: CommandLine): Promise<void> {

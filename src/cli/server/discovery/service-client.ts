@@ -15,6 +15,7 @@ import {
 import { pause } from "../../../client/timers.js";
 import type { Log } from "../../../platform/log.js";
 import { readTls } from "../../commands/tls-files.js";
+import { proxyVariables } from "../../proxy-variables.js";
 import { ArgumentError } from "../arguments.js";
 import { joinCluster, type RegistryStore } from "./join.js";
 import { DiscoveryError, registryKeys, type Applicant, type InitialCluster, type Registration } from "./registry.js";
@@ -48,6 +49,7 @@ async function clientOptionsOf(service: DiscoveryService): Promise<ClientOptions
     endpoints,
     dialTimeoutMs,
     callTimeoutMs: requestTimeoutMs,
+    proxyVariables: proxyVariables(process.env),
     ...(keepAliveMs > 0 ? { keepAliveMs } : {}),
     ...(keepAliveTimeoutMs > 0 ? { keepAliveTimeoutMs } : {}),
     ...(tls === undefined ? {} : { tls }),

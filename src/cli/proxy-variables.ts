@@ -1,0 +1,15 @@
+/** The variables that select a proxy for etcdctl and etcd, which are fewer than for gRPC in Node. */
+import type { Environment } from "../channel/index.js";
+
+/** Only `HTTPS_PROXY` and `NO_PROXY`, with or without TLS to the server. Capital letters come first, as in Go. */
+export function proxyVariables(environment: Environment): Environment {
+  const valueOf = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
+  return { HTTPS_PROXY: withoutTls(valueOf("HTTPS_PROXY")), NO_PROXY: valueOf("NO_PROXY") };
+}
+
+/** etcdctl sends CONNECT without TLS to `https://` proxies, too. */
+function withoutTls(proxy: string): string {
+  if (!/^https:\/\//i.test(proxy) || !URL.canParse(proxy)) return proxy;
+  const { username, password, hostname, port } = new URL(proxy);
+  return `http://${username}:${password}@${hostname}:${port || 443}`;
+}

@@ -1,0 +1,57 @@
+/** Limits on the size of each message that a client sends and receives, with gRPC's errors. */
+import { GrpcStatus } from "../grpc/status.js";
+import { RpcError } from "./errors.js";
+import type { WatchCall } from "./watch.js";
+
+/** Largest request that etcd's client sends. */
+const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
+
+/** The limits among the options of a client. */
+export interface MessageLimits {
+  /** Largest request that is sent; 2 MiB when omitted. */
+  readonly requestBytesMax?: number;
+  /** Largest response that is accepted, in streams too; no limit when omitted. */
+  readonly responseBytesMax?: number;
+}
+
+/** Returns the message. @throws RpcError if it is too large */
+export function checkRequest(message: Uint8Array, { requestBytesMax = REQUEST_BYTES_MAX }: MessageLimits): Uint8Array {
+  return limited(message, requestBytesMax, "trying to send");
+}
+
+/** Returns the message. @throws RpcError if it is too large */
+export function checkResponse(message: Uint8Array, { responseBytesMax = Infinity }: MessageLimits): Uint8Array {
+  return limited(message, responseBytesMax, "grpc: received");
+}
+
+/** A stream that a message above its limit ends, in either direction. The reader gets the error. */
+export function limitedStream(call: WatchCall, limits: MessageLimits): WatchCall {
+  let refusal: Error | undefined;
+  return {
+    cancel: () => call.cancel(),
+    write(message) {
+      try {
+        checkRequest(message, limits);
+      } catch (error) {
+        refusal ??= error as Error;
+        call.cancel();
+        return false;
+      }
+      return call.write(message);
+    },
+    async *[Symbol.asyncIterator]() {
+      try {
+        for await (const message of call) yield checkResponse(message, limits);
+      } catch (error) {
+        throw refusal ?? error;
+      }
+      if (refusal !== undefined) throw refusal;
+    },
+  };
+}
+
+function limited(message: Uint8Array, bytesMax: number, action: string): Uint8Array {
+  if (message.length <= bytesMax) return message;
+  const text = `${action} message larger than max (${message.length} vs. ${bytesMax})`;
+  throw new RpcError(GrpcStatus.resourceExhausted, text);
+}

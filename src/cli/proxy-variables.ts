@@ -3,8 +3,8 @@ import type { Environment } from "../channel/index.js";
 
 /** Only `HTTPS_PROXY` and `NO_PROXY`, with or without TLS to the server. Capital letters come first, as in Go. */
 export function proxyVariables(environment: Environment): Environment {
-  const valueOf = (name: string): string => environment[name] || environment[name.toLowerCase()] || "";
-  return { HTTPS_PROXY: withoutTls(valueOf("HTTPS_PROXY")), NO_PROXY: valueOf("NO_PROXY") };
+  const { HTTPS_PROXY, https_proxy, NO_PROXY, no_proxy } = environment;
+  return { HTTPS_PROXY: withoutTls(HTTPS_PROXY || https_proxy || ""), NO_PROXY: NO_PROXY || no_proxy };
 }
 
 /** etcdctl sends CONNECT without TLS to `https://` proxies, too. */

@@ -2,7 +2,7 @@
  * YAML in the form in which kubectl prints it, and reads it again.
  *
  * The library decides how a text is written. Maps and lists are written here, and so are the most common texts: that is twenty times as
- * fast, and an export has millions of them. The result is the library's own, except for texts with control characters.
+ * fast, and an export has millions of them. The result is the library's own, unless that has control characters.
  */
 import { stringify } from "yaml";
 import { escapeLine, hasControls } from "../base/control-characters.js";
@@ -68,13 +68,13 @@ function scalarText(text: string, indent: string): string {
     const needsQuotes = INDICATOR.test(text) || text.includes(": ") || text.endsWith(":") || text.endsWith(" ");
     return needsQuotes ? `'${text}'` : text;
   }
-  // The library leaves some control characters as they are, and only double quotes have escapes.
-  if (hasControls(text.replaceAll("\n", ""))) return doubleQuoted(text);
   let found = written.get(text);
   if (found === undefined) {
     // As the value of a map, so that the lines of a longer text are indented.
     found = stringify({ a: text }, OPTIONS).slice(3);
     found = found.endsWith("\n") ? found.slice(0, -1) : found;
+    // The library leaves some control characters as they are, and only double quotes have escapes.
+    if (hasControls(found.replaceAll("\n", ""))) found = doubleQuoted(text);
     if (text.length <= WRITTEN_LENGTH_MAX) {
       if (written.size === WRITTEN_MAX) written.clear();
       written.set(text, found);

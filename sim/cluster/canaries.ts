@@ -551,7 +551,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/leases/lease-requests.js",
-        "current.appliedIndex >= node.basicStatus().commit",
+        "current.appliedIndex >= commit",
         "current.appliedIndex >= current.commitIndex",
       ),
     ],

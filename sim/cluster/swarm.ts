@@ -72,7 +72,7 @@ export function drawPlan(random: SimRandom, options: SwarmOptions = {}): SeedPla
   return random.oneIn(10) ? withStallsOnly(plan, random) : plan;
 }
 
-const STALLS: readonly FaultKind[] = ["hung-disk", "slow-disk", "slow-disks", "freeze", "move-leader"];
+const STALLS: readonly FaultKind[] = ["slow-disk", "slow-disks", "move-leader"];
 
 function withStallsOnly(plan: SeedPlan, random: SimRandom): SeedPlan {
   return {
@@ -80,7 +80,7 @@ function withStallsOnly(plan: SeedPlan, random: SimRandom): SeedPlan {
     options: { ...plan.options, syncOnLoop: false },
     links: CALM_HABITS,
     auth: undefined,
-    faults: ["hung-disk", random.pick(STALLS), random.pick(STALLS)],
+    faults: ["hung-disk", "freeze", random.pick(STALLS)],
     faultPauseMsMax: random.pick([3_000, 10_000]),
     heldLeaseSeconds: random.pick([2, 2, 4]),
   };

@@ -151,11 +151,12 @@ export class LeaseRequests {
   /**
    * Whether this member is certainly the leader, and has applied all entries known to be committed: only then may it answer from memory. The commit
    * index is read from raft: while this member's own disk is blocked, other members commit and apply, and clients may know leases that are not
-   * applied here yet.
+   * applied here yet. A new leader knows the commit index only when it has applied an entry of its own term.
    */
   #canAnswerFromMemory(): boolean {
     const { leadership, current, node } = this.#d;
-    return leadership.isCertain && current.appliedIndex >= node.basicStatus().commit;
+    const { term, commit } = node.basicStatus();
+    return leadership.isCertain && current.appliedTerm === term && current.appliedIndex >= commit;
   }
 
   /** Rejects as soon as this member is not the leader: with a stalled disk it may never apply what the read waits for. */

@@ -83,7 +83,7 @@ interface Link {
 }
 
 /** Timeout of a request to another member. */
-const REQUEST_MS_MAX = 2_000;
+const REQUEST_MS_MAX = 7_000;
 
 /** The delayed messages of a machine with delayed reads, and their maximum delay: about three times the retry interval of a read. */
 const LATE_READS: readonly MessageType[] = [MessageType.append, MessageType.readIndexResponse];

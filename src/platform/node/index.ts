@@ -14,6 +14,7 @@ export type { LogRotation } from "./rotating-file.js";
 export { NodeNetwork } from "./network.js";
 export { openFilesMax } from "./open-files.js";
 export { NodeRandom } from "./random.js";
+// oxlint-disable-next-line typescript/no-deprecated -- a released export
 export { lowerRuntimeThreads } from "./runtime-threads.js";
 
 /** Options of `nodePlatform`. */

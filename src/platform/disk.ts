@@ -143,6 +143,11 @@ export interface DiskFile {
    * that is not possible. Optional for a disk.
    */
   allocate?(size: number): Promise<boolean>;
+  /**
+   * An offset, at least `from`, after which the file reads as zeros, because nothing was written there. Undefined when that is unknown. Optional for
+   * a disk.
+   */
+  endOfData?(from: number): number | undefined;
   /** Tries to lock the file; returns false when another open file, of this process or another, holds a conflicting lock. */
   tryLock(kind: LockKind): boolean;
   unlock(): void;

@@ -61,13 +61,14 @@ export class SegmentStream {
   }
 
   /**
-   * Skips zeros after the available bytes, which must be used up. A log's last segment is allocated in advance, so most of it are zeros that the
-   * system has in memory: reading these in this thread takes a third of the time.
+   * Skips zeros after the available bytes, which must be used up. A log's last segment is allocated in advance, so most of it are zeros.
+   * Those that were never written are not read. The system has the others in memory: reading them in this thread takes a third of the time.
    */
   async skipZeros(clock: Clock): Promise<void> {
     if (this.#ahead !== undefined || this.#next >= this.size) return;
     const buffer = new Uint8Array(ZEROS_BYTES);
-    for (let reads = 1; this.#next < this.size; reads++) {
+    const dataEnd = Math.min(this.size, this.#file.endOfData?.(this.#next) ?? this.size);
+    for (let reads = 1; this.#next < dataEnd; reads++) {
       const part = buffer.subarray(0, Math.min(ZEROS_BYTES, this.size - this.#next));
       try {
         if (this.#file.readNow(part, this.#next) < part.length) return;
@@ -78,6 +79,7 @@ export class SegmentStream {
       this.#next += part.length;
       if (reads % READS_BETWEEN_YIELDS === 0) await clock.yield();
     }
+    this.#next = this.size;
   }
 
   /** Adds the next chunk to the available bytes; returns false at the end of the file. */

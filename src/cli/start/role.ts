@@ -1,4 +1,5 @@
 /** A process is a server or runs a command. The two use different parts of the same files, and different flags of V8. */
+import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
 
 export const ROLES = ["server", "commands"] as const;
@@ -16,6 +17,20 @@ const HEAP_GROWTH = "--heap-growing-percent=300";
  */
 const POOL_THREADS = "12";
 
+/** Node's modules that every server loads. After a change of V8's flags, Node would compile them instead of using its cache: 30 ms. */
+const SERVER_BUILTINS = [
+  "assert",
+  "cluster",
+  "crypto",
+  "dns",
+  "fs/promises",
+  "net",
+  "os",
+  "perf_hooks",
+  "worker_threads",
+];
+const TLS_BUILTINS = ["https", "tls"];
+
 /** The role that these arguments most likely ask for. */
 export function roleOf([first = "-"]: readonly string[]): Role {
   return first.startsWith("-") ? "server" : "commands";
@@ -24,6 +39,9 @@ export function roleOf([first = "-"]: readonly string[]): Role {
 /** Call before any code is loaded: compiled code is valid only for the flags that it was made with. */
 export function setFlagsOf(role: Role): void {
   if (role !== "server") return;
+  const load = createRequire(process.execPath);
+  const hasTls = process.argv.some((argument) => argument.includes("https://"));
+  for (const name of [...SERVER_BUILTINS, ...(hasTls ? TLS_BUILTINS : [])]) load(`node:${name}`);
   setFlagsFromString(HEAP_GROWTH);
   process.env["UV_THREADPOOL_SIZE"] ??= POOL_THREADS;
 }

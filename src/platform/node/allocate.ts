@@ -4,12 +4,10 @@
  */
 import { getSystemErrorName } from "node:util";
 import { diskErrorOf } from "../disk.js";
-import { cLibrary, type NativeFunction } from "./libc.js";
+import { cLibrary, hasWideOffsets, type NativeFunction } from "./libc.js";
 
 /** The errors of libc when the operating system or the file system does not support it. */
 const NOT_POSSIBLE: ReadonlySet<string> = new Set(["EOPNOTSUPP", "ENOTSUP", "ENOSYS", "EINVAL", "ENODEV", "EPERM"]);
-/** On other architectures the type of file offsets may differ from the one declared here. */
-const WIDE_OFFSETS: ReadonlySet<string> = new Set(["x64", "arm64", "riscv64", "loong64", "ppc64", "s390x"]);
 
 let loaded: NativeFunction | "none" | undefined;
 
@@ -17,7 +15,7 @@ let loaded: NativeFunction | "none" | undefined;
 export function posixFallocate(): NativeFunction | "none" {
   if (loaded !== undefined) return loaded;
   loaded = "none";
-  if (process.platform === "linux" && WIDE_OFFSETS.has(process.arch)) {
+  if (hasWideOffsets()) {
     try {
       loaded = cLibrary().declare("int posix_fallocate(int fd, int64_t offset, int64_t length)");
     } catch {

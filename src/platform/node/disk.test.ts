@@ -49,6 +49,19 @@ test("allocate reserves disk space: existing data is kept, the new part reads as
   await assert.rejects(file.allocate!(2_000_000), { code: "DISK_IO" });
 });
 
+test("endOfData is after every written byte, synced or not, and before space that was only allocated", async (t) => {
+  const file = await new NodeDisk().open(`${folder(t)}/a`, "create");
+  t.after(() => file.close());
+  await file.allocate!(64_000_000);
+  assert.equal(file.endOfData!(1_000), 1_000);
+  for (const offset of [0, 20_000_001, 40_000_001]) {
+    await file.write([Uint8Array.of(1)], offset);
+    if (offset < 40_000_000) await file.datasync();
+    const end = file.endOfData!(0)!;
+    assert.ok(offset < end && end < offset + 4_000_000, `the data ends at ${end} after a write at ${offset}`);
+  }
+});
+
 test("durable writes are read back, with and without earlier unsynced writes", async (t) => {
   const disk = new NodeDisk();
   const before = openDescriptors();

@@ -20,6 +20,7 @@ import {
   type OpenMode,
 } from "../disk.js";
 import { allocateDescriptor } from "./allocate.js";
+import { endOfData } from "./holes.js";
 import { lockDescriptor, unlockDescriptor } from "./locks.js";
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
@@ -269,6 +270,11 @@ export class NodeFile implements DiskFile {
     } finally {
       this.#callEnded();
     }
+  }
+
+  endOfData(from: number): number | undefined {
+    this.#mustBeOpen("lseek");
+    return endOfData(this.#fd, from);
   }
 
   async #change<Result>(run: () => Promise<Result>): Promise<Result> {

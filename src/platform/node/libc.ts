@@ -34,6 +34,13 @@ export const KOFFI_PACKAGE = `@koromix/koffi-${process.platform}-${process.arch}
 /** The version that package.json asks for: the native part has no stable interface of its own. */
 export const KOFFI_VERSION = "3.3.4";
 
+const WIDE_OFFSETS: ReadonlySet<string> = new Set(["x64", "arm64", "riscv64", "loong64", "ppc64", "s390x"]);
+
+/** Whether this is Linux with file offsets of 64 bits. Elsewhere their type may differ from the one in a declaration. */
+export function hasWideOffsets(): boolean {
+  return process.platform === "linux" && WIDE_OFFSETS.has(process.arch);
+}
+
 let loaded: CLibrary | undefined;
 
 /** @throws the loader's error when the native part is missing or has another version */

@@ -57,14 +57,16 @@ export class CorruptionCheck {
   async checkAtStart(): Promise<void> {
     const { local, log } = this.#d;
     log.info("starting initial corruption check", { "local-member-id": memberIdText(local.memberId) });
+    // The hash reads all of `db`, which is in vain if there is no other one to compare it with.
+    if (this.#d.members().some(({ id }) => id !== local.memberId)) await this.#compareAtStart();
+    log.info("initial corruption checking passed; no corruption", { "local-member-id": memberIdText(local.memberId) });
+  }
+
+  async #compareAtStart(): Promise<void> {
+    const { local } = this.#d;
     const own = await this.#d.hashKv(0);
     const differing = (await this.#peerHashes(own.hashRevision)).filter(({ answer }) => differs(own, answer));
-    if (differing.length === 0) {
-      log.info("initial corruption checking passed; no corruption", {
-        "local-member-id": memberIdText(local.memberId),
-      });
-      return;
-    }
+    if (differing.length === 0) return;
     throw new MemberError(
       "DATA_INCONSISTENT",
       `${memberIdText(local.memberId)} found data inconsistency with peers: at revision ${own.hashRevision} its keys differ from those of ` +

@@ -21,7 +21,7 @@ export function readPair(certificateFile: Uint8Array, keyFile: Uint8Array): Pair
   if (key === undefined) throw new Error(keyPemProblem(keys));
   const pair = { cert: chain.map(cleanPem).join(""), key: cleanPem(key) };
   try {
-    createSecureContext({ ...pair, ciphers: cipherList([]) });
+    createSecureContext({ ...pair, ciphers: cipherList([]), ca: [] }); // without `ca`, Node loads its own authorities, which takes 25 ms
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     const isOther = code === "ERR_OSSL_X509_KEY_VALUES_MISMATCH" || code === "ERR_OSSL_X509_KEY_TYPE_MISMATCH";

@@ -221,6 +221,20 @@ test("Walnut and etcd start with the same configuration file", { skip: skipReaso
   }
 });
 
+test("--emulate applies beside a configuration file with units, and a carriage return ends no name", async (t) => {
+  const testServers = TestServers.for(t);
+  const memberConfig = await testServers.memberConfig("m1");
+  const flags = seatFlags(memberConfig);
+  const lines = flags.flatMap((flag, at) => (at % 2 === 0 ? [`${flag.slice(2)}: ${flags[at + 1]}`] : []));
+  const path = `${memberConfig.dataDir}.yml`;
+  writeFileSync(path, [...lines, "grpc-keepalive-timeout: 5s"].join("\r\n"));
+  const server = await testServers.start(walnut(), memberConfig, {
+    env: { ETCD_CONFIG_FILE: `${path}\r` },
+    flags: ["--emulate", "3.5"],
+  });
+  assert.match(String((await server.client.call("Status", {}))["version"]), /^3\.5\./);
+});
+
 /** Starts a member on a terminal, and stops it when a line shows that it serves. */
 async function onTerminal(words: readonly string[], served: string): Promise<string> {
   const line = `echo PID=$$; exec ${words.map((word) => `'${word}'`).join(" ")}`;

@@ -128,8 +128,10 @@ export class Nemesis {
     freeze: (machine) => {
       this.#environment.counts.add("freezes");
       const leader = this.#cluster.leader();
-      const mayCut = this.#cluster.machines.length > 1 && this.#plan.heldLeaseSeconds === undefined;
-      if (leader !== undefined && mayCut && this.#random.oneIn(2)) this.#freezeApart(leader);
+      // Held leases are at risk only if the leader is paused for longer than they last.
+      if (this.#plan.heldLeaseSeconds !== undefined) (leader ?? machine).freeze(this.#upTo(10_000));
+      else if (leader !== undefined && this.#cluster.machines.length > 1 && this.#random.oneIn(2))
+        this.#freezeApart(leader);
       else machine.freeze(this.#random.oneIn(10) ? this.#upTo(30_000) : 50 + this.#upTo(4_000));
     },
     "clock-skew": (machine) => {

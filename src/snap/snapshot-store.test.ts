@@ -174,6 +174,25 @@ test("a database received from a leader is stored completely, and found by its i
   assert.deepEqual(disk.readAll(store.databasePath(22)), Uint8Array.of(1, 2, 3));
 });
 
+test("a second copy of a database that arrives slowly does not write into the first, which is db by then", async (t) => {
+  const { store, disk } = fixture(t);
+  let [onWaiting, resume] = [(): void => undefined, (): void => undefined];
+  const waits = new Promise<void>((resolve) => (onWaiting = resolve));
+  const slow = async function* (): AsyncGenerator<Uint8Array> {
+    yield Uint8Array.of(9);
+    await new Promise<void>((resolve) => ((resume = resolve), onWaiting()));
+    yield Uint8Array.of(9, 9);
+  };
+  const late = store.saveDatabase(22, slow());
+  await waits;
+  await store.saveDatabase(22, chunks(Uint8Array.of(1, 2, 3)));
+  await disk.rename(store.databasePath(22), `${FOLDER}/db`);
+  resume();
+  await assert.rejects(late, { code: "SNAP_SUPERSEDED" });
+  assert.deepEqual(disk.readAll(`${FOLDER}/db`), Uint8Array.of(1, 2, 3));
+  assert.deepEqual(await disk.list(FOLDER), [{ name: "db", kind: "file" }]);
+});
+
 test("an aborted stream leaves no file", async (t) => {
   const { store, disk } = fixture(t);
   const broken = async function* (): AsyncGenerator<Uint8Array> {

@@ -43,6 +43,12 @@ export interface SnapshotStoreOptions {
 }
 
 /** Prefix of temporary files; etcd, too, removes them when it starts. */
+/** A database that is being received. */
+interface Receipt {
+  readonly index: number;
+  state: "receiving" | "publishing" | "superseded";
+}
+
 const TEMPORARY_PREFIX = "tmp";
 /** Prefix of the files that an interrupted defragmentation leaves. */
 const DEFRAGMENT_PREFIX = "db.tmp";
@@ -54,6 +60,8 @@ export class SnapshotStore {
   readonly #log: Log;
   readonly #readOnly: boolean;
   readonly #timings: SnapshotTimings | undefined;
+  readonly #receipts = new Set<Receipt>();
+  #temporaryCount = 0;
 
   constructor(dependencies: { disk: Disk; log: Log }, folder: string, options: SnapshotStoreOptions = {}) {
     this.#disk = dependencies.disk;
@@ -121,8 +129,30 @@ export class SnapshotStore {
   /**
    * Saves a database received from a leader and returns its size in bytes. An existing file is kept, and the stream is only counted.
    * When it resolves, the file survives any crash; when it fails, no file is left.
+   *
+   * A database may arrive twice at a time, for example from a former leader whose disk hung. Each has a temporary file of its own, and only the
+   * first complete one gets the name: the file may be in use as `db` when the other one continues.
+   *
+   * @throws SnapshotError `SNAP_SUPERSEDED` for the other one
    */
   async saveDatabase(index: number, stream: AsyncIterable<Uint8Array>): Promise<number> {
+    const receipt: Receipt = { index, state: "receiving" };
+    this.#receipts.add(receipt);
+    try {
+      const size = await this.#receive(receipt, stream);
+      if (receipt.state === "publishing") for (const rival of this.#rivalsOf(receipt)) rival.state = "superseded";
+      return size;
+    } finally {
+      this.#receipts.delete(receipt);
+    }
+  }
+
+  #rivalsOf(receipt: Receipt): Receipt[] {
+    return [...this.#receipts].filter((other) => other !== receipt && other.index === receipt.index);
+  }
+
+  async #receive(receipt: Receipt, stream: AsyncIterable<Uint8Array>): Promise<number> {
+    const { index } = receipt;
     const path = this.databasePath(index);
     let size = 0;
     if ((await this.findDatabase(index)) !== undefined) {
@@ -131,12 +161,17 @@ export class SnapshotStore {
     }
     const began = this.#now();
     let received = began;
-    await publishFile(this.#disk, this.#path(`${TEMPORARY_PREFIX}-${hexText(index, 16)}-db`), path, async (file) => {
+    const temporary = this.#path(`${TEMPORARY_PREFIX}-${hexText(index, 16)}-db-${++this.#temporaryCount}`);
+    await publishFile(this.#disk, temporary, path, async (file) => {
       for await (const chunk of stream) {
         await file.write([chunk], size);
         size += chunk.length;
       }
       received = this.#now();
+      if (receipt.state === "superseded" || this.#rivalsOf(receipt).some(({ state }) => state === "publishing")) {
+        throw new SnapshotError("SNAP_SUPERSEDED", `${path} was received twice at a time, and the other copy is used`);
+      }
+      receipt.state = "publishing";
     });
     this.#timings?.onDatabase(received - began, this.#now() - received);
     this.#log.info("saved database snapshot to disk", { path, bytes: size });

@@ -177,7 +177,7 @@ class SeedRun {
       () => this.#operator.changesMembers,
       (trigger, machine) => this.#nemesis.onTrigger(trigger, machine),
     );
-    this.#storeLog = new StoreLog(this.#recorder);
+    this.#storeLog = new StoreLog(this.#recorder, () => this.#witness.isSeeing);
     this.#nemesis = new Nemesis(
       environment,
       this.#cluster,

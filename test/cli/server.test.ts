@@ -232,7 +232,7 @@ test("--emulate applies beside a configuration file with units, and a carriage r
     env: { ETCD_CONFIG_FILE: `${path}\r` },
     flags: ["--emulate", "3.5"],
   });
-  assert.match(String((await server.client.call("Status", {}))["version"]), /^3\.5\./);
+  assert.match(await (await fetch(`http://${server.address}/version`)).text(), /"etcdserver":"3\.5\./);
 });
 
 /** Starts a member on a terminal, and stops it when a line shows that it serves. */

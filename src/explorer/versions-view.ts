@@ -1,4 +1,5 @@
 /** The versions of a key with their differences: who made them, and when. */
+import { leaseText } from "../base/lease-text.js";
 import { type KeyVersion, readKeyHistory } from "../history/index.js";
 import { fileTimes } from "../platform/node/file-times.js";
 import { listSegments } from "../wal/index.js";
@@ -105,7 +106,7 @@ function versionView(
 
 function whatHappened({ deleted, version, lease = 0n }: KeyVersion): string {
   if (deleted) return "deleted";
-  const attached = lease === 0n ? "" : `, lease ${BigInt.asUintN(64, lease).toString(16).padStart(16, "0")}`;
+  const attached = lease === 0n ? "" : `, lease ${leaseText(lease)}`;
   if (version === undefined) return `put${attached}`;
   return `${version === 1 ? "created" : `changed, version ${version}`}${attached}`;
 }

@@ -11,13 +11,13 @@
  */
 import net from "node:net";
 import tls from "node:tls";
-import { stat, unlink } from "node:fs/promises";
 import { listeningHost } from "../base/addresses.js";
 import { CodedError } from "../base/errors.js";
 import { TCP_KEEP_ALIVE_MS } from "../base/limits.js";
 import type { HttpServer } from "../http/index.js";
 import type { Clock } from "../platform/clock.js";
 import type { Address } from "../platform/network.js";
+import { removeStaleSocket } from "../platform/node/stale-socket.js";
 import type { ClientSecurity } from "./handler.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
 import type { GrpcServer } from "./server.js";
@@ -127,8 +127,10 @@ export class BoundPort {
     try {
       await listen(server, address);
     } catch (error) {
-      if (!(await removeStaleSocket(address, error as NodeJS.ErrnoException)))
-        throw refusal(address, error as NodeJS.ErrnoException);
+      const failure = error as NodeJS.ErrnoException;
+      const hasFile = address.kind === "unix" && failure.code === "EADDRINUSE";
+      // A file that cannot be removed is reported as an address in use.
+      if (!hasFile || !(await removeStaleSocket(address.path).catch(() => false))) throw refusal(address, failure);
       await listen(server, address).catch((again: NodeJS.ErrnoException) => {
         throw refusal(address, again);
       });
@@ -162,30 +164,6 @@ function listen(server: net.Server, address: Address): Promise<void> {
     if (address.kind === "unix") server.listen(address.path);
     else server.listen(address.port, listeningHost(address.host));
   });
-}
-
-/** Removes the socket file of a killed process, on which nobody listens. Other files are kept. */
-async function removeStaleSocket(address: Address, error: NodeJS.ErrnoException): Promise<boolean> {
-  if (address.kind !== "unix" || error.code !== "EADDRINUSE") return false;
-  const { path } = address;
-  const answer = await new Promise<string | undefined>((resolve) => {
-    const probe = net.connect({ path });
-    probe.once("connect", () => {
-      probe.destroy();
-      resolve(undefined);
-    });
-    probe.once("error", (failure: NodeJS.ErrnoException) => resolve(failure.code));
-  });
-  if (answer !== "ECONNREFUSED" || !(await isSocket(path))) return false;
-  await unlink(path).catch(() => undefined); // if this fails, the second attempt to listen reports it
-  return true;
-}
-
-async function isSocket(path: string): Promise<boolean> {
-  return stat(path).then(
-    (found) => found.isSocket(),
-    () => false,
-  );
 }
 
 /** A port that serves gRPC and HTTP/1.1, with TLS, without, or both. */

@@ -1,5 +1,6 @@
 /** The history of a key as text and as JSON lines. */
 import { escapeLine } from "../base/control-characters.js";
+import { leaseText } from "../base/lease-text.js";
 import { base64FromBytes } from "../proto/base64.js";
 import { quoteBytes } from "../base/go-quote.js";
 import { utf8FromText } from "../base/text.js";
@@ -93,10 +94,6 @@ function whatHappened({ deleted, version, lease }: KeyVersion): string {
   const attached = lease === undefined || lease === 0n ? "" : `, lease ${leaseText(lease)}`;
   if (version === undefined) return `put${attached}`;
   return `${version === 1 ? "created" : `changed, version ${version}`}${attached}`;
-}
-
-function leaseText(lease: bigint): string {
-  return BigInt.asUintN(64, lease).toString(16).padStart(16, "0");
 }
 
 function valueLines(value: Uint8Array): string[] {

@@ -1,7 +1,7 @@
 /** Requests that do not concern keys, in words: who reads a log for the first time does not know etcd's messages. */
 import { CodedError } from "../base/errors.js";
 import { quoteBytes } from "../base/go-quote.js";
-import { hexText } from "../base/text.js";
+import { leaseText } from "../base/lease-text.js";
 import { describeEntryRequest, describeRequest, type ValueText } from "../inspect/describe-request.js";
 import { isKubernetesObject } from "../inspect/kubernetes-secrets.js";
 import { decodeAttributes, decodeChangeContext, memberIdText } from "../membership/member.js";
@@ -129,10 +129,6 @@ function attributesText(name: string, clientUrls: readonly string[]): string {
 function spanText(key: Uint8Array, end: Uint8Array): string {
   if (end.length === 0) return quoteBytes(key);
   return `[${quoteBytes(key)}, ${end.length === 1 && end[0] === 0 ? "end" : quoteBytes(end)})`;
-}
-
-function leaseText(id: bigint): string {
-  return hexText(BigInt.asUintN(64, id), 16);
 }
 
 /** Names and URLs can contain anything. */

@@ -1,4 +1,5 @@
 /** Describes the request in a log entry, as text and as JSON, the same way wherever an entry is shown. */
+import { leaseText } from "../base/lease-text.js";
 import { latin1FromBytes, textFromUtf8 } from "../base/text.js";
 import { describeError } from "../base/errors.js";
 import { equalBytes } from "../base/bytes.js";
@@ -89,7 +90,7 @@ function describeV2({ method, path, val }: V2Request): string {
 
 function describePut(put: PutRequest, valueText?: ValueText): string {
   const flags = [
-    put.lease === 0n ? "" : ` lease=${leaseIdText(put.lease)}`,
+    put.lease === 0n ? "" : ` lease=${leaseText(put.lease)}`,
     put.ignoreValue ? " ignore-value" : "",
     put.ignoreLease ? " ignore-lease" : "",
     put.prevKv ? " prev-kv" : "",
@@ -138,7 +139,7 @@ function describeCompare(compare: Compare): string {
     target.$case === "value"
       ? quote(target.value)
       : target.$case === "lease"
-        ? leaseIdText(target.value)
+        ? leaseText(target.value)
         : String(target.value);
   return `${target.$case}(${describeSpan(compare.key, compare.rangeEnd)}) ${operator} ${value}`;
 }
@@ -204,12 +205,8 @@ function plainJson(kind: string, value: unknown): string {
   return JSON.stringify(value, (name, field: unknown) => {
     if (typeof field === "bigint") {
       if (/^member_?ID$/.test(name)) return memberIdText(field);
-      return name === "ID" && kind.startsWith("lease") ? leaseIdText(field) : String(field);
+      return name === "ID" && kind.startsWith("lease") ? leaseText(field) : String(field);
     }
     return field instanceof Uint8Array ? latin1FromBytes(field) : field;
   });
-}
-
-function leaseIdText(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }

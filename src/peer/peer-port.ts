@@ -11,10 +11,10 @@ import { listeningHost, remoteHost } from "../base/addresses.js";
 import { PEER_BODY_BYTES_MAX, PIPELINE_REQUESTS_MAX, STREAM_WRITE_BYTES, TCP_KEEP_ALIVE_MS } from "../base/limits.js";
 import { type HttpHandler, HttpServer, plainAnswer, type StreamedAnswer } from "../http/index.js";
 import type { Clock, Log } from "../platform/index.js";
+import { removeStaleSocket } from "../platform/node/stale-socket.js";
 import { logRejectedConnection, type ServerTls } from "../tls/index.js";
 import { PeerError } from "./errors.js";
 import type { PeerMetrics } from "./metrics.js";
-import { removeStaleSocket } from "./stale-socket.js";
 import type { PeerTimeouts } from "./timeouts.js";
 import { isEncrypted, type PeerAddress, peerAddress } from "./urls.js";
 

@@ -2,6 +2,7 @@
  * The cluster of a restored member: its members and their IDs, calculated from the flags, which must be the same for all
  * members. The checks are those of etcd for a new member, in the same order and with the same texts.
  */
+import { parseInitialCluster } from "../base/initial-cluster.js";
 import { parsePeerUrls } from "../base/peer-urls.js";
 import { compareIds, computeClusterId, computeMemberId, type Member } from "../membership/index.js";
 import { asWritten, differingUrls, haveSameUrls, type Resolved } from "../membership/peer-addresses.js";
@@ -59,19 +60,6 @@ function parseUrls({ name, initialCluster, initialAdvertisePeerUrls }: ClusterOp
   const urlsByName = new Map([...parseInitialCluster(initialCluster)].map(([each, urls]) => [each, urlsOf(urls)]));
   const own = urlsByName.get(name) ?? refuse(`couldn't find local name "${name}" in the initial cluster configuration`);
   return { own, advertised, urlsByName };
-}
-
-/** Empty parts are ignored; a part without `=` is a name without URLs, which fails later. */
-function parseInitialCluster(text: string): Map<string, string[]> {
-  const urlsByName = new Map<string, string[]>();
-  for (const part of text.split(",")) {
-    if (part === "") continue;
-    const cut = part.indexOf("=");
-    const name = cut < 0 ? part : part.slice(0, cut);
-    const url = cut < 0 ? "" : part.slice(cut + 1);
-    urlsByName.set(name, [...(urlsByName.get(name) ?? []), url]);
-  }
-  return urlsByName;
 }
 
 function urlsOf(texts: readonly string[]): readonly string[] {

@@ -153,11 +153,6 @@ function jsonString(text: string): string {
   });
 }
 
-/** A lease ID as Go prints a signed number with 16 hexadecimal digits. */
-export function leaseText(id: bigint): string {
-  return id < 0n ? `-${(-id).toString(16).padStart(15, "0")}` : id.toString(16).padStart(16, "0");
-}
-
 /** Each byte as \xHH (etcdctl's --hex). */
 export function hexEscaped(bytes: Uint8Array): string {
   let text = "";

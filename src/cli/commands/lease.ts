@@ -1,6 +1,7 @@
 /** The commands of `lease`, and their output. */
 import type { Command } from "commander";
 import { quoteBytes } from "../../base/go-quote.js";
+import { signedLeaseText } from "../../base/lease-text.js";
 import type { Client } from "../../client/index.js";
 import {
   type LeaseKeepAliveResponse,
@@ -11,7 +12,7 @@ import {
 import type { Run } from "./command-context.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import type { Globals } from "./global-flags.js";
-import { type GoJson, leaseText } from "./go-text.js";
+import type { GoJson } from "./go-text.js";
 import { parseInteger64 } from "./kv-requests.js";
 import { headerFields, headerJson } from "./messages-json.js";
 
@@ -25,7 +26,7 @@ export const leaseGrant: Run<object> = async ({ globals, client, printer }, args
     .catch((cause: unknown) => fail("failed to grant lease", cause));
   const { header, ID, TTL, error } = response;
   printer.show({
-    simple: `lease ${leaseText(ID)} granted with TTL(${TTL}s)\n`,
+    simple: `lease ${signedLeaseText(ID)} granted with TTL(${TTL}s)\n`,
     header,
     fields: [idField(globals, ID), field("TTL", TTL)],
     json: flat(header, [
@@ -43,7 +44,7 @@ export const leaseRevoke: Run<object> = async ({ client, printer }, args) => {
   const id = leaseOf(text);
   const response = await client.leaseRevoke(id).catch((cause: unknown) => fail("failed to revoke lease", cause));
   printer.show({
-    simple: `lease ${leaseText(id)} revoked\n`,
+    simple: `lease ${signedLeaseText(id)} revoked\n`,
     header: response.header,
     fields: [],
     json: { fields: [["header", headerJson(response.header)]] },
@@ -77,8 +78,8 @@ export const leaseTimeToLive: Run<{ keys?: boolean }> = async ({ globals, client
 };
 
 function describeTime({ ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse, withKeys: boolean): string | Uint8Array {
-  if (grantedTTL === 0 && TTL === -1) return `lease ${leaseText(ID)} already expired\n`;
-  const times = `lease ${leaseText(ID)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)`;
+  if (grantedTTL === 0 && TTL === -1) return `lease ${signedLeaseText(ID)} already expired\n`;
+  const times = `lease ${signedLeaseText(ID)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)`;
   if (!withKeys) return `${times}\n`;
   const parts = keys.flatMap((key, i) => (i === 0 ? [key] : [" ", key]));
   return Buffer.concat([times, ", attached keys([", ...parts, "])\n"].map((part) => Buffer.from(part as Uint8Array)));
@@ -87,7 +88,7 @@ function describeTime({ ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse, wi
 export const leaseList: Run<object> = async ({ globals, client, printer }) => {
   const { header, leases } = await atServer(client.leaseLeases());
   printer.show({
-    simple: [`found ${leases.length} leases`, ...leases.map(({ ID }) => leaseText(ID)), ""].join("\n"),
+    simple: [`found ${leases.length} leases`, ...leases.map(({ ID }) => signedLeaseText(ID)), ""].join("\n"),
     header,
     fields: leases.map(({ ID }) => idField(globals, ID)),
     json: flat(header, [["leases", leases.map(({ ID }) => ({ fields: [["id", ID, "always"]] }) as const), "always"]]),
@@ -104,7 +105,7 @@ export const leaseKeepAlive: Run<{ once?: boolean }> = async (context, args, { o
   const show = (response: LeaseKeepAliveResponse): void => {
     const { header, ID, TTL } = response;
     printer.show({
-      simple: `lease ${leaseText(ID)} keepalived with TTL(${TTL})\n`,
+      simple: `lease ${signedLeaseText(ID)} keepalived with TTL(${TTL})\n`,
       header,
       fields: [idField(globals, ID), field("TTL", TTL)],
       json: flat(header, [
@@ -119,7 +120,7 @@ export const leaseKeepAlive: Run<{ once?: boolean }> = async (context, args, { o
     return;
   }
   for await (const response of client.leaseKeepAlive(id)) show(response);
-  if (printer.format === "simple") io.out(`lease ${leaseText(id)} expired or revoked.\n`);
+  if (printer.format === "simple") io.out(`lease ${signedLeaseText(id)} expired or revoked.\n`);
 };
 
 /** Renews a lease once. A missing lease is an error here, as in etcd's client. */
@@ -138,7 +139,7 @@ function field(name: string, value: string | number | bigint): string {
 }
 
 function idField({ hex, behaviour }: Globals, id: bigint): string {
-  return field("ID", hex && behaviour.fieldsShowHexIds ? leaseText(id) : id);
+  return field("ID", hex && behaviour.fieldsShowHexIds ? signedLeaseText(id) : id);
 }
 
 function leaseOf(text: string): bigint {

@@ -1,5 +1,6 @@
 /** The five output formats, each as in the selected version of etcdctl and etcdutl. */
 import { WireReader } from "../../base/bytes.js";
+import { signedLeaseText } from "../../base/lease-text.js";
 import { utf8FromText } from "../../base/text.js";
 import type { HistoryHash } from "../../mvcc/index.js";
 import {
@@ -26,7 +27,7 @@ import type { SnapshotStatus } from "../../restore/index.js";
 import type { CommandBehaviour } from "../../versions/index.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { quoteBytes } from "../../base/go-quote.js";
-import { goJson, leaseText, type GoJson } from "./go-text.js";
+import { goJson, type GoJson } from "./go-text.js";
 import {
   alarmJson,
   asHexText,
@@ -347,7 +348,7 @@ class FieldsPrinter extends PartialPrinter {
     this.line(`"${prefix}ModRevision" : ${kv.modRevision}`);
     this.line(`"${prefix}Version" : ${kv.version}`);
     this.line(`"${prefix}Value" : ${quoteBytes(kv.value)}`);
-    this.line(`"${prefix}Lease" : ${this.#hasHexIds ? leaseText(kv.lease) : kv.lease}`);
+    this.line(`"${prefix}Lease" : ${this.#hasHexIds ? signedLeaseText(kv.lease) : kv.lease}`);
   }
 
   override get(response: RangeResponse): void {

@@ -2,6 +2,7 @@
 import { resolve } from "node:path";
 import { formatDuration } from "../../base/go-duration.js";
 import type { ClientHttpOptions } from "../../api/client-port.js";
+import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
 import type { CredentialsOptions } from "../../credentials/index.js";
 import type { ClientLimits } from "../../embed/client-ports.js";
 import type { PeerTimeouts } from "../../embed/peer-port.js";
@@ -332,24 +333,16 @@ function parseUrls(text: string, flag: FlagName, use: UrlUse): string[] {
 /** By default this member alone. As in etcd, its own peer URLs are used only where it has a name other than the default. */
 function listedCluster(given: GivenFlags, name: string, peerUrls: readonly string[]): Map<string, readonly string[]> {
   const listed = given.get("initial-cluster");
-  if (listed !== undefined) return parseInitialCluster(listed);
+  if (listed !== undefined) return parseInitialCluster(listed, checkedPair);
   const usual = flagDescription("name").default;
   return name === usual ? new Map([[usual, [PEER_URL_DEFAULT]]]) : new Map([[name, peerUrls]]);
 }
 
 const PEER_URL_DEFAULT = flagDescription("initial-advertise-peer-urls").default;
 
-/** `name=URL,name=URL,…`; a name may occur more than once. */
-function parseInitialCluster(text: string): Map<string, string[]> {
-  const cluster = new Map<string, string[]>();
-  for (const part of text.split(",").filter((pair) => pair.trim() !== "")) {
-    const cut = part.indexOf("=");
-    if (cut <= 0) throw new ArgumentError("FLAG_INVALID", `--initial-cluster: "${part}" is not name=URL`);
-    const name = part.slice(0, cut).trim();
-    cluster.set(name, [
-      ...(cluster.get(name) ?? []),
-      ...parseUrls(part.slice(cut + 1), "initial-cluster", "advertise"),
-    ]);
-  }
-  return cluster;
+/** A pair of `--initial-cluster` without surrounding spaces; undefined for a blank one. */
+function checkedPair({ name, url }: ClusterPair, text: string): ClusterPair | undefined {
+  if (text.trim() === "") return undefined;
+  if (text.indexOf("=") <= 0) throw new ArgumentError("FLAG_INVALID", `--initial-cluster: "${text}" is not name=URL`);
+  return { name: name.trim(), url: parseUrls(url, "initial-cluster", "advertise")[0]! };
 }

@@ -7,6 +7,7 @@
  * Invariant: the text contains no secrets of users.
  */
 import { quoteBytes } from "../../base/go-quote.js";
+import { leaseText } from "../../base/lease-text.js";
 import { utf8FromText } from "../../base/text.js";
 import type { EntryCaller } from "../../proto/fast/entry-header.js";
 import { decodePutEntry } from "../../proto/fast/put.js";
@@ -118,10 +119,6 @@ function headerText(header: RequestHeader | undefined): string {
 function shortHeaderText({ id, caller }: { readonly id: RequestId; readonly caller?: EntryCaller }): string {
   const { username = "", revision = 0 } = caller ?? {};
   return headerText({ ID: bigintOf(id), username, authRevision: revision });
-}
-
-function leaseText(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -11,6 +11,7 @@
  * - at most `REVOCATIONS_IN_FLIGHT_MAX` revocations are in flight, so that a million leases expiring at once do not block other requests.
  */
 import { describeError } from "../../base/errors.js";
+import { leaseText } from "../../base/lease-text.js";
 import { LEASE_CHECKPOINTS_PER_ENTRY, REVOCATIONS_IN_FLIGHT_MAX, SLICE_MS_MAX } from "../../base/limits.js";
 import { LeaseError, type Leases } from "../../lease/leases.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
@@ -267,9 +268,4 @@ export class LeaseKeeper {
 
 function notPrimary(detail = "this member is not the leader"): RequestError {
   return new RequestError("SERVER_NOT_PRIMARY", detail);
-}
-
-/** The ID as in etcd's log messages. */
-function leaseText(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 }

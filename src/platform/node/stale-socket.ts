@@ -2,9 +2,11 @@
 import { stat, unlink } from "node:fs/promises";
 import { connect } from "node:net";
 
-/** Removes a unix socket without a listener. Sockets in use and other files are kept. */
-export async function removeStaleSocket(path: string): Promise<void> {
-  if ((await refusesConnections(path)) && (await stat(path)).isSocket()) await unlink(path);
+/** Removes a unix socket without a listener. Sockets in use and other files are kept. Returns whether it was removed. */
+export async function removeStaleSocket(path: string): Promise<boolean> {
+  if (!(await refusesConnections(path)) || !(await stat(path)).isSocket()) return false;
+  await unlink(path);
+  return true;
 }
 
 function refusesConnections(path: string): Promise<boolean> {

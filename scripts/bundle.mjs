@@ -1,5 +1,5 @@
 // Makes dist/package from the compiled modules: what npm installs. It has the command `walnut.cjs`, an entry for each export of package.json, the
-// chunks that they share, and their types (docs/decisions/package.md). Positions in log lines stay those of the source
+// chunks that they share, and their types (docs/decisions/packaging.md). Positions in log lines stay those of the source
 // (`src/platform/node/source-positions.ts`).
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Makes the executable: Node with the bundle inside, as a single executable application (docs/decisions/packages.md). */
+/** Makes the executable: Node with the bundle inside, as a single executable application (docs/decisions/packaging.md). */
 import { chmodSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";

@@ -213,21 +213,20 @@ start_unit() {
   done < <(cat "$unit" "$unit".d/*.conf 2>/dev/null)
   [ ! -e "$STAGE/manager.env" ] || mapfile -t -O ${#environment[@]} environment <"$STAGE/manager.env"
   command=${command/#\/usr\/local\/bin\/walnut/$PROJECT/dist/package/walnut.cjs}
-  command=${command/\%H/$MACHINE}
   read -ra words <<<"${command/#\/usr\/bin\/etcd/$ETCD/etcd}"
   start_server "$MACHINE-$1" env "${environment[@]}" "${words[@]}"
 }
 
-# What the pages assume: the unit `walnut` of docs/service.md on each machine, and etcd as a service with some keys.
+# What the pages assume: the unit `walnut` of docs/production.md on each machine, and etcd as a service with some keys.
 cat >"$STAGE/walnut.service" <<END
 [Service]
 EnvironmentFile=$STAGE/etc/default/walnut
 ExecStart=/usr/local/bin/walnut
 END
 
-# PAGE: the unit that the page shows.
+# PAGE: from the next `machine` on, the unit is the one that the page shows.
 unit_of() {
-  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$PROJECT/$1" | sed "s,/var/,$STAGE/var/," >"$STAGE/etc/systemd/system/walnut.service"
+  sed -n '/^```ini$/,/^```$/{/^```/!p}' "$PROJECT/$1" | sed "s,=/etc/,=$STAGE/etc/," >"$STAGE/walnut.service"
 }
 
 etcd_service() {

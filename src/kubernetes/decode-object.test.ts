@@ -11,8 +11,9 @@ const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (apiVersion: string, kind: string, fields: Fields): JsonObject =>
   decodeProtobufObject(storedObject(apiVersion, kind, fields));
 
-test("every kind that Kubernetes wrote is decoded into its JSON", (t) => {
-  const samples = readSamples(t).filter(({ value }) => isProtobufObject(value));
+test("every kind that Kubernetes wrote is decoded into its JSON", () => {
+  const samples = readSamples().filter(({ value }) => isProtobufObject(value));
+  assert.equal(samples.length, 14);
   for (const { key, value, object } of samples) assert.deepEqual(decodeProtobufObject(value), object, key);
 });
 
@@ -79,7 +80,7 @@ test("a damaged value gives an error with the place", () => {
   rejects(utf8("k8s\0"), /envelope/);
 });
 
-test("a value with a wrong bit or a missing end is decoded or rejected, never anything else", (t) => {
+test("a value with a wrong bit or a missing end is decoded or rejected, never anything else", () => {
   let rejected = 0;
   const attempt = (value: Uint8Array): void => {
     try {
@@ -89,7 +90,7 @@ test("a value with a wrong bit or a missing end is decoded or rejected, never an
       rejected++;
     }
   };
-  for (const { value } of readSamples(t).filter(({ value }) => isProtobufObject(value))) {
+  for (const { value } of readSamples().filter(({ value }) => isProtobufObject(value))) {
     for (let at = 4; at < value.length; at++) {
       const flipped = value.slice();
       flipped[at]! ^= 1 << (at % 8);

@@ -8,14 +8,14 @@ import { formatYaml } from "./yaml.js";
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const json = (value: unknown): Uint8Array => utf8(JSON.stringify(value));
 
-test("an object of Kubernetes is YAML that contains the same object", (t) => {
-  for (const { key, value, object } of readSamples(t)) {
+test("an object of Kubernetes is YAML that contains the same object", () => {
+  for (const { key, value, object } of readSamples()) {
     assert.deepEqual(parse(describeValue(key, value, { showSecrets: true })), object, key);
     assert.doesNotMatch(describeValue(key, value, { hideManagedFields: true }), /managedFields/);
   }
 });
 
-test("YAML is written as the library writes it", (t) => {
+test("YAML is written as the library writes it", () => {
   const texts = [
     "a: b",
     "- a",
@@ -42,7 +42,7 @@ test("YAML is written as the library writes it", (t) => {
     lineWidth: 0,
     sortMapEntries: true,
   };
-  for (const value of [object, "text", "a: b", [], ...readSamples(t).map((sample) => sample.object)]) {
+  for (const value of [object, "text", "a: b", [], ...readSamples().map((sample) => sample.object)]) {
     assert.equal(formatYaml(value), stringify(value, options));
   }
 });
@@ -86,7 +86,7 @@ test("an encrypted value is named with its provider and key", () => {
   );
 });
 
-test("no value of a Secret is shown unless it is requested", (t) => {
+test("no value of a Secret is shown unless it is requested", () => {
   const applied = JSON.stringify({ apiVersion: "v1", kind: "Secret", data: { password: "aHVudGVyMg==" } });
   const secret = {
     apiVersion: "v1",
@@ -112,7 +112,7 @@ test("no value of a Secret is shown unless it is requested", (t) => {
   assert.equal(describeValue("/registry/secrets/shop/login", json(secret).subarray(0, 300)), "***");
   assert.equal(describeValue("/registry/secrets/shop/login", json(["hunter2"])), "***");
   assert.equal(describeValue("/registry/secrets/shop/login", Uint8Array.of(0, 1)), "***");
-  for (const { key, value } of readSamples(t)) {
+  for (const { key, value } of readSamples()) {
     assert.doesNotMatch(describeValue(key, value), /Y29ycmVjdCBob3JzZ|c2hvcA==/, key);
   }
 });

@@ -7,7 +7,7 @@ import test from "node:test";
 import { parseAllDocuments } from "yaml";
 import { Walnut } from "../../src/embed/index.js";
 import { readSamples } from "../../src/kubernetes/testing/samples.js";
-import { skipReason, walnut } from "../support/binaries.js";
+import { walnut } from "../support/binaries.js";
 import { run, type Output } from "../support/tools.js";
 
 const command = (...args: string[]): Promise<Output> =>
@@ -15,76 +15,71 @@ const command = (...args: string[]): Promise<Output> =>
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const SECRET = Buffer.from("correct horse battery staple").toString("base64");
 
-test(
-  "export prints the objects of Kubernetes and other keys in order, without secrets, also of an older revision",
-  { skip: skipReason() },
-  async (t) => {
-    const samples = readSamples(t);
-    if (samples.length === 0) return;
-    const folder = mkdtempSync(join(tmpdir(), "walnut-export-"));
-    const member = await Walnut.start({ dataDir: folder });
-    t.after(async () => {
-      await member.stop();
-      rmSync(folder, { recursive: true });
-    });
-    const put = async (key: string, value: Uint8Array): Promise<void> => {
-      const plain = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
-      await member.member.put({ ...plain, key: utf8(key), value });
-    };
-    await put("a key\n", utf8("two\nlines"));
-    await put("binary", Uint8Array.of(0, 255));
-    for (const { key, value } of samples) await put(key, value);
-    await put("binary", utf8("changed"));
-
-    const running = await command(`--endpoints=${member.clientUrls[0]}`, "--format=yaml", "--prefix=/registry/");
-    const beyond = await command(`--endpoints=${member.clientUrls[0]}`, "--revision=1000");
+test("export prints the objects of Kubernetes and other keys in order, without secrets, also of an older revision", async (t) => {
+  const samples = readSamples();
+  const folder = mkdtempSync(join(tmpdir(), "walnut-export-"));
+  const member = await Walnut.start({ dataDir: folder });
+  t.after(async () => {
     await member.stop();
-    assert.equal(running.code, 0, running.stderr);
-    assert.match(running.stdout, /^---\n# \/registry\/configmaps\/shop\/settings revision \d+\napiVersion: v1\n/);
-    const documents = parseAllDocuments(running.stdout);
-    const kinds = documents.map((document) => (document as { get(name: string): unknown }).get("kind"));
-    const inOrder = [...samples].sort((a, b) => (a.key < b.key ? -1 : 1));
-    assert.deepEqual(
-      kinds,
-      inOrder.map(({ object }) => object["kind"]),
-    );
-    assert.equal(beyond.code, 1);
-    assert.match(beyond.stderr, /required revision is a future revision/);
+    rmSync(folder, { recursive: true });
+  });
+  const put = async (key: string, value: Uint8Array): Promise<void> => {
+    const plain = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
+    await member.member.put({ ...plain, key: utf8(key), value });
+  };
+  await put("a key\n", utf8("two\nlines"));
+  await put("binary", Uint8Array.of(0, 255));
+  for (const { key, value } of samples) await put(key, value);
+  await put("binary", utf8("changed"));
 
-    const lines = (output: Output): Record<string, unknown>[] => {
-      assert.equal(output.code, 0, output.stderr);
-      return output.stdout
-        .trim()
-        .split("\n")
-        .map((line) => JSON.parse(line) as Record<string, unknown>);
-    };
-    const hidden = await command(folder);
-    const shown = await command(folder, "--show-secrets", "--revision=3");
-    assert.equal(lines(hidden).length, samples.length + 2);
-    assert.deepEqual(lines(hidden).at(-1), {
-      key: "binary",
-      revision: samples.length + 4,
-      createRevision: 3,
-      version: 2,
-      value: "changed",
-    });
-    assert.deepEqual(lines(shown), [
-      { key: "a key\n", revision: 2, createRevision: 2, version: 1, value: "two\nlines" },
-      { key: "binary", revision: 3, createRevision: 3, version: 1, valueBase64: "AP8=" },
-    ]);
-    const all = await command(folder, "--show-secrets", "--prefix=/registry/");
-    assert.deepEqual(
-      lines(all).map(({ key, object }) => ({ key, object })),
-      inOrder.map(({ key, object }) => ({ key, object })),
-    );
-    for (const { stdout } of [running, hidden]) assert.ok(!stdout.includes(SECRET));
-    assert.ok(all.stdout.includes(SECRET));
+  const running = await command(`--endpoints=${member.clientUrls[0]}`, "--format=yaml", "--prefix=/registry/");
+  const beyond = await command(`--endpoints=${member.clientUrls[0]}`, "--revision=1000");
+  await member.stop();
+  assert.equal(running.code, 0, running.stderr);
+  assert.match(running.stdout, /^---\n# \/registry\/configmaps\/shop\/settings revision \d+\napiVersion: v1\n/);
+  const documents = parseAllDocuments(running.stdout);
+  const kinds = documents.map((document) => (document as { get(name: string): unknown }).get("kind"));
+  const inOrder = [...samples].sort((a, b) => (a.key < b.key ? -1 : 1));
+  assert.deepEqual(
+    kinds,
+    inOrder.map(({ object }) => object["kind"]),
+  );
+  assert.equal(beyond.code, 1);
+  assert.match(beyond.stderr, /required revision is a future revision/);
 
-    const future = await command(folder, "--revision=1000");
-    assert.equal(future.code, 1);
-    assert.match(
-      future.stderr,
-      /^walnut: MVCC_FUTURE_REVISION: revision 1000 was requested, but the newest one is \d+\n$/,
-    );
-  },
-);
+  const lines = (output: Output): Record<string, unknown>[] => {
+    assert.equal(output.code, 0, output.stderr);
+    return output.stdout
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line) as Record<string, unknown>);
+  };
+  const hidden = await command(folder);
+  const shown = await command(folder, "--show-secrets", "--revision=3");
+  assert.equal(lines(hidden).length, samples.length + 2);
+  assert.deepEqual(lines(hidden).at(-1), {
+    key: "binary",
+    revision: samples.length + 4,
+    createRevision: 3,
+    version: 2,
+    value: "changed",
+  });
+  assert.deepEqual(lines(shown), [
+    { key: "a key\n", revision: 2, createRevision: 2, version: 1, value: "two\nlines" },
+    { key: "binary", revision: 3, createRevision: 3, version: 1, valueBase64: "AP8=" },
+  ]);
+  const all = await command(folder, "--show-secrets", "--prefix=/registry/");
+  assert.deepEqual(
+    lines(all).map(({ key, object }) => ({ key, object })),
+    inOrder.map(({ key, object }) => ({ key, object })),
+  );
+  for (const { stdout } of [running, hidden]) assert.ok(!stdout.includes(SECRET));
+  assert.ok(all.stdout.includes(SECRET));
+
+  const future = await command(folder, "--revision=1000");
+  assert.equal(future.code, 1);
+  assert.match(
+    future.stderr,
+    /^walnut: MVCC_FUTURE_REVISION: revision 1000 was requested, but the newest one is \d+\n$/,
+  );
+});

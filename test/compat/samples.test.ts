@@ -1,10 +1,10 @@
 /**
  * Walnut serves data directories and snapshots of etcd 3.6 and 3.7 completely, in their version. After it has run as 3.5, so does etcd 3.5.
  *
- * The samples are outside the project, in `../shared/etcd/samples`. Revisions, counts and hashes were reported by their own servers.
+ * The samples are in `test/samples/etcd`. Revisions, counts and hashes were reported by their own servers.
  */
 import assert from "node:assert/strict";
-import { existsSync, renameSync } from "node:fs";
+import { renameSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { SERVERS, type EtcdVersion } from "../../src/versions/index.js";
@@ -17,7 +17,7 @@ import { versionsOf } from "../support/versions.js";
 import { runInProcess } from "./command-lines.js";
 import { figuresOf, serveInTurn, unpack, type Figures } from "./stored-directories.js";
 
-const SAMPLES = "../shared/etcd/samples";
+const SAMPLES = "test/samples/etcd";
 
 const FROM_3_6: Figures = { revision: 318, keys: 297, hash: 595610480, lease: 0x6950a28f5eea6440n };
 const FROM_3_7: Figures = { revision: 318, keys: 297, hash: 4114666576, lease: 0x6950a28f5f904940n };
@@ -31,10 +31,7 @@ const SNAPSHOTS: readonly (readonly [string, EtcdVersion, Figures])[] = [
   ["3.7.1.db", "3.7", FROM_3_7],
 ];
 
-const skip =
-  skipReason() ||
-  skipWithout("xz", "xz-utils") ||
-  (!existsSync(join(PROJECT, SAMPLES)) && `${SAMPLES} is missing: it contains data directories of etcd 3.6 and 3.7`);
+const skip = skipReason() || skipWithout("xz", "xz-utils");
 
 /** Without `--emulate`, Walnut serves the directory in the version that it has. */
 async function serveAs(

@@ -2,9 +2,6 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-/** Folder with etcd raft's own scripts, relative to the project's folder. */
-export const CONFORMANCE_FOLDER = "../shared/conformance/raft";
-
 /** Paths of all `.txt` files in a folder, or the path itself if it is a file; undefined if it does not exist. */
 export function findScripts(path: string): string[] | undefined {
   const found = statSync(path, { throwIfNoEntry: false });

@@ -1,11 +1,11 @@
 /**
- * Runs test scripts: `npm run raft:scripts -- [--rewrite] [PATH ...]`, where PATH is a folder or a file.
+ * Runs test scripts: `npm run raft:scripts -- [--rewrite] PATH ...`, where PATH is a folder or a file.
  *
  * Prints a diff for each script with different output, and a summary. The exit code is 1 if a script differs or cannot be run, or if there
  * are no scripts. `--rewrite` writes the actual outputs into the files; review the changes before you keep them.
  */
 import { readFileSync, writeFileSync } from "node:fs";
-import { CONFORMANCE_FOLDER, findScripts } from "./find-scripts.js";
+import { findScripts } from "./find-scripts.js";
 import { runScript } from "./run-script.js";
 
 function main(args: readonly string[]): number {
@@ -16,8 +16,12 @@ function main(args: readonly string[]): number {
     return 1;
   }
   const given = args.filter((arg) => !arg.startsWith("-"));
+  if (given.length === 0) {
+    console.error("usage: npm run raft:scripts -- [--rewrite] PATH ...\nPATH is a script or a folder with scripts");
+    return 1;
+  }
   const counts = { same: 0, differs: 0, broken: 0, rewritten: 0 };
-  for (const path of given.length > 0 ? given : [CONFORMANCE_FOLDER]) {
+  for (const path of given) {
     const files = findScripts(path);
     if (files === undefined) {
       console.error(`${path} does not exist: pass a folder with scripts`);

@@ -1,37 +1,25 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { test, type TestContext } from "node:test";
-import { CONFORMANCE_FOLDER, findScripts } from "./find-scripts.js";
+import { test } from "node:test";
+import { findScripts } from "./find-scripts.js";
 import { lineDiff } from "./line-diff.js";
 import { runScript } from "./run-script.js";
 import { formatScript, parseScript, ScriptError } from "./script-file.js";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 
-function assertScriptsPass(t: TestContext, folder: string, leastCommands: number): void {
-  let commands = 0;
+test("the project's own scripts have the expected output", (t) => {
+  const folder = join(ROOT, "src/raft/testdata");
   const files = findScripts(folder) ?? [];
+  let commands = 0;
   for (const file of files) {
     const result = runScript(relative(folder, file), readFileSync(file, "utf8"));
     if (result.kind !== "same") assert.fail(result.report);
     commands += result.commands;
   }
   t.diagnostic(`${files.length} scripts, ${commands} commands`);
-  assert.ok(commands >= leastCommands, `only ${commands} commands below ${folder}`);
-}
-
-test("etcd raft's own scripts have the same output here", (t) => {
-  const folder = join(ROOT, CONFORMANCE_FOLDER);
-  if (findScripts(folder) === undefined) {
-    t.skip(`${CONFORMANCE_FOLDER} does not exist: it should contain the scripts of etcd raft`);
-    return;
-  }
-  assertScriptsPass(t, folder, 300);
-});
-
-test("the project's own scripts have the expected output", (t) => {
-  assertScriptsPass(t, join(ROOT, "src/raft/testdata"), 150);
+  assert.ok(commands >= 150, `only ${commands} commands below ${folder}`);
 });
 
 const SCRIPT = `# An example.

@@ -283,7 +283,7 @@ export const CANARIES: readonly Canary[] = [
       ),
       change(
         "src/mvcc/compaction.js",
-        "this.#d.backend.put(BUCKETS.meta, SCHEDULED_KEY, revisionBytes(revision, 0));",
+        "this.#d.backend.put(BUCKETS.meta, META_KEYS.scheduledCompaction, revisionBytes(revision, 0));",
         "",
       ),
     ],

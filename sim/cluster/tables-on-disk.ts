@@ -4,7 +4,7 @@
  */
 import { openBolt } from "../../src/bolt/index.js";
 import { hexText, utf8FromText } from "../../src/base/text.js";
-import { layoutOf } from "../../src/server/start/layout.js";
+import { layoutOf } from "../../src/data-directory/index.js";
 import { SimClock } from "../clock.js";
 import { recordingLog } from "../log.js";
 import type { Machine } from "./machine.js";

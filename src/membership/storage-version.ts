@@ -8,6 +8,7 @@
  */
 import type { BucketTable } from "../base/bucket-table.js";
 import { latin1FromBytes, utf8FromText } from "../base/text.js";
+import { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
 import { CLUSTER_BUCKET } from "./buckets.js";
 import {
   clusterBehaviour,
@@ -17,8 +18,6 @@ import {
   type EtcdVersion,
 } from "../versions/index.js";
 
-const META_BUCKET = "meta";
-const STORAGE_VERSION_KEY = utf8FromText("storageVersion");
 /** The version of a `db` without the key. */
 const BEFORE = "3.5.0";
 
@@ -27,7 +26,7 @@ const DOWNGRADE_KEY = utf8FromText("downgrade");
 
 /** The stored version, as `3.6.0`; undefined in the format of 3.5. */
 export function readStorageVersion(table: Pick<BucketTable, "get">): string | undefined {
-  const stored = table.get(META_BUCKET, STORAGE_VERSION_KEY);
+  const stored = table.get(META_BUCKET, META_KEYS.storageVersion);
   return stored === undefined ? undefined : latin1FromBytes(stored);
 }
 
@@ -73,8 +72,8 @@ export function prepareRestoredVersion(table: Pick<BucketTable, "get" | "put" | 
 export function alignStorageVersion(table: Pick<BucketTable, "get" | "put" | "delete">, clusterVersion: string): void {
   const stored = readStorageVersion(table);
   if (!clusterBehaviour(clusterVersion).storesStorageVersion) {
-    if (stored !== undefined) table.delete(META_BUCKET, STORAGE_VERSION_KEY);
+    if (stored !== undefined) table.delete(META_BUCKET, META_KEYS.storageVersion);
   } else if (stored !== clusterVersion) {
-    table.put(META_BUCKET, STORAGE_VERSION_KEY, utf8FromText(clusterVersion));
+    table.put(META_BUCKET, META_KEYS.storageVersion, utf8FromText(clusterVersion));
   }
 }

@@ -38,13 +38,14 @@ import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
 import type { DefragmentationLimits } from "./defragmentation.js";
 import { type BatchControl, defragmentationPath, Defragmenter } from "./defragmenter.js";
 import { BackendError } from "./errors.js";
+import { META_BUCKET, META_KEYS } from "./meta-keys.js";
 import { MissedChanges } from "./missed-changes.js";
 import { PinnedReads } from "./pinned-reads.js";
 
 /** The buckets of etcd 3.5's `db`. */
 export const BUCKETS = {
   key: "key",
-  meta: "meta",
+  meta: META_BUCKET,
   lease: "lease",
   alarm: "alarm",
   cluster: "cluster",
@@ -97,7 +98,9 @@ export interface BackendSnapshot {
 const SEQUENTIAL_FILL = 0.9;
 /** Stands for the writes with which a defragmentation ends: all commits wait for them. */
 const LAST_STEP_OF_DEFRAGMENTATION = -1;
-const UNHASHED_META_KEYS: readonly string[] = ["consistent_index", "term", "storageVersion"];
+const UNHASHED_META_KEYS = [META_KEYS.consistentIndex, META_KEYS.term, META_KEYS.storageVersion].map((key) =>
+  latin1FromBytes(key),
+);
 
 export class Backend implements BucketWriter {
   readonly path: string;

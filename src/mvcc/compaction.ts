@@ -32,6 +32,7 @@ import type { PairVisitor } from "./bolt-interface.js";
 import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
 import { compactedError, futureError, MvccError } from "./errors.js";
 import type { KeyIndex } from "./key-index.js";
+import { META_KEYS } from "./meta-keys.js";
 import {
   isRevisionKey,
   isTombstoneKey,
@@ -73,8 +74,6 @@ export interface FinishedCompaction {
 /** Number of hashes of past compactions to keep, as in etcd. */
 const HASHES_KEPT = 10;
 
-const SCHEDULED_KEY = bytesFromLatin1("scheduledCompactRev");
-const FINISHED_KEY = bytesFromLatin1("finishedCompactRev");
 const KEY_BUCKET_NAME = bytesFromLatin1(BUCKETS.key);
 
 /** The compaction marks of the bucket `meta`; undefined when there is none. */
@@ -92,7 +91,7 @@ export function readMarks(backend: Pick<Backend, "get" | "path">): CompactionMar
     const detail = `${backend.path}: the mark ${latin1FromBytes(key)} in the bucket meta is not a revision; restore this member from a healthy one`;
     throw new MvccError("MVCC_CORRUPT", detail);
   };
-  return { scheduled: read(SCHEDULED_KEY), finished: read(FINISHED_KEY) };
+  return { scheduled: read(META_KEYS.scheduledCompaction), finished: read(META_KEYS.finishedCompaction) };
 }
 
 /** The hash of a past compaction, which is the same on all members. */
@@ -153,7 +152,7 @@ export class Compactor {
     const marks = readMarks(this.#d.backend);
     const previous = { revision: this.#revision, completed: marks.scheduled === marks.finished };
     this.#revision = revision;
-    this.#d.backend.put(BUCKETS.meta, SCHEDULED_KEY, revisionBytes(revision, 0));
+    this.#d.backend.put(BUCKETS.meta, META_KEYS.scheduledCompaction, revisionBytes(revision, 0));
     const finished = this.#jobs.then(() => this.#run(revision, previous));
     this.#jobs = finished.catch((error: unknown) => {
       if (!this.#closed) this.#d.log.warn("Failed compaction", { revision, error: String(error) });
@@ -241,7 +240,7 @@ export class Compactor {
       await backend.whenWritable();
       await this.#pause();
     }
-    backend.put(BUCKETS.meta, FINISHED_KEY, revisionBytes(revision, 0));
+    backend.put(BUCKETS.meta, META_KEYS.finishedCompaction, revisionBytes(revision, 0));
     log.info("finished scheduled compaction", {
       "compact-revision": revision,
       took: formatDuration(clock.now() - began),

@@ -20,7 +20,7 @@ import { noMetrics } from "../server/metrics.js";
 import { defaultOptions } from "../server/options.js";
 import { AppliedRequests } from "../server/tables/applied-requests.js";
 import { Applier } from "../server/tables/applier.js";
-import { loadProgress } from "../server/tables/progress.js";
+import { loadProgress } from "../data-directory/index.js";
 import { AuthApplier } from "../server/tables/auth-applier.js";
 import type { Outcome } from "../server/tables/outcome.js";
 import { openTables, type Tables } from "../server/tables/tables.js";

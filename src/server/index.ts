@@ -1,7 +1,6 @@
 /** One member: starting it, its options, and the calls it serves. */
 export * from "./contract.js";
 export * from "./errors.js";
-export * from "./start/layout.js";
 export * from "./metrics.js";
 export * from "./options.js";
 export type * from "./watches/watch-contract.js";

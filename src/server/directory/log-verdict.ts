@@ -1,12 +1,11 @@
 /** What a start does with a log and the `db` beside it: for `walnut wal verify` and `wal repair`. */
 import { CodedError, describeError } from "../../base/errors.js";
-import { openBolt } from "../../bolt/index.js";
-import { baseName, parentPath, silentLog, type Platform } from "../../platform/index.js";
+import { layoutOfMember, readDatabaseFacts, type DatabaseFacts, type Layout } from "../../data-directory/index.js";
+import { parentPath, silentLog, type Platform } from "../../platform/index.js";
 import type { LogHistory } from "../../wal/history.js";
-import { layoutOf, type Layout } from "../start/layout.js";
 import { doctorCommand } from "../start/refusal.js";
-import { gatherStartFacts, tableOf } from "../start/start-facts.js";
-import { databaseFacts, planStart, type DatabaseFacts } from "../start/start-plan.js";
+import { gatherStartFacts } from "../start/start-facts.js";
+import { planStart } from "../start/start-plan.js";
 import type { Refusal } from "./read-database.js";
 
 /** The part of `planStart`'s decision that concerns the log. */
@@ -26,14 +25,9 @@ export type DatabaseBeside = { readonly facts: DatabaseFacts } | { readonly unkn
 
 type VerdictPlatform = Pick<Platform, "disk" | "clock">;
 
-const CACHE_BYTES = 4 * 1024 * 1024;
-
 /** The layout of the data directory to which a log's folder belongs. */
 function layoutAround(walFolder: string): Layout {
-  const member = parentPath(walFolder);
-  return baseName(walFolder) === "wal" && baseName(member) === "member"
-    ? layoutOf(parentPath(member))
-    : { ...layoutOf(member, walFolder), memberDir: member, snapDir: `${member}/snap`, dbPath: `${member}/snap/db` };
+  return layoutOfMember(parentPath(walFolder), walFolder);
 }
 
 /** Reads what a start needs to know of `db`, which etcd keeps in `../snap`. */
@@ -41,17 +35,8 @@ export async function readDatabaseBeside({ disk, clock }: VerdictPlatform, walFo
   const { dbPath } = layoutAround(walFolder);
   const found = await disk.stat(dbPath);
   if (found?.kind !== "file" || found.size === 0) return { unknown: `there is no ${dbPath}` };
-  const platform = { disk, clock, log: silentLog };
   try {
-    const options = { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES };
-    const database = await openBolt(platform, dbPath, options);
-    const read = database.beginRead();
-    try {
-      return { facts: databaseFacts(tableOf(read)) };
-    } finally {
-      read.end();
-      await database.close();
-    }
+    return { facts: await readDatabaseFacts({ disk, clock }, dbPath) };
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     return { unknown: describeError(error) };

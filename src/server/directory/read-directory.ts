@@ -16,7 +16,7 @@ import { readHistory, salvageHistory, type LogDamage, type LogHistory } from "..
 import { walExists, WalError, type ScanOptions } from "../../wal/index.js";
 import { readDamagedEnd } from "../start/damaged-end.js";
 import { memberIds } from "../start/force-new-cluster.js";
-import { layoutOf, type Layout } from "../start/layout.js";
+import { layoutOf, type Layout } from "../../data-directory/index.js";
 import { gatherStartFacts } from "../start/start-facts.js";
 import { compareMembers, loggedMemberIds, type StartFacts } from "../start/start-plan.js";
 import { readDatabase, type DatabaseReading, type Refusal } from "./read-database.js";

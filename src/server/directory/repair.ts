@@ -19,7 +19,7 @@ import { MemberError } from "../errors.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
 import { writeDamagedEnd } from "../start/damaged-end.js";
 import { memberIds } from "../start/force-new-cluster.js";
-import type { Layout } from "../start/layout.js";
+import type { Layout } from "../../data-directory/index.js";
 import { historyOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
 import type { DirectoryFacts } from "./read-directory.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { layoutOf } from "../start/layout.js";
+import { layoutOf } from "../../data-directory/index.js";
 import { checkReceivedDatabase } from "./received-database.js";
 import { DATA_DIR, putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
 

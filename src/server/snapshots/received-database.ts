@@ -6,7 +6,7 @@ import { SNAPSHOT_PAUSES_MS_MAX } from "../../base/limits.js";
 import { bytesFromLatin1 } from "../../base/text.js";
 import { checkBolt, openBolt } from "../../bolt/index.js";
 import { PausingClock, type Platform } from "../../platform/index.js";
-import { loadProgress } from "../tables/progress.js";
+import { loadProgress } from "../../data-directory/index.js";
 import { MemberError } from "../errors.js";
 
 /** Number of problems listed in an error; there may be thousands. */

@@ -9,6 +9,7 @@
  * Invariant: all reasons to reject a directory are checked before anything in it is changed. `db` is opened first, because its lock keeps out a
  * second server; then the snapshot; then the log, the only one that is changed by opening it (a torn end is repaired).
  */
+import { databaseFacts, layoutOf, loadProgress, type Layout, type Progress } from "../../data-directory/index.js";
 import { invariant, CodedError, describeError } from "../../base/errors.js";
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../base/limits.js";
 import { boltEngine, Backend } from "../../mvcc/index.js";
@@ -31,19 +32,17 @@ import { SnapshotStore } from "../../snap/index.js";
 import { SERVERS, serverVersionOf, type EtcdVersion } from "../../versions/index.js";
 import { readHistory, type LogHistory } from "../../wal/history.js";
 import { createWal, openWal, walExists, type WalContents, type WalWriter } from "../../wal/index.js";
-import { loadProgress, type Progress } from "../tables/progress.js";
 import { logReceivedSnapshot } from "../log/received-snapshot.js";
 import { MemberError } from "../errors.js";
 import { readDamagedEnd, removeMarker, writeDamagedEnd, type DamagedEnd } from "./damaged-end.js";
 import { forceNewCluster, withSimpleConfiguration, type ForcedLog } from "./force-new-cluster.js";
 import { checkNotBootstrapped, findCluster } from "./join.js";
-import { layoutOf, type Layout } from "./layout.js";
 import { checkInitialCluster, checkOptions, type MemberOptions } from "../options.js";
 import { resolvePeerUrls, type Resolved } from "../../membership/peer-addresses.js";
 import type { PeerTransport } from "../../membership/peer-transport.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
 import { gatherStartFacts, snapshotIndexes } from "./start-facts.js";
-import { checkUnused, databaseFacts, planStart, type StartPlan } from "./start-plan.js";
+import { checkUnused, planStart, type StartPlan } from "./start-plan.js";
 import { checkLearners, storedLearners, versionAtRestart } from "./start-version.js";
 import { stateFromDatabase, type StartState } from "./state-from-database.js";
 import { raftLogger } from "./raft-logger.js";

@@ -4,7 +4,7 @@ import { settle, SimDisk } from "../../../sim/index.js";
 import { silentLog } from "../../platform/log.js";
 import { MessageType } from "../../proto/raft.js";
 import { Abstention, readDamagedEnd, writeDamagedEnd, type DamagedEnd, type MemberStatus } from "./damaged-end.js";
-import { layoutOf } from "./layout.js";
+import { layoutOf } from "../../data-directory/index.js";
 
 const ELECTION_TICKS = 10;
 const layout = layoutOf("/data/member-1");

@@ -23,7 +23,7 @@ import { DAMAGED_END_VOTE_ANY_TIMEOUTS, DAMAGED_END_VOTE_SOME_TIMEOUTS } from ".
 import { DiskError, joinPath, parentPath, publishFile, type Disk, type Log } from "../../platform/index.js";
 import { MessageType, type Message } from "../../proto/raft.js";
 import { MemberError } from "../errors.js";
-import type { Layout } from "./layout.js";
+import type { Layout } from "../../data-directory/index.js";
 
 /** The known damage. */
 export interface DamagedEnd {

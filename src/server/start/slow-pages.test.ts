@@ -8,7 +8,7 @@ import { makeBoltEngine } from "../../mvcc/bolt-engine.js";
 import type { Platform } from "../../platform/index.js";
 import { readDatabase } from "../directory/read-database.js";
 import { DATA_DIR, machineOf, putRequest, startMember, stopMember, timePassesUntil } from "../testing/fixture.js";
-import { layoutOf } from "./layout.js";
+import { layoutOf } from "../../data-directory/index.js";
 
 const PUTS = 300;
 const DB_PATH = layoutOf(DATA_DIR, undefined).dbPath;

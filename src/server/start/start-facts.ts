@@ -1,23 +1,12 @@
 /** Reads what `planStart` decides with. Changes nothing. */
 import { CodedError } from "../../base/errors.js";
-import { utf8FromText } from "../../base/text.js";
-import { openBolt, type ReadTransaction } from "../../bolt/index.js";
+import { readDatabaseFacts, type DatabaseFacts, type Layout } from "../../data-directory/index.js";
 import type { Disk, Platform } from "../../platform/index.js";
 import type { Snapshot } from "../../proto/raft.js";
 import { parseSnapshotName } from "../../snap/format.js";
 import { SnapshotError, SnapshotStore, V2Store } from "../../snap/index.js";
 import type { LogHistory } from "../../wal/history.js";
-import type { Layout } from "./layout.js";
-import {
-  compareMembers,
-  databaseFacts,
-  isRecorded,
-  replacesSnapshotFile,
-  type DatabaseFacts,
-  type ReadableTable,
-  type SnapshotFacts,
-  type StartFacts,
-} from "./start-plan.js";
+import { compareMembers, isRecorded, replacesSnapshotFile, type SnapshotFacts, type StartFacts } from "./start-plan.js";
 
 /** The facts, and the files that were read for them. */
 export interface GatheredFacts {
@@ -28,9 +17,6 @@ export interface GatheredFacts {
 }
 
 type FactsPlatform = Pick<Platform, "disk" | "clock" | "log">;
-
-/** Size of the page cache for a few reads. */
-const CACHE_BYTES = 4 * 1024 * 1024;
 
 /** @param db the facts of `db`; undefined when it is missing or empty */
 export async function gatherStartFacts(
@@ -96,33 +82,11 @@ function snapshotFacts({ metadata, data }: Snapshot): SnapshotFacts {
 /** A damaged one is not used. */
 async function readReceived(platform: FactsPlatform, path: string): Promise<DatabaseFacts | undefined> {
   try {
-    const options = { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES };
-    const database = await openBolt(platform, path, options);
-    const read = database.beginRead();
-    try {
-      return databaseFacts(tableOf(read));
-    } finally {
-      read.end();
-      await database.close();
-    }
+    return await readDatabaseFacts(platform, path);
   } catch (error) {
     if (error instanceof CodedError && String(error.code).startsWith("BOLT_")) return undefined;
     throw error;
   }
-}
-
-/** The buckets of a read transaction in the form that the readers of tables use. */
-export function tableOf(read: ReadTransaction): ReadableTable {
-  const bucket = (name: string): ReturnType<ReadTransaction["bucket"]> => read.bucket(utf8FromText(name));
-  return {
-    get: (name, key) => bucket(name)?.get(key),
-    keys: (name) => {
-      const keys: Uint8Array[] = [];
-      bucket(name)?.forEach(undefined, undefined, (key) => void keys.push(key.slice()));
-      return keys;
-    },
-    forEach: (name, from, to, visit) => bucket(name)?.forEach(from, to, visit),
-  };
 }
 
 /** The indexes of the `.snap` files, readable or not. */

@@ -9,14 +9,8 @@
  * - So a `db` that is missing, empty or older than the newest snapshot is no reason to refuse while the log has the entries.
  * - In a cluster of 3.7 the record of a snapshot in the log is enough. Without its file, the members are those of the database.
  */
-import { BUCKETS } from "../../mvcc/index.js";
-import { latin1FromBytes } from "../../base/text.js";
-import type { BucketTable } from "../../base/bucket-table.js";
-import { readDowngrade, type Downgrade } from "../../membership/downgrade.js";
-import { memberIdText, MembershipFormatError, type Member } from "../../membership/member.js";
-import type { MembershipState } from "../../membership/membership.js";
-import { readStorageVersion, readWrittenVersion } from "../../membership/storage-version.js";
-import { readMembership } from "../../membership/stored-members.js";
+import type { DatabaseFacts, Layout } from "../../data-directory/index.js";
+import { memberIdText, type Member } from "../../membership/member.js";
 import type { ConfState, SnapshotMetadata } from "../../proto/raft.js";
 import { decodeWalMetadata, type WalSnapshot } from "../../proto/wal.js";
 import { SnapshotError } from "../../snap/index.js";
@@ -25,70 +19,9 @@ import { reachFrom, type LogHistory } from "../../wal/history.js";
 import { judgeLogEnd, WalError, type EndVerdict } from "../../wal/index.js";
 import { segmentsFrom } from "../../wal/segment-names.js";
 import { MemberError } from "../errors.js";
-import { loadProgress } from "../tables/progress.js";
 import type { DamagedEnd } from "./damaged-end.js";
 import { memberIds } from "./force-new-cluster.js";
-import type { Layout } from "./layout.js";
 import { checkClusterVersion, checkDowngrade, checkKnownVersion } from "./supported-versions.js";
-
-/** What a start reads from a database before it decides. */
-export interface DatabaseFacts {
-  /** Last entry whose effects are in the database, and its term; 0 if not stored. */
-  readonly consistentIndex: number;
-  readonly term: number;
-  /** IDs in hexadecimal. */
-  readonly members: readonly string[];
-  readonly removedMembers: readonly string[];
-  /** Undefined if a member is malformed. */
-  readonly membership: MembershipState | undefined;
-  readonly storageVersion: string | undefined;
-  /** See `readWrittenVersion`. */
-  readonly writtenVersion: string | undefined;
-  readonly downgrade: Downgrade;
-  /** Whether it has no keys, and no entry was applied: etcd leaves such a file when it fails to start without `db`. */
-  readonly isBlank: boolean;
-}
-
-/** The buckets of a database, in any transaction. */
-export type ReadableTable = Pick<BucketTable, "get" | "keys"> & {
-  forEach(
-    bucket: string,
-    from: Uint8Array | undefined,
-    to: Uint8Array | undefined,
-    visit: (key: Uint8Array, value: Uint8Array) => boolean | void,
-  ): void;
-};
-
-/** Reads the facts of an open database. */
-export function databaseFacts(table: ReadableTable): DatabaseFacts {
-  const { consistentIndex, term } = loadProgress(table);
-  let hasKeys = false;
-  table.forEach(BUCKETS.key, undefined, undefined, () => {
-    hasKeys = true;
-    return false;
-  });
-  return {
-    consistentIndex,
-    term,
-    members: table.keys(BUCKETS.members).map((key) => latin1FromBytes(key)),
-    removedMembers: table.keys(BUCKETS.membersRemoved).map((key) => latin1FromBytes(key)),
-    membership: maybeMembership(table),
-    storageVersion: readStorageVersion(table),
-    writtenVersion: readWrittenVersion(table),
-    downgrade: readDowngrade(table),
-    isBlank: consistentIndex === 0 && !hasKeys,
-  };
-}
-
-/** Most starts do not need the members in `db`, so a malformed one is no reason to refuse. */
-function maybeMembership(table: ReadableTable): MembershipState | undefined {
-  try {
-    return readMembership(table);
-  } catch (error) {
-    if (error instanceof MembershipFormatError) return undefined;
-    throw error;
-  }
-}
 
 /** Whether a start may take the members from this database. */
 export function replacesSnapshotFile({ membership }: DatabaseFacts): boolean {

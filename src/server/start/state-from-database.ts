@@ -4,7 +4,7 @@ import type { MembershipState } from "../../membership/membership.js";
 import type { Snapshot } from "../../proto/raft.js";
 import type { WalContents } from "../../wal/index.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
-import type { Progress } from "../tables/progress.js";
+import type { Progress } from "../../data-directory/index.js";
 
 /** A snapshot, and the log after it. */
 export interface StartState extends Pick<WalContents, "entries" | "hardState"> {

@@ -62,7 +62,7 @@ import type { AnswerBehaviour } from "../../versions/index.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome } from "./outcome.js";
 import { ATTRIBUTES_PATH } from "../../membership/logged-members.js";
-import { CONF_STATE_KEY, CONSISTENT_INDEX_KEY, META_BUCKET, TERM_KEY, type Progress } from "./progress.js";
+import { META_BUCKET, META_KEYS, type Progress } from "../../data-directory/index.js";
 import { type AuthApplier, callerOf } from "./auth-applier.js";
 import { MemberError, RequestError } from "../errors.js";
 import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota } from "./quota.js";
@@ -165,12 +165,12 @@ export class Applier {
   /** Writes consistent index, term and configuration into the transaction that is about to be committed. */
   saveProgress(table: Pick<BucketTable, "put">): void {
     if (this.#consistentIndex > this.#savedIndex) {
-      table.put(META_BUCKET, CONSISTENT_INDEX_KEY, uint64(this.#consistentIndex));
-      if (this.#consistentTerm > 0) table.put(META_BUCKET, TERM_KEY, uint64(this.#consistentTerm));
+      table.put(META_BUCKET, META_KEYS.consistentIndex, uint64(this.#consistentIndex));
+      if (this.#consistentTerm > 0) table.put(META_BUCKET, META_KEYS.term, uint64(this.#consistentTerm));
       this.#savedIndex = this.#consistentIndex;
     }
     if (this.#confStateDirty) {
-      table.put(META_BUCKET, CONF_STATE_KEY, encodeConfStateJson(this.#confState));
+      table.put(META_BUCKET, META_KEYS.confState, encodeConfStateJson(this.#confState));
       this.#confStateDirty = false;
     }
   }

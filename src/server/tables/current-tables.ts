@@ -11,7 +11,7 @@ import { EMPTY_CONF_STATE, type ConfState, type Entry, type Snapshot } from "../
 import type { AnswerBehaviour } from "../../versions/index.js";
 import type { AppliedRequests } from "./applied-requests.js";
 import { Applier, type ApplierEvents } from "./applier.js";
-import { loadProgress, type Progress } from "./progress.js";
+import { loadProgress, type Progress } from "../../data-directory/index.js";
 import { AuthApplier } from "./auth-applier.js";
 import { adoptDatabase, openBackend, type BootHooks, type Booted } from "../start/boot.js";
 import { checkClusterVersion, checkDowngrade } from "../start/supported-versions.js";

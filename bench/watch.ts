@@ -8,8 +8,8 @@
  * received every put of its key exactly once and in order. The results are the events per second over all watchers, from the first put to the
  * last event, and the latency from sending a put to receiving its event, sampled on some of the streams.
  */
-import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { until } from "../src/base/testing/until.js";
 import { serverNamed, underTest, walnut, type ServerBinary } from "../test/support/binaries.js";
 import type { Message } from "../test/support/messages.js";
 import { TestServers } from "../test/support/servers.js";
@@ -159,13 +159,13 @@ async function measure(testServers: TestServers, binary: ServerBinary, scenario:
   try {
     const sum = (of: (reader: WatchReader) => number): number =>
       readers.reduce((total, reader) => total + of(reader), 0);
-    await until(() => sum(({ created }) => created) === scenario.watchers, readers);
+    await untilRead(() => sum(({ created }) => created) === scenario.watchers, readers);
     const cpuBefore = cpuSeconds(server.pid);
     const began = performance.now();
     await puts.make();
     const putMs = performance.now() - began;
     const expected = (scenario.puts * scenario.watchers) / scenario.keys;
-    await until(() => sum(({ events }) => events) >= expected, readers);
+    await untilRead(() => sum(({ events }) => events) >= expected, readers);
     const tookMs = performance.now() - began;
     const events = sum((reader) => reader.events);
     if (events !== expected) throw new Error(`received ${events} events, expected ${expected}`);
@@ -183,16 +183,16 @@ async function measure(testServers: TestServers, binary: ServerBinary, scenario:
   }
 }
 
-async function until(holds: () => boolean, readers: readonly WatchReader[]): Promise<void> {
-  const deadline = performance.now() + WITHIN_MS;
-  while (!holds()) {
-    for (const { error } of readers) if (error !== undefined) throw error;
-    if (performance.now() > deadline) {
-      const received = readers.reduce((sum, { events }) => sum + events, 0);
-      throw new Error(`received only ${received} events within ${WITHIN_MS / 1000} s`);
-    }
-    await pause(2);
-  }
+/** Waits for a condition. @throws the error of a reader */
+async function untilRead(holds: () => boolean, readers: readonly WatchReader[]): Promise<void> {
+  await until(
+    () => {
+      for (const { error } of readers) if (error !== undefined) throw error;
+      return holds();
+    },
+    () => `all events; received only ${readers.reduce((sum, { events }) => sum + events, 0)}`,
+    { withinMs: WITHIN_MS },
+  );
 }
 
 const median = (values: readonly number[]): number => [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)]!;

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { DiskFile } from "../src/platform/index.js";
-import { CRASH_MODES, exploreCrashes, Marks, SimDisk, SimRandom, type Fate } from "./index.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
+import { CRASH_MODES, exploreCrashes, Marks, SimDisk, type Fate } from "./index.js";
 
 const NAMES = ["a", "b", "c"];
 type Step =
@@ -78,12 +79,12 @@ test("after syncing a file and then its folder, the file survives every later cr
         await disk.syncFolder("/data");
         const safe = fingerprint(disk);
         for (const mode of CRASH_MODES) {
-          assert.equal(fingerprint(disk.crash({ mode, random: new SimRandom(seed) })), safe);
+          assert.equal(fingerprint(disk.crash({ mode, random: new SeededRandom(seed) })), safe);
         }
         // Later unsynced changes may or may not be kept; without any of them the state is unchanged.
         const unsynced = later.filter(({ kind }) => kind !== "sync" && kind !== "sync-folder");
         await applyAll(disk, unsynced);
-        assert.equal(fingerprint(disk.crash({ mode: "lost", random: new SimRandom(seed) })), safe);
+        assert.equal(fingerprint(disk.crash({ mode: "lost", random: new SeededRandom(seed) })), safe);
       },
     ),
     { numRuns: 60 },
@@ -111,7 +112,7 @@ test("every state of an ordered crash is also a possible state of an unordered c
       await applyAll(disk, steps);
       const end = disk.journal.length;
       const pending = disk.pendingAt(end);
-      const random = new SimRandom(seed);
+      const random = new SeededRandom(seed);
       for (let draw = 0; draw < 10; draw++) {
         const ordered = fingerprint(disk.crash({ mode: "prefix", random }));
         // An ordered state: all operations up to some point, a part of the next write, none of the others. Find the same choice here.
@@ -145,7 +146,7 @@ test("a repeated run has the same journal and the same states", async () => {
           const disk = new SimDisk();
           await applyAll(disk, steps);
           const states = CRASH_MODES.flatMap((mode) =>
-            disk.journal.map((_, at) => fingerprint(disk.platterAt(at, mode, new SimRandom(seed)))),
+            disk.journal.map((_, at) => fingerprint(disk.platterAt(at, mode, new SeededRandom(seed)))),
           );
           return [disk.journal.map((_, at) => disk.label(at)), states];
         }),
@@ -171,7 +172,7 @@ test("a failed sync: later reads see the new bytes, the old ones, or both; a lat
       await file.datasync();
       reads.add([...new Set(disk.readAll("/data/a"))].sort((a, b) => a - b).join());
       images.add(
-        Buffer.from(disk.crash({ mode: "any", random: new SimRandom(seed) }).readAll("/data/a")).toString("hex"),
+        Buffer.from(disk.crash({ mode: "any", random: new SeededRandom(seed) }).readAll("/data/a")).toString("hex"),
       );
       await file.close();
     }
@@ -223,7 +224,7 @@ test("a killed process cannot write, and its locks are released", async () => {
   const again = await next.open("/data/a", "write");
   assert.ok(again.tryLock("segment"));
   assert.deepEqual(next.readAll("/data/a"), Uint8Array.of(1));
-  assert.equal(next.crash({ mode: "lost", random: new SimRandom(1) }).exists("/data/a"), false);
+  assert.equal(next.crash({ mode: "lost", random: new SeededRandom(1) }).exists("/data/a"), false);
   await again.close();
 });
 

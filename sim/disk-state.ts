@@ -11,7 +11,7 @@ import { invariant, unreachable } from "../src/base/errors.js";
 import { SECTOR_BYTES } from "../src/base/limits.js";
 import type { Random } from "../src/platform/index.js";
 import { Content } from "./content.js";
-import { SimRandom } from "./random.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
 
 /** The number of a file or folder, regardless of its names. */
 export type Inode = number;
@@ -275,7 +275,7 @@ export class DiskState {
         );
         return;
       case "failed-sync": {
-        const random = new SimRandom(operation.seed);
+        const random = new SeededRandom(operation.seed);
         this.#settle(
           (pending) => pending.position < operation.before && isDataOf(pending.operation, operation.inode),
           (pending) => anyFate(pending, random, 2),

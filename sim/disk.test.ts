@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CRASH_MODES, SimDisk, SimRandom } from "./index.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
+import { CRASH_MODES, SimDisk } from "./index.js";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (value: Uint8Array): string => new TextDecoder().decode(value);
@@ -9,7 +10,7 @@ const text = (value: Uint8Array): string => new TextDecoder().decode(value);
 function states(disk: SimDisk, position: number, mode: (typeof CRASH_MODES)[number], draws: number): Set<string> {
   const found = new Set<string>();
   for (let seed = 0; seed < draws; seed++) {
-    found.add(fingerprint(disk.platterAt(position, mode, new SimRandom(seed))));
+    found.add(fingerprint(disk.platterAt(position, mode, new SeededRandom(seed))));
   }
   return found;
 }
@@ -29,7 +30,7 @@ test("a file whose name and contents are synced survives every crash", async () 
   await file.write([bytes("FIRST")], 0);
   for (const mode of CRASH_MODES) {
     for (let seed = 0; seed < 50; seed++) {
-      const after = disk.crash({ mode, random: new SimRandom(seed) });
+      const after = disk.crash({ mode, random: new SeededRandom(seed) });
       assert.match(text(after.readAll("/data/a")), /^(first|FIRST) second$/);
     }
   }
@@ -43,7 +44,7 @@ test("a synced file whose folder was not synced may be lost", async () => {
   const file = await disk.open("/data/a", "create");
   await file.write([bytes("x")], 0);
   await file.sync();
-  assert.equal(disk.crash({ mode: "lost", random: new SimRandom(1) }).exists("/data/a"), false);
+  assert.equal(disk.crash({ mode: "lost", random: new SeededRandom(1) }).exists("/data/a"), false);
 });
 
 test("a sync does not cover a write that had not resolved when it was called", async () => {
@@ -51,7 +52,7 @@ test("a sync does not cover a write that had not resolved when it was called", a
   disk.writeAll("/data/a", new Uint8Array(4));
   const file = await disk.open("/data/a", "write");
   await Promise.all([file.write([bytes("late")], 0), file.datasync()]);
-  assert.deepEqual(disk.crash({ mode: "lost", random: new SimRandom(1) }).readAll("/data/a"), new Uint8Array(4));
+  assert.deepEqual(disk.crash({ mode: "lost", random: new SeededRandom(1) }).readAll("/data/a"), new Uint8Array(4));
 });
 
 test("writeDurably also makes earlier writes durable", async () => {
@@ -60,7 +61,7 @@ test("writeDurably also makes earlier writes durable", async () => {
   const file = await disk.open("/data/a", "write");
   await file.write([bytes("ab")], 0);
   await file.writeDurably([bytes("cd")], 2);
-  assert.equal(text(disk.crash({ mode: "lost", random: new SimRandom(1) }).readAll("/data/a")), "abcd");
+  assert.equal(text(disk.crash({ mode: "lost", random: new SeededRandom(1) }).readAll("/data/a")), "abcd");
 });
 
 test("writeDurablyNow is durable when it returns; with earlier unsynced writes it writes nothing", async () => {
@@ -69,7 +70,7 @@ test("writeDurablyNow is durable when it returns; with earlier unsynced writes i
   const file = await disk.open("/data/a", "write");
   assert.equal(file.writeDurablyNow([bytes("a"), bytes("b")], 0), true);
   assert.equal(disk.journal.at(-1)?.kind, "datasync");
-  const onDisk = (): Uint8Array => disk.crash({ mode: "lost", random: new SimRandom(1) }).readAll("/data/a");
+  const onDisk = (): Uint8Array => disk.crash({ mode: "lost", random: new SeededRandom(1) }).readAll("/data/a");
   assert.equal(text(onDisk()), "ab\0\0");
   await file.write([bytes("c")], 2);
   assert.equal(file.writeDurablyNow([bytes("d")], 3), false);
@@ -109,8 +110,8 @@ test("the same seed gives the same state", async () => {
   const file = await disk.open("/data/a", "create");
   for (let i = 0; i < 10; i++) await file.write([new Uint8Array(700).fill(i + 1)], i * 600);
   for (const mode of CRASH_MODES) {
-    const once = fingerprint(disk.crash({ mode, random: new SimRandom(9) }));
-    assert.equal(fingerprint(disk.platterAt(disk.journal.length, mode, new SimRandom(9))), once);
+    const once = fingerprint(disk.crash({ mode, random: new SeededRandom(9) }));
+    assert.equal(fingerprint(disk.platterAt(disk.journal.length, mode, new SeededRandom(9))), once);
   }
 });
 

@@ -37,7 +37,7 @@ import {
   type NameOperation,
   type PendingOperation,
 } from "./disk-state.js";
-import { SimRandom } from "./random.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
 
 export interface SimDiskOptions {
   /** Folders that exist durably from the beginning, parents first; `/data` when omitted. */
@@ -69,7 +69,7 @@ export class SimDisk implements Disk {
   readonly #base: Image;
   #live: Image;
   #state: DiskState;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   #replay: DiskState | undefined;
   #inodeLast: Inode;
   readonly #underWay = new Set<number>();
@@ -83,7 +83,7 @@ export class SimDisk implements Disk {
     this.journal = this.#journal;
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY;
     this.#options = options;
-    this.#random = new SimRandom(options.seed ?? 1);
+    this.#random = new SeededRandom(options.seed ?? 1);
     this.#base = image ?? imageWithFolders(options.folders ?? ["/data"]);
     this.#live = this.#base.clone();
     this.#state = new DiskState(this.#base.clone());

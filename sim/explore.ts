@@ -8,7 +8,7 @@
 import { describeError } from "../src/base/errors.js";
 import type { SimDisk } from "./disk.js";
 import { CRASH_MODES, type CrashMode } from "./disk-state.js";
-import { SimRandom } from "./random.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
 
 /** Values with the position of a journal from which on they are valid: acknowledged or attempted writes. */
 export class Marks<Value> {
@@ -68,7 +68,7 @@ export interface Explored {
 /** Runs the check on all states. Throws the first failure, with the position in the message and the original error as cause. */
 export async function exploreCrashes(options: ExploreOptions): Promise<Explored> {
   const { disk, check, only = {} } = options;
-  const random = new SimRandom(options.seed ?? 1);
+  const random = new SeededRandom(options.seed ?? 1);
   const states: Record<CrashMode, number> = { lost: 0, prefix: 0, any: 0 };
   const labels = new Set<string>();
   let places = 0;

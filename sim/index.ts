@@ -15,4 +15,3 @@ export {
   type PendingOperation,
 } from "./disk-state.js";
 export { StoredFile } from "./file.js";
-export * from "./random.js";

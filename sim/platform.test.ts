@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection } from "../src/platform/index.js";
-import { recordingLog, settle, SimClock, SimNetwork, SimRandom } from "./index.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
+import { recordingLog, settle, SimClock, SimNetwork } from "./index.js";
 
 test("timers run in order, at their time, and only when the clock is advanced", () => {
   const clock = new SimClock();
@@ -48,10 +49,10 @@ test("the wall clock can jump, monotonic time cannot", () => {
 });
 
 test("random numbers repeat with the same seed, and streams are independent", () => {
-  const draws = (random: SimRandom): number[] => Array.from({ length: 20 }, () => random.below(1000));
-  assert.deepEqual(draws(new SimRandom(7)), draws(new SimRandom(7)));
-  assert.notDeepEqual(draws(new SimRandom(7)), draws(new SimRandom(8)));
-  const root = new SimRandom(7);
+  const draws = (random: SeededRandom): number[] => Array.from({ length: 20 }, () => random.below(1000));
+  assert.deepEqual(draws(new SeededRandom(7)), draws(new SeededRandom(7)));
+  assert.notDeepEqual(draws(new SeededRandom(7)), draws(new SeededRandom(8)));
+  const root = new SeededRandom(7);
   const before = draws(root.stream("disk"));
   draws(root);
   assert.deepEqual(draws(root.stream("disk")), before);

@@ -4,12 +4,12 @@ import { SimClock } from "./clock.js";
 import { SimDisk, type SimDiskOptions } from "./disk.js";
 import { recordingLog, type RecordingLog } from "./log.js";
 import { SimNetwork } from "./network.js";
-import { SimRandom } from "./random.js";
+import { SeededRandom } from "../src/base/testing/seeded-random.js";
 
 export interface SimPlatform extends Platform {
   readonly disk: SimDisk;
   readonly clock: SimClock;
-  readonly random: SimRandom;
+  readonly random: SeededRandom;
   readonly network: SimNetwork;
   readonly log: RecordingLog;
 }
@@ -18,7 +18,7 @@ export function simPlatform(options: SimDiskOptions & { readonly seed?: number }
   return {
     disk: new SimDisk(options),
     clock: new SimClock(),
-    random: new SimRandom(options.seed ?? 1).stream("platform"),
+    random: new SeededRandom(options.seed ?? 1).stream("platform"),
     network: new SimNetwork(),
     log: recordingLog(),
   };

@@ -1,7 +1,8 @@
 /** Frames are decoded correctly however the bytes are split into chunks. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { chooseSeed, SeededRandom } from "../../test/support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../../test/support/random.js";
 import {
   Flag,
   FrameBuffer,

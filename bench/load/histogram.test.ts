@@ -1,7 +1,8 @@
 /** The histogram's percentiles, compared with the sorted values. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { chooseSeed, SeededRandom } from "../../test/support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../../test/support/random.js";
 import { Histogram } from "./histogram.js";
 
 test("an empty histogram reports zero", () => {

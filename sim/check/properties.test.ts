@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { SimRandom } from "../random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { checkHistory, describeVerdict } from "./check-history.js";
 import { historyFromLines, historyToLines, isSerializable, type History } from "./history.js";
 import { randomHistory, spoil, spoilLog } from "./random-history.js";
@@ -12,10 +12,10 @@ import { pair } from "./testing/history-builders.js";
 const SEEDS = 400;
 
 /** Runs a check for many seeds; the error message of a failure contains its seed. */
-function forSeeds(count: number, check: (random: SimRandom, seed: number) => void): void {
+function forSeeds(count: number, check: (random: SeededRandom, seed: number) => void): void {
   for (let seed = 1; seed <= count; seed++) {
     try {
-      check(new SimRandom(seed), seed);
+      check(new SeededRandom(seed), seed);
     } catch (error) {
       throw new Error(`seed ${seed}`, { cause: error });
     }
@@ -123,7 +123,7 @@ test("a modified log is detected", () => {
 
 test("a violation is always described with the same text", () => {
   const text = (): string => {
-    const random = new SimRandom(7);
+    const random = new SeededRandom(7);
     for (;;) {
       const spoiled = spoil(randomHistory(random, { operations: 30 }), random);
       const violations = spoiled === undefined ? [] : checkByRevisions(spoiled.history).violations;

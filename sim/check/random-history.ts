@@ -2,7 +2,7 @@
  * Random histories that are valid by construction: clients with overlapping calls, a store that executes requests one by one, members that are behind it,
  * lost responses. And functions to make one invalid. Both are for testing the checkers: they must accept the valid histories and reject the others.
  */
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import {
   EMPTY_START,
   HistoryRecorder,
@@ -45,12 +45,12 @@ interface Flight {
   end: "none" | "refused" | "compacted" | "future" | Response;
 }
 
-export function randomHistory(random: SimRandom, options: RandomHistoryOptions): History {
+export function randomHistory(random: SeededRandom, options: RandomHistoryOptions): History {
   return new RandomRun(random, options).run();
 }
 
 class RandomRun {
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #operations: number;
   readonly #keys: number;
   readonly #lostOneIn: number;
@@ -66,7 +66,7 @@ class RandomRun {
   readonly #seen: KeyValue[] = [];
   #values = 0;
 
-  constructor(random: SimRandom, options: RandomHistoryOptions) {
+  constructor(random: SeededRandom, options: RandomHistoryOptions) {
     const start = options.start ?? EMPTY_START;
     this.#model = new Model(start);
     this.#recorder = new HistoryRecorder({ start });
@@ -234,7 +234,7 @@ class RandomRun {
 export type Spoiled = { readonly kind: string; readonly operation: Answered; readonly history: History };
 
 /** Changes one field of one response; undefined when a dozen random responses had no field of the selected kind. */
-export function spoil(history: History, random: SimRandom): Spoiled | undefined {
+export function spoil(history: History, random: SeededRandom): Spoiled | undefined {
   for (let i = 0; i < 12; i++) {
     const spoiled = spoilOnce(history, random);
     if (spoiled !== undefined) return spoiled;
@@ -242,7 +242,7 @@ export function spoil(history: History, random: SimRandom): Spoiled | undefined 
   return undefined;
 }
 
-function spoilOnce(history: History, random: SimRandom): Spoiled | undefined {
+function spoilOnce(history: History, random: SeededRandom): Spoiled | undefined {
   const answered = history.operations.filter(
     (each): each is Answered => each.outcome.kind === "answered" && each.request.kind !== "hash",
   );
@@ -267,10 +267,10 @@ const pairsOf = (response: Mutable<Response>): Mutable<KeyValue>[] => {
   return response.kind === "txn" ? response.responses.flatMap(pairsOf) : [];
 };
 
-type Spoiler = (response: Mutable<Response>, random: SimRandom) => Mutable<Response> | undefined;
+type Spoiler = (response: Mutable<Response>, random: SeededRandom) => Mutable<Response> | undefined;
 
 const onPair =
-  (change: (kv: Mutable<KeyValue>, random: SimRandom) => void): Spoiler =>
+  (change: (kv: Mutable<KeyValue>, random: SeededRandom) => void): Spoiler =>
   (response, random) => {
     const kvs = pairsOf(response);
     if (kvs.length === 0) return undefined;
@@ -324,7 +324,7 @@ const spoilers = {
 const SPOILERS = Object.keys(spoilers) as (keyof typeof spoilers)[];
 
 /** Returns the same history with a change in one revision of the servers' log. */
-export function spoilLog(history: History, random: SimRandom): History {
+export function spoilLog(history: History, random: SeededRandom): History {
   const log = [...history.log!];
   const at = random.below(log.length);
   const changed: LoggedRevision = { revision: log[at]!.revision, changes: [{ kind: "delete", key: "never there" }] };

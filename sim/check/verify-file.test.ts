@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { SimRandom } from "../random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { historyToLines } from "./history.js";
 import { randomHistory } from "./random-history.js";
 import { get, pair, historyOf, put } from "./testing/history-builders.js";
@@ -18,7 +18,7 @@ function fileWith(t: TestContext, text: string): string {
 }
 
 test("a valid history in a file is reported as valid", (t) => {
-  const path = fileWith(t, historyToLines(randomHistory(new SimRandom(1), { operations: 200, log: true })));
+  const path = fileWith(t, historyToLines(randomHistory(new SeededRandom(1), { operations: 200, log: true })));
   const { text, exitCode } = verifyFile(path, { search: true });
   assert.match(text, /^valid: 200 operations \(\d+ answered, \d+ refused, \d+ of unknown outcome/);
   assert.equal(exitCode, 0);

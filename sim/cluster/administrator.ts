@@ -8,7 +8,7 @@ import { CodedError } from "../../src/base/errors.js";
 import { bytesFromLatin1 } from "../../src/base/text.js";
 import { Permission_Type as PermissionType } from "../../src/proto/generated/authpb/auth.js";
 import type { AuthRequestKind, AuthRequests, CallContext, Member } from "../../src/server/index.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { ROOT, USERS, type Accounts } from "./simulated-users.js";
 import type { Cluster, ClusterEnvironment } from "./cluster.js";
 
@@ -32,7 +32,7 @@ export class Administrator {
   readonly #environment: ClusterEnvironment;
   readonly #cluster: Cluster;
   readonly #accounts: Accounts;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #pauseMsMax: number;
   #token: string | undefined;
   #passwords = 0;
@@ -44,7 +44,7 @@ export class Administrator {
     cluster: Cluster,
     accounts: Accounts,
     pauseMsMax: number,
-    random: SimRandom,
+    random: SeededRandom,
   ) {
     this.#environment = environment;
     this.#cluster = cluster;

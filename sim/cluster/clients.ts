@@ -11,7 +11,7 @@ import type { CallContext, Member } from "../../src/server/index.js";
 import type { HistoryRecorder, Request, Response } from "../check/history.js";
 import type { LeaseCall } from "../check/leases.js";
 import type { RightsCall } from "../check/rights.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { sendLeaseRequest, type LeaseRequest, type LeaseReply } from "./lease-requests.js";
 import type { Accounts } from "./simulated-users.js";
 import type { Counts } from "./counts.js";
@@ -73,7 +73,7 @@ export class Client {
   readonly #environment: ClientEnvironment;
   readonly #workload: Workload;
   readonly #habits: ClientHabits;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   /** The user of its calls; undefined when authentication is never enabled. */
   readonly #user: string | undefined;
   #token: string | undefined;
@@ -90,7 +90,7 @@ export class Client {
     name: string,
     workload: Workload,
     habits: ClientHabits,
-    random: SimRandom,
+    random: SeededRandom,
     user?: string,
   ) {
     this.#user = user;

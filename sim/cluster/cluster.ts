@@ -9,7 +9,7 @@ import type { LogFields } from "../../src/platform/index.js";
 import { defaultOptions, type MemberOptions } from "../../src/server/index.js";
 import type { CrashMode, DiskOperation } from "../disk-state.js";
 import { CRASH_MODES } from "../disk-state.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Counts } from "./counts.js";
 import type { ReplacedBy } from "./durable-log.js";
 import { Machine, type CrashPoint, type MachineEvents, type MemberProcess } from "./machine.js";
@@ -59,7 +59,7 @@ export class Cluster {
   readonly everyMachine: Machine[] = [];
   readonly #environment: ClusterEnvironment;
   readonly #plan: SeedPlan;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #observer: ClusterObserver;
   /** Machines that lose power after their next start, and at which operations. */
   readonly #losesPowerSoon = new Map<Machine, CrashPoint | undefined>();
@@ -75,7 +75,7 @@ export class Cluster {
   constructor(
     environment: ClusterEnvironment,
     plan: SeedPlan,
-    random: SimRandom,
+    random: SeededRandom,
     observer: ClusterObserver,
     fail: (violation: ViolationError) => void,
   ) {

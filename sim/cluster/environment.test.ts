@@ -9,7 +9,7 @@ import { SimClock } from "../clock.js";
 import { SimDisk } from "../disk.js";
 import { recordingLog } from "../log.js";
 import { CRASH_MODES } from "../disk-state.js";
-import { SimRandom } from "../random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { Counts } from "./counts.js";
 import { DurableLog } from "./durable-log.js";
 import { MachineClock } from "./machine-clock.js";
@@ -63,7 +63,7 @@ test("events of a paused owner wait in order, those of an ended one never run", 
 
 test("a machine's clock runs at its rate and never decreases; its wall clock jumps", async () => {
   const scheduler = new Scheduler();
-  const clock = new MachineClock(scheduler, new SimRandom(1));
+  const clock = new MachineClock(scheduler, new SeededRandom(1));
   clock.setRate(1.05);
   const machineClock = clock.clockFor({ gone: false, heldUntil: 0 });
   const rang: number[] = [];
@@ -93,7 +93,7 @@ function twoMachines(): Net {
   const scheduler = new Scheduler();
   const counts = new Counts();
   const silent = { onSend: () => undefined, onSnapshotStream: () => undefined, onOpen: () => undefined };
-  const network = new SimPeerNetwork(scheduler, new SimRandom(3), new Trace(), counts, silent);
+  const network = new SimPeerNetwork(scheduler, new SeededRandom(3), new Trace(), counts, silent);
   const received: Message[] = [];
   const unreachable: bigint[] = [];
   const receiver = {
@@ -104,7 +104,7 @@ function twoMachines(): Net {
   const processes = ["a", "b"].map((name, at): PeerProcess => {
     const machine = { name, gone: false, heldUntil: 0 };
     network.addMachine(machine);
-    const clock = new MachineClock(scheduler, new SimRandom(at)).clockFor(machine);
+    const clock = new MachineClock(scheduler, new SeededRandom(at)).clockFor(machine);
     const local = { memberId: BigInt(at + 1), clusterId: 9n };
     return { machine, owner: machine, clock, local, receiver, learn: () => undefined };
   });
@@ -196,7 +196,7 @@ test("the durable log is the log after a power failure", async () => {
     assert.equal(durable.lastIndex, index);
     if (index % 40 !== 0) continue;
     for (const mode of CRASH_MODES) {
-      const left = disk.crash({ mode, random: new SimRandom(index) });
+      const left = disk.crash({ mode, random: new SeededRandom(index) });
       const contents = await readWal({ ...dependencies, disk: left }, walDir, { index: 0, term: 0 });
       const read = new DurableLog(walDir);
       read.load(left);

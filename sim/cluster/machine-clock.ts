@@ -6,7 +6,7 @@
  */
 import { invariant } from "../../src/base/errors.js";
 import type { Clock, Timer } from "../../src/platform/index.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Owner, Scheduler } from "./scheduler.js";
 
 /** Milliseconds since 1970 at the beginning of a simulation. */
@@ -17,13 +17,13 @@ const YIELD_MS_MAX = 0.05;
 
 export class MachineClock {
   readonly #scheduler: Scheduler;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   #rate = 1;
   #base = 0;
   #since = 0;
   #wallOffset = WALL_START;
 
-  constructor(scheduler: Scheduler, random: SimRandom) {
+  constructor(scheduler: Scheduler, random: SeededRandom) {
     this.#scheduler = scheduler;
     this.#random = random;
   }

@@ -13,7 +13,7 @@ import { layoutOf } from "../../src/data-directory/index.js";
 import { SimDisk } from "../disk.js";
 import type { FaultKind } from "../faults.js";
 import type { CrashMode, DiskOperation } from "../disk-state.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { simCredentials } from "./simulated-users.js";
 import type { Counts } from "./counts.js";
 import { DurableLog, type ReplacedBy } from "./durable-log.js";
@@ -160,7 +160,7 @@ export class Machine implements NetworkMachine {
   mayBeRemoved = false;
   readonly #environment: MachineEnvironment;
   readonly #events: MachineEvents;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   #operations = 0;
   #crashAt: number | undefined;
   /** The operations that count until the crash; all when undefined. */
@@ -171,7 +171,7 @@ export class Machine implements NetworkMachine {
   /** Until when the operations on each part of the disk hang. */
   readonly #hungUntil = new Map<DiskPart | undefined, number>();
 
-  constructor(environment: MachineEnvironment, events: MachineEvents, name: string, random: SimRandom) {
+  constructor(environment: MachineEnvironment, events: MachineEvents, name: string, random: SeededRandom) {
     this.name = name;
     this.#environment = environment;
     this.#events = events;

@@ -3,7 +3,7 @@
  */
 import { describeError } from "../../src/base/errors.js";
 import { CRASH_MODES } from "../disk-state.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Cluster, ClusterEnvironment, CrashKind } from "./cluster.js";
 import type { FaultKind } from "./fault-kinds.js";
 import type { Operator } from "./operator.js";
@@ -63,7 +63,7 @@ export class Nemesis {
   readonly #cluster: Cluster;
   readonly #operator: Operator;
   readonly #plan: SeedPlan;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #crowds: Crowds;
   #stopped = false;
 
@@ -72,7 +72,7 @@ export class Nemesis {
     cluster: Cluster,
     operator: Operator,
     plan: SeedPlan,
-    random: SimRandom,
+    random: SeededRandom,
     crowds: Crowds,
   ) {
     this.#crowds = crowds;

@@ -7,7 +7,7 @@
  */
 import type { Member as ClusterMember } from "../../src/membership/member.js";
 import type { Member } from "../../src/server/index.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Cluster, ClusterEnvironment } from "./cluster.js";
 import type { Machine } from "./machine.js";
 import { peerUrlOf } from "./peer-transport.js";
@@ -25,13 +25,13 @@ const MACHINES_MAX = 7;
 export class Operator {
   readonly #environment: ClusterEnvironment;
   readonly #cluster: Cluster;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   #busy = false;
   #kind: Reconfiguration | undefined;
   #unanswered = false;
   #names: number;
 
-  constructor(environment: ClusterEnvironment, cluster: Cluster, members: number, random: SimRandom) {
+  constructor(environment: ClusterEnvironment, cluster: Cluster, members: number, random: SeededRandom) {
     this.#environment = environment;
     this.#cluster = cluster;
     this.#random = random;

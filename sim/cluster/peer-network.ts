@@ -8,7 +8,7 @@ import { decodeMessage, encodeMessage, MessageType, type Message } from "../../s
 import type { Clock } from "../../src/platform/index.js";
 import type { DatabaseStream } from "../../src/server/contract.js";
 import type { LocalIdentity, PeerReceiver } from "../../src/membership/peer-transport.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Counts } from "./counts.js";
 import type { Owner, Scheduler } from "./scheduler.js";
 import { SnapshotPipe } from "./snapshot-pipe.js";
@@ -95,7 +95,7 @@ const PIECE_BYTES_MAX = 4_096;
 export class SimPeerNetwork {
   habits: LinkHabits = CALM_HABITS;
   readonly #scheduler: Scheduler;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #trace: Trace;
   readonly #counts: Counts;
   readonly #observer: NetworkObserver;
@@ -108,7 +108,7 @@ export class SimPeerNetwork {
   /** Snapshots that a member is receiving; each resolves when the member has finished reading its stream. */
   readonly #receiving = new Map<SnapshotPipe, Promise<void>>();
 
-  constructor(scheduler: Scheduler, random: SimRandom, trace: Trace, counts: Counts, observer: NetworkObserver) {
+  constructor(scheduler: Scheduler, random: SeededRandom, trace: Trace, counts: Counts, observer: NetworkObserver) {
     this.#scheduler = scheduler;
     this.#random = random;
     this.#trace = trace;

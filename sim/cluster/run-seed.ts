@@ -9,7 +9,7 @@ import { HistoryRecorder, type History, type Request, type Response } from "../c
 import { describeViolation, type Violation } from "../check/report.js";
 import type { LeaseLife } from "../check/state-machine.js";
 import type { CallContext, Member } from "../../src/server/index.js";
-import { SimRandom } from "../random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { Accounts, ROOT, USERS } from "./simulated-users.js";
 import { Administrator } from "./administrator.js";
 import { Client, type ClientEnvironment } from "./clients.js";
@@ -85,7 +85,7 @@ function witnessOptionsOf({ options, driftMax, faults, links }: SeedPlan): State
 class SeedRun {
   readonly #seed: number;
   readonly #plan: SeedPlan;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #scheduler = new Scheduler();
   readonly #trace = new Trace();
   readonly #counts = new Counts();
@@ -104,7 +104,7 @@ class SeedRun {
   /** Clients that are used when a leader is paused. */
   readonly #renewers: Client[] = [];
   readonly #holders: LeaseHolder[] = [];
-  readonly #renewals: SimRandom;
+  readonly #renewals: SeededRandom;
   readonly #workload: Workload;
   readonly #accounts: Accounts | undefined;
   readonly #administrator: Administrator | undefined;
@@ -114,7 +114,7 @@ class SeedRun {
 
   constructor(seed: number, options: SwarmOptions) {
     this.#seed = seed;
-    this.#random = new SimRandom(seed);
+    this.#random = new SeededRandom(seed);
     this.#renewals = this.#random.stream("renewals");
     this.#plan = drawPlan(this.#random.stream("plan"), options);
     this.#workload = new Workload(this.#plan.workload, this.#random.stream("workload"));
@@ -614,7 +614,7 @@ class SeedRun {
   }
 
   /** The crowd calls the leader repeatedly; often the leader is disconnected at the same moment. */
-  #crowdLater(members: readonly Client[], random: SimRandom): void {
+  #crowdLater(members: readonly Client[], random: SeededRandom): void {
     const pauseMs = (this.#plan.crowd.pauseMsMax * random.below(1024)) / 1024;
     this.#scheduler.after(pauseMs, undefined, () => {
       const leader = this.#cluster.leader();

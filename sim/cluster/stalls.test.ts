@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { putRequest, rangeRequest } from "../../src/server/testing/fixture.js";
 import type { Member } from "../../src/server/index.js";
-import { SimRandom } from "../random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { Cluster, type ClusterObserver } from "./cluster.js";
 import { Counts } from "./counts.js";
 import { LeaseHolder } from "./lease-holder.js";
@@ -19,7 +19,7 @@ const codeOf = (error: unknown): string => (error as { code: string }).code;
 
 /** A cluster with etcd's default timeouts, in which every member receives a put ten times a second. */
 async function loadedCluster(members: number) {
-  const random = new SimRandom(1);
+  const random = new SeededRandom(1);
   const scheduler = new Scheduler();
   const trace = new Trace();
   const counts = new Counts();

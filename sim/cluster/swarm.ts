@@ -4,7 +4,7 @@
  */
 import type { MemberOptions } from "../../src/server/index.js";
 import { MessageType } from "../../src/proto/raft.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { ClientHabits } from "./clients.js";
 import { FAULT_KINDS, type FaultKind } from "./fault-kinds.js";
 import type { DiskHabits } from "./machine.js";
@@ -67,14 +67,14 @@ export interface SwarmOptions {
   readonly operations?: number;
 }
 
-export function drawPlan(random: SimRandom, options: SwarmOptions = {}): SeedPlan {
+export function drawPlan(random: SeededRandom, options: SwarmOptions = {}): SeedPlan {
   const plan = drawAnyFaults(random, options);
   return random.oneIn(10) ? withStallsOnly(plan, random) : plan;
 }
 
 const STALLS: readonly FaultKind[] = ["slow-disk", "slow-disks", "move-leader"];
 
-function withStallsOnly(plan: SeedPlan, random: SimRandom): SeedPlan {
+function withStallsOnly(plan: SeedPlan, random: SeededRandom): SeedPlan {
   return {
     ...plan,
     options: { ...plan.options, syncOnLoop: false },
@@ -86,7 +86,7 @@ function withStallsOnly(plan: SeedPlan, random: SimRandom): SeedPlan {
   };
 }
 
-function drawAnyFaults(random: SimRandom, options: SwarmOptions): SeedPlan {
+function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
   const members = random.pick([1, 3, 3, 3, 3, 5]);
   const size = options.members ?? members;
   const clients = 3 + random.below(6);
@@ -150,7 +150,7 @@ const DRAWN_FAULTS: readonly FaultKind[] = [
   "late-reads",
 ];
 
-function drawFaults(random: SimRandom): FaultKind[] {
+function drawFaults(random: SeededRandom): FaultKind[] {
   if (random.oneIn(20)) return []; // runs without faults must be correct, too
   const chosen = new Set<FaultKind>();
   const count = 1 + random.below(5);
@@ -158,7 +158,7 @@ function drawFaults(random: SimRandom): FaultKind[] {
   return [...chosen];
 }
 
-function drawTriggers(random: SimRandom): FaultTrigger[] {
+function drawTriggers(random: SeededRandom): FaultTrigger[] {
   if (!random.oneIn(2)) return [];
   return [random.pick(FAULT_TRIGGERS), random.pick(FAULT_TRIGGERS), random.pick(FAULT_TRIGGERS)];
 }
@@ -174,7 +174,7 @@ const LAGGARDS: readonly (readonly MessageType[])[] = [
   [MessageType.heartbeatResponse],
 ];
 
-function drawLinks(random: SimRandom): LinkHabits {
+function drawLinks(random: SeededRandom): LinkHabits {
   const wild = random.oneIn(2);
   const delayMsMin = random.pick([0.05, 0.2, 1]);
   const delayMsMax = random.pick([0.5, 2, 10]) + 1;
@@ -196,7 +196,7 @@ function drawLinks(random: SimRandom): LinkHabits {
   };
 }
 
-function drawDisks(random: SimRandom): DiskHabits {
+function drawDisks(random: SeededRandom): DiskHabits {
   const slow = random.oneIn(5);
   return {
     syncMsMin: random.pick([0.05, 0.2]),
@@ -207,7 +207,7 @@ function drawDisks(random: SimRandom): DiskHabits {
   };
 }
 
-function drawClient(random: SimRandom, pauseMsMax: number): ClientHabits {
+function drawClient(random: SeededRandom, pauseMsMax: number): ClientHabits {
   const readsOnly = random.oneIn(4);
   return {
     readsOnly,
@@ -219,7 +219,7 @@ function drawClient(random: SimRandom, pauseMsMax: number): ClientHabits {
   };
 }
 
-function drawWatcher(random: SimRandom, keys: number): WatchHabits {
+function drawWatcher(random: SeededRandom, keys: number): WatchHabits {
   return {
     watchers: 1 + random.below(3),
     pauseMsMax: random.pick([200, 1_000, 3_000]),
@@ -228,11 +228,11 @@ function drawWatcher(random: SimRandom, keys: number): WatchHabits {
   };
 }
 
-function drawAuth(random: SimRandom): AuthPlan {
+function drawAuth(random: SeededRandom): AuthPlan {
   return { pauseMsMax: random.pick([300, 1_000, 3_000]), tokenSeconds: random.pick([1, 5, 300]) };
 }
 
-function drawCrowd(random: SimRandom): CrowdPlan {
+function drawCrowd(random: SeededRandom): CrowdPlan {
   return {
     size: random.pick([0, 0, 10, 30]),
     habits: { readsOnly: false, pauseMsMax: 0, timeoutMsMin: 500, timeoutMsMax: 2_000, lossOneIn: 0, moveOneIn: 0 },
@@ -241,7 +241,7 @@ function drawCrowd(random: SimRandom): CrowdPlan {
 }
 
 function drawLeaseMix(
-  random: SimRandom,
+  random: SeededRandom,
 ): Pick<Mix, "grant" | "attach" | "renew" | "leaseTime" | "revoke" | "leaseList"> {
   if (random.oneIn(3)) return { grant: 0, attach: 0, renew: 0, leaseTime: 0, revoke: 0, leaseList: 0 };
   return {
@@ -254,7 +254,7 @@ function drawLeaseMix(
   };
 }
 
-function drawMix(random: SimRandom): Mix {
+function drawMix(random: SeededRandom): Mix {
   const sometimes = (weight: number): number => (random.oneIn(3) ? 0 : weight);
   return {
     put: 20 + random.below(30),

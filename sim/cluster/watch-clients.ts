@@ -11,7 +11,7 @@ import { Event } from "../../src/proto/generated/mvccpb/kv.js";
 import type { Member, WatchNotice, WatchStream, WatchStreamReceiver } from "../../src/server/index.js";
 import type { Change, Span } from "../check/history.js";
 import type { ReceivedEvent, WatchMessage, WatcherRecord } from "../check/watches.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { entryOfToken, type ClientEnvironment } from "./clients.js";
 import type { MemberProcess } from "./machine.js";
 import type { ScheduledEvent } from "./scheduler.js";
@@ -61,7 +61,7 @@ export class WatchClient {
   readonly name: string;
   readonly #environment: ClientEnvironment;
   readonly #habits: WatchHabits;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #user: string | undefined;
   #token: string | undefined;
   readonly #plans: WatchPlan[] = [];
@@ -73,7 +73,7 @@ export class WatchClient {
   #refusedAtEnd = 0;
   #records = 0;
 
-  constructor(environment: ClientEnvironment, name: string, habits: WatchHabits, random: SimRandom, user?: string) {
+  constructor(environment: ClientEnvironment, name: string, habits: WatchHabits, random: SeededRandom, user?: string) {
     this.#environment = environment;
     this.name = name;
     this.#habits = habits;

@@ -13,7 +13,7 @@ import type {
   Response,
   TxnRequest,
 } from "../check/history.js";
-import type { SimRandom } from "../random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { LeaseRequest, LeaseReply } from "./lease-requests.js";
 
 /** Relative frequency of each kind of request; 0 for never. */
@@ -61,7 +61,7 @@ export const ALL_KEYS = { key: "k", end: "l" } as const;
 
 export class Workload {
   readonly #options: WorkloadOptions;
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   readonly #kinds: readonly (keyof Mix)[];
   /** The last known mod revision of each key, 0 when it did not exist. */
   readonly #seen = new Map<string, number>();
@@ -73,7 +73,7 @@ export class Workload {
   readonly #leases: string[] = [];
   #leaseIds = 0;
 
-  constructor(options: WorkloadOptions, random: SimRandom) {
+  constructor(options: WorkloadOptions, random: SeededRandom) {
     this.#options = options;
     this.#random = random;
     this.#kinds = Object.entries(options.mix).flatMap(([kind, weight]) =>

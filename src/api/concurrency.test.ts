@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type * as grpc from "@grpc/grpc-js";
+import { until } from "../base/testing/until.js";
 import { AuthError } from "../auth/errors.js";
 import { PutRequest, RangeRequest, v3electionpb, v3lockpb } from "../proto/index.js";
 import { RequestError } from "../server/errors.js";
 import type { FakeMember } from "./testing/fake-member.js";
-import { apiFixture, metadataOf, same, until } from "./testing/fixture.js";
+import { apiFixture, metadataOf, same } from "./testing/fixture.js";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 const LOCK = "/v3lockpb.Lock/Lock";

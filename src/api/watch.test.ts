@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type * as grpc from "@grpc/grpc-js";
+import { until } from "../base/testing/until.js";
 import { CodedError } from "../base/errors.js";
 import { PackedEvents, Watcher, type WatchReceiver } from "../mvcc/index.js";
 import { WatchEvent } from "../mvcc/watch-event.js";
 import { encodeKeyValue, WatchCreateRequest, WatchRequest, WatchResponse } from "../proto/index.js";
 import { RequestError } from "../server/errors.js";
 import { FakeMember, type FakeWatch } from "./testing/fake-member.js";
-import { apiFixture, metadataOf, same, until } from "./testing/fixture.js";
+import { apiFixture, metadataOf, same } from "./testing/fixture.js";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, "latin1");
 

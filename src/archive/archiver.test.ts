@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test, type TestContext } from "node:test";
+import { until } from "../base/testing/until.js";
 import { writeUint64BE } from "../base/bytes.js";
 import { utf8FromText } from "../base/text.js";
 import { openBolt } from "../bolt/index.js";
@@ -79,15 +80,6 @@ class FakeServer implements SnapshotSource {
     if (this.isDamaged) hash[0]! ^= 1;
     this.isDamaged = false;
     yield hash;
-  }
-}
-
-const WAIT_MS_MAX = 60_000;
-
-async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
-  for (const begin = performance.now(); !(await isTrue());) {
-    if (performance.now() - begin > WAIT_MS_MAX) throw new Error(`waited in vain until ${isTrue.toString()}`);
-    await new Promise((resolve) => setTimeout(resolve, 1));
   }
 }
 

@@ -5,7 +5,8 @@ import { silentLog } from "../platform/log.js";
 import { compactBolt, openBolt, type BoltDatabase, type BoltDependencies } from "./index.js";
 import type { TreePage } from "./page.js";
 import { assertSame, bytesOf, ModelBucket } from "./testing/model-bucket.js";
-import { Chance, work } from "./testing/random-work.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { work } from "./testing/random-work.js";
 
 const COPY = "/data/copy";
 const NAME = bytesOf("key");
@@ -46,7 +47,7 @@ test("copies of random trees have the same contents, and can be changed", async 
   for (const [seed, valueBytesMax] of [0, 20, 300, 2_000, 100_000].entries()) {
     const source = await openSource(t);
     const model = new ModelBucket();
-    const chance = new Chance(seed + 1);
+    const chance = new SeededRandom(seed + 1);
     const change = async (db: BoltDatabase): Promise<void> => {
       const write = db.beginWrite();
       work(write, model, chance, 300, { keys: 1_000, valueBytesMax, depth: 3 });

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import fc from "fast-check";
-import { settle, SimClock, SimDisk, SimRandom } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { settle, SimClock, SimDisk } from "../../sim/index.js";
 import { KeyPositionCache } from "../base/key-position-cache.js";
 import { silentLog } from "../platform/log.js";
 import { checkBolt, compactBolt, openBolt, type BoltDatabase, type BoltOptions, type Bucket } from "./index.js";
 import { Node } from "./node.js";
-import { Chance, work } from "./testing/random-work.js";
+import { work } from "./testing/random-work.js";
 import { assertSame, bytesOf, ModelBucket } from "./testing/model-bucket.js";
 
 const PATH = "/data/db";
@@ -66,7 +67,7 @@ for (const pageSize of [1024, 4096]) {
       fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 - 1 }), async (seed) => {
         const fixture = new Fixture();
         let db = await fixture.open({ pageSize, cacheBytes: 40 * pageSize });
-        const chance = new Chance(seed);
+        const chance = new SeededRandom(seed);
         let model = new ModelBucket();
         const shape = { keys: chance.pick([50, 1000, 20_000]), valueBytesMax: pageSize * 5, depth: 3 };
         for (let commit = 0; commit < 14; commit++) {
@@ -107,7 +108,7 @@ test("a read transaction keeps its view during later commits, and its pages are 
   const fixture = await boltFixture(t);
   const { db } = fixture;
   const model = new ModelBucket();
-  const chance = new Chance(7);
+  const chance = new SeededRandom(7);
   const shape = { keys: 300, valueBytesMax: 6000, depth: 2 };
   const readers = [];
   for (let i = 0; i < 12; i++) {
@@ -147,7 +148,7 @@ test("a copy of a read transaction contains what the transaction sees, regardles
   const fixture = await boltFixture(t);
   const { db } = fixture;
   const model = new ModelBucket();
-  const chance = new Chance(3);
+  const chance = new SeededRandom(3);
   const shape = { keys: 2000, valueBytesMax: 9000, depth: 2 };
   const write = db.beginWrite();
   work(write, model, chance, 3000, shape);
@@ -177,7 +178,7 @@ test("a compacted copy has the same contents and is smaller", async (t) => {
   const fixture = await boltFixture(t);
   const { db } = fixture;
   const model = new ModelBucket();
-  const chance = new Chance(4);
+  const chance = new SeededRandom(4);
   for (let i = 0; i < 20; i++) {
     const write = db.beginWrite();
     work(write, model, chance, 500, { keys: 3000, valueBytesMax: 9000, depth: 3 });
@@ -578,7 +579,7 @@ test("unsynced writes of a killed process are made durable before they are used"
   const afterKill = disk.kill();
   syncsLeft = Number.POSITIVE_INFINITY;
   assert.equal(await valueOfA(afterKill, clock), "new");
-  assert.equal(await valueOfA(afterKill.crash({ mode: "lost", random: new SimRandom(1) }), clock), "new");
+  assert.equal(await valueOfA(afterKill.crash({ mode: "lost", random: new SeededRandom(1) }), clock), "new");
 });
 
 test("a meta page whose sync failed is made durable when the file is opened with it", async () => {
@@ -599,7 +600,7 @@ test("a meta page whose sync failed is made durable when the file is opened with
     const afterKill = disk.kill();
     const found = await valueOfA(afterKill, clock);
     if (found === "new") seen++;
-    const crashed = afterKill.crash({ mode: "lost", random: new SimRandom(seed) });
+    const crashed = afterKill.crash({ mode: "lost", random: new SeededRandom(seed) });
     assert.equal(await valueOfA(crashed, clock), found, `seed ${seed}`);
   }
   assert.ok(seen > 0, "no run read a state that was only in the cache");

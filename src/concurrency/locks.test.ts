@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimRandom } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
 import { bytesOf, textOf } from "../server/testing/fixture.js";
 import { MvccError } from "../mvcc/index.js";
 import { getKey } from "./requests.js";
@@ -137,7 +137,7 @@ const CLIENTS = 50;
 for (const seed of [1, 2, 3, 4, 5]) {
   test(`fifty clients compete, cancel and lose their leases: only the oldest owns the lock (seed ${seed})`, async (t) => {
     const fixture = await concurrencyFixture(t);
-    const random = new SimRandom(seed);
+    const random = new SeededRandom(seed);
     const clients: { lease: bigint; started: PendingCall<LockResult>; ended: boolean }[] = [];
     for (let i = 1; i <= CLIENTS; i++) {
       const lease = BigInt(i);

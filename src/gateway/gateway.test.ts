@@ -6,6 +6,7 @@ import http2 from "node:http2";
 import net from "node:net";
 import { test, type TestContext } from "node:test";
 import { WebSocket } from "ws";
+import { until } from "../base/testing/until.js";
 import {
   type Call,
   GRPC_SERVER_DEFAULTS,
@@ -77,11 +78,6 @@ async function gateway(
     assert.equal(ended.length, started, "every started call has ended");
   });
   return { port: shared.address.kind === "tcp" ? shared.address.port : 0, ended };
-}
-
-async function until(holds: () => boolean): Promise<void> {
-  for (let round = 0; round < 2_000 && !holds(); round++) await new Promise((resolve) => void setTimeout(resolve, 5));
-  assert.ok(holds(), holds.toString());
 }
 
 const piece = WatchResponse.encode(WatchResponse.create({ cancelReason: "x".repeat(10_000) })).finish();

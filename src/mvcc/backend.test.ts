@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { settle, SimClock, SimDisk, SimRandom } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { settle, SimClock, SimDisk } from "../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
 import { openBolt } from "../bolt/index.js";
 import { silentLog } from "../platform/index.js";
@@ -333,7 +334,7 @@ test("the list of free pages is written when the backend is closed, not with eac
   const backend = await Backend.open(d, "/data/db", { engine: SMALL_PAGES });
   backend.put("b", bytesFromLatin1("k"), bytesFromLatin1("v"));
   await backend.commitNow();
-  const crashed = d.disk.crash({ mode: "lost", random: new SimRandom(1) });
+  const crashed = d.disk.crash({ mode: "lost", random: new SeededRandom(1) });
   await backend.close();
   assert.equal(await listed(), true);
   d.disk = crashed;

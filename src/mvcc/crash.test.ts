@@ -5,7 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CRASH_MODES, settle, SimDisk, SimRandom, type CrashMode } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { CRASH_MODES, settle, SimDisk, type CrashMode } from "../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
 import { makeBoltEngine } from "./bolt-engine.js";
 import { ALL, StoreFixture } from "./testing/fixture.js";
@@ -38,7 +39,7 @@ class CrashScenario {
   readonly marks: Mark[] = [{ revision: 1, compacted: -1 }];
   /** The number of entries that were reported durable, from a journal position on. */
   readonly reported: { readonly position: number; readonly entries: number }[] = [];
-  readonly #random = new SimRandom(7);
+  readonly #random = new SeededRandom(7);
 
   async run(): Promise<void> {
     await this.s.open();
@@ -131,7 +132,7 @@ test("after a power failure at any time db has the effects of the first entries,
   let states = 0;
   for (let position = STRIDE; position <= positions; position += STRIDE) {
     for (const mode of CRASH_MODES) {
-      const random = new SimRandom(position * 10 + CRASH_MODES.indexOf(mode));
+      const random = new SeededRandom(position * 10 + CRASH_MODES.indexOf(mode));
       await scenario.verify(scenario.s.disk.platterAt(position, mode, random), position, mode);
       states++;
       if (states % 20 === 0) await settle();

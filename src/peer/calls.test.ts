@@ -4,6 +4,7 @@ import { once } from "node:events";
 import * as http from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import test from "node:test";
+import { until } from "../base/testing/until.js";
 import { PEER_CALLS_MAX } from "../base/limits.js";
 import { CodedError } from "../base/errors.js";
 import { silentLog } from "../platform/index.js";
@@ -81,7 +82,7 @@ test("a member that is starting is not dialed again for each refused stream and 
     leader.peers.send([makeMessage({ type: MessageType.heartbeat, from: 1n, to: 2n, term: 1 })]);
     await leader.member.until(() => leader.member.unreachable.length === count, "the refusal");
   }
-  await fixture.until(() => fixture.logCount("peer deactivated again") > 10, "several attempts of the streams");
+  await until(() => fixture.logCount("peer deactivated again") > 10, "several attempts of the streams");
   assert.equal(counting.handshakes, 3, "one for each stream, and one for the messages");
 });
 

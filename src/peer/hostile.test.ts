@@ -7,6 +7,7 @@ import { once } from "node:events";
 import * as http from "node:http";
 import type * as net from "node:net";
 import test from "node:test";
+import { until } from "../base/testing/until.js";
 import { concatBytes, writeUint64BE } from "../base/bytes.js";
 import { PEER_REMOTES_MAX } from "../base/limits.js";
 import { mebibytes } from "../base/units.js";
@@ -236,7 +237,7 @@ test("connections above the limit are closed immediately", async (t) => {
   const held = Array.from({ length: 3 }, () => new RawConnection(node.url).send("GET /ver"));
   await Promise.all(held.map(({ socket }) => once(socket, "connect")));
   assert.equal(await answerTo(node, "GET /version HTTP/1.1\r\nHost: x\r\n\r\n"), "");
-  await fixture.until(() => fixture.counted("etcd_network_peer_received_failures_total") > 0, "the counted failure");
+  await until(() => fixture.counted("etcd_network_peer_received_failures_total") > 0, "the counted failure");
   for (const connection of held) connection.close();
 });
 
@@ -277,7 +278,7 @@ for (const [what, bytes] of [
     fixture.onCleanup(() => server.closeAllConnections());
     fixture.onCleanup(() => server.close());
     node.peers.add(SENDER, [`http://127.0.0.1:${(server.address() as net.AddressInfo).port}`]);
-    await fixture.until(() => requests >= 4, "further attempts");
+    await until(() => requests >= 4, "further attempts");
     assert.ok(fixture.counted("etcd_network_peer_received_failures_total", "b") >= 2);
   });
 }

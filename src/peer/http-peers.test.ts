@@ -10,6 +10,7 @@ import * as net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
+import { until } from "../base/testing/until.js";
 import { mebibytes } from "../base/units.js";
 import { type Entry, makeMessage, type Message, MessageType } from "../proto/raft.js";
 import { PeerFixture, type TestNode, wrongWallClock } from "./testing/fixture.js";
@@ -160,11 +161,11 @@ test("all messages of one call are sent in one write", async (t) => {
   const raw = new RawConnection(a.url);
   fixture.onCleanup(() => raw.close());
   raw.send(`GET /raft/stream/message/b HTTP/1.1\r\n${headerLines(0xbn, { "X-Raft-To": "a" })}\r\n`);
-  await fixture.until(() => a.httpPeers.describe(0xbn).startsWith("message out"), "the stream");
+  await until(() => a.httpPeers.describe(0xbn).startsWith("message out"), "the stream");
   const head = raw.text().length;
   a.peers.send(Array.from({ length: 100 }, (_, at) => vote(a, { id: 0xbn }, at)));
   a.peers.send([vote(a, { id: 0xbn }, 100)]);
-  await fixture.until(() => raw.text().length > head + 101 * 30, "the messages");
+  await until(() => raw.text().length > head + 101 * 30, "the messages");
   // HTTP chunks: one for each of the two calls, whatever the number of messages; newer versions of Node join the two.
   const chunks = raw.text().match(/\r\n[0-9a-f]+\r\n/g)?.length;
   assert.ok(chunks === 1 || chunks === 2, `${chunks} chunks`);
@@ -229,7 +230,7 @@ test("interrupted streams are reopened", async (t) => {
     a.peers.send([vote(a, b, round)]);
     await b.member.until(() => b.member.received.some(({ term }) => term === round), "the message of this round");
     for (const proxy of proxies) proxy.cut();
-    await fixture.until(
+    await until(
       () => a.httpPeers.describe(b.id) !== "append+message out, append+message in",
       "the interrupted streams",
     );
@@ -243,7 +244,7 @@ test("a member that restarts on the same port is connected again", async (t) => 
   await fixture.connected(a, b);
   const since = a.peers.activeSince(b.id);
   await b.peers.stop();
-  await fixture.until(() => a.peers.activeSince(b.id) === undefined, "the disconnection");
+  await until(() => a.peers.activeSince(b.id) === undefined, "the disconnection");
   const again = await fixture.startNode(b.id, { listenUrls: [b.url] });
   again.peers.add(a.id, [a.url]);
   await fixture.connected(a, again);
@@ -260,12 +261,12 @@ test("a newer stream replaces an older one", async (t) => {
     return raw.send(`GET /raft/stream/message/b HTTP/1.1\r\n${headerLines(0xbn, { "X-Raft-To": "a" })}\r\n`);
   };
   const older = open();
-  await fixture.until(() => older.text().includes("200 OK"), "the older stream");
+  await until(() => older.text().includes("200 OK"), "the older stream");
   const newer = open();
   assert.ok((await older.toEnd()).startsWith("HTTP/1.1 200 OK"));
   const head = newer.text().length;
   a.peers.send([vote(a, { id: 0xbn }, 1)]);
-  await fixture.until(() => newer.text().length > head, "a message on the newer one");
+  await until(() => newer.text().length > head, "a message on the newer one");
 });
 
 test("link heartbeats keep an idle stream open", async (t) => {
@@ -275,7 +276,7 @@ test("link heartbeats keep an idle stream open", async (t) => {
   const since = [a.peers.activeSince(b.id), b.peers.activeSince(a.id)];
   const received = (): number => fixture.counted("etcd_network_peer_received_bytes_total");
   const before = received();
-  await fixture.until(() => received() > before + 500, "heartbeats for several times the timeout");
+  await until(() => received() > before + 500, "heartbeats for several times the timeout");
   assert.deepEqual([a.peers.activeSince(b.id), b.peers.activeSince(a.id)], since);
   assert.deepEqual(a.member.received, [], "raft does not receive them");
 });
@@ -294,7 +295,7 @@ test("a stream without heartbeats is closed and reopened", async (t) => {
   const a = await fixture.startNode(0xan, { timeouts: { connectionMs: 150 } });
   a.peers.add(0xbn, [`http://127.0.0.1:${(silent.address() as net.AddressInfo).port}`]);
   const timeouts = (): number => fixture.counted("etcd_network_peer_received_failures_total", "b");
-  await fixture.until(() => timeouts() >= 4 && requests >= 6, "two timeouts of each stream, and new requests");
+  await until(() => timeouts() >= 4 && requests >= 6, "two timeouts of each stream, and new requests");
 });
 
 test("a receiver that does not read fills a bounded queue and loses its stream", async (t) => {
@@ -304,7 +305,7 @@ test("a receiver that does not read fills a bounded queue and loses its stream",
   const raw = new RawConnection(a.url);
   fixture.onCleanup(() => raw.close());
   raw.send(`GET /raft/stream/msgapp/b HTTP/1.1\r\n${headerLines(0xbn, { "X-Raft-To": "a" })}\r\n`);
-  await fixture.until(() => a.httpPeers.describe(0xbn).startsWith("append out"), "the stream");
+  await until(() => a.httpPeers.describe(0xbn).startsWith("append out"), "the stream");
   raw.socket.pause();
   const big = append(a, { ...a, id: 0xbn }, 0, [mebibytes(1)]);
   for (let count = 0; a.member.unreachable.length === 0; count++) {
@@ -313,7 +314,7 @@ test("a receiver that does not read fills a bounded queue and loses its stream",
     await Promise.resolve();
   }
   const failures = fixture.counted("etcd_network_peer_sent_failures_total");
-  await fixture.until(() => a.httpPeers.describe(0xbn).startsWith(" out"), "the end of the stream");
+  await until(() => a.httpPeers.describe(0xbn).startsWith(" out"), "the end of the stream");
   assert.ok(fixture.counted("etcd_network_peer_sent_failures_total") > failures);
 });
 
@@ -331,13 +332,13 @@ test("members probe each other: round-trip times are measured, unreachable membe
   const fixture = PeerFixture.for(t);
   const [a, b] = await fixture.startPair({ timeouts: { connectionMs: 200, requestMs: 200 } });
   const observed = (id: string): number => fixture.counted("etcd_network_peer_round_trip_time_seconds", id);
-  await fixture.until(() => observed("a") > 1 && observed("b") > 1, "two probes in each direction");
+  await until(() => observed("a") > 1 && observed("b") > 1, "two probes in each direction");
   assert.equal(fixture.logCount("prober found high clock drift"), 0);
   const late = await fixture.startNode(0xcn, {}, wrongWallClock(fixture.clock, -60_000));
   a.peers.add(late.id, [late.url]);
-  await fixture.until(() => fixture.logCount("prober found high clock drift") > 0, "the clock difference");
+  await until(() => fixture.logCount("prober found high clock drift") > 0, "the clock difference");
   await b.peers.stop();
-  await fixture.until(() => fixture.logCount("prober detected unhealthy status") > 0, "the failed probe");
+  await until(() => fixture.logCount("prober detected unhealthy status") > 0, "the failed probe");
   assert.equal(a.peers.activeSince(b.id), undefined);
 });
 
@@ -372,10 +373,7 @@ test("a slow receiver slows the sender down", async (t) => {
   a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), database);
   let before = -1;
   // It has stopped when nothing is read between two checks.
-  await fixture.until(
-    () => before === database.timeouts || ((before = database.timeouts), false),
-    "the sender's pause",
-  );
+  await until(() => before === database.timeouts || ((before = database.timeouts), false), "the sender's pause");
   assert.ok(database.timeouts < mebibytes(50), `${database.timeouts} bytes were read from the database`);
   resume();
   await a.member.until(() => a.member.snapshotsSent.length > 0, "the end of the snapshot");

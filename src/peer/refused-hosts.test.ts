@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import test from "node:test";
 import tls from "node:tls";
+import { until } from "../base/testing/until.js";
 import { SimClock } from "../../sim/index.js";
 import { type Log, silentLog } from "../platform/index.js";
 import { loadClientTls, loadTls } from "../tls/index.js";
@@ -70,6 +71,6 @@ test("a member whose certificate is rejected by others logs the reason", async (
   const other = await fixture.openPort({ tls: { client: loadClientTls(authority, silentLog) } });
   for (let count = 0; count < REFUSALS_BEFORE_PAUSE; count++)
     assert.equal(await other.fetchVersions(refused.listenUrls), undefined);
-  await fixture.until(() => logged.length > 0, "a line in the log");
+  await until(() => logged.length > 0, "a line in the log");
   assert.match(String(logged[0]), /bad certificate/);
 });

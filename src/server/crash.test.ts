@@ -4,7 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { CRASH_MODES, SimDisk, SimRandom, type CrashMode } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { CRASH_MODES, SimDisk, type CrashMode } from "../../sim/index.js";
 import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
 import type { MemberOptions } from "./options.js";
 import {
@@ -147,7 +148,7 @@ async function failEverywhere(t: TestContext, syncOnLoop: boolean): Promise<void
   for (let at = 0; at <= disk.journal.length; at += STEP) {
     for (const mode of CRASH_MODES) {
       const where = `power lost at ${at} (${at < disk.journal.length ? disk.label(at) : "the end"}), ${mode}`;
-      const random = new SimRandom(at * 3 + CRASH_MODES.indexOf(mode));
+      const random = new SeededRandom(at * 3 + CRASH_MODES.indexOf(mode));
       const left = disk.platterAt(at, mode, random);
       states++;
       await checkAfterPowerLoss(left, acknowledged, at, where);
@@ -171,7 +172,7 @@ async function failAgainWhileBooting(
   const { length } = left.journal;
   let tried = 0;
   for (let second = 1 + (at % 5); second < length; second += Math.max(STEP, Math.ceil(length / 3))) {
-    const random = new SimRandom(at * 7 + second);
+    const random = new SeededRandom(at * 7 + second);
     const state = left.platterAt(second, mode, random);
     const rebooted = await startMember(machineOf(state), OPTIONS);
     const before = acknowledged.filter((one) => one.at <= at);

@@ -1,14 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import {
-  CRASH_MODES,
-  exploreCrashes,
-  Marks,
-  recordingLog,
-  SimDisk,
-  SimRandom,
-  type RecordingLog,
-} from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { CRASH_MODES, exploreCrashes, Marks, recordingLog, SimDisk, type RecordingLog } from "../../sim/index.js";
 import type { Snapshot } from "../proto/raft.js";
 import { SnapshotStore } from "./snapshot-store.js";
 
@@ -84,7 +77,7 @@ test("a damaged snapshot is renamed with a warning, and the next older one is lo
     "failed to read a snap file",
     "renamed to a broken snap file",
   ]);
-  const lost = disk.crash({ mode: "lost", random: new SimRandom(1) });
+  const lost = disk.crash({ mode: "lost", random: new SeededRandom(1) });
   assert.ok(lost.exists(`${fileOf(30)}.broken`));
 });
 
@@ -124,7 +117,7 @@ test("a finished save survives every crash; an unfinished one is complete or abs
   for (const mode of CRASH_MODES) {
     for (let position = saved; position <= disk.journal.length; position++) {
       for (let seed = 0; seed < 20; seed++) {
-        const after = on(disk.platterAt(position, mode, new SimRandom(seed)));
+        const after = on(disk.platterAt(position, mode, new SeededRandom(seed)));
         const found = await after.store.loadNewestAny();
         const done = position === disk.journal.length;
         assert.ok(found?.metadata.index === 20 || (!done && found?.metadata.index === 10), disk.label(position));

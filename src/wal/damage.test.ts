@@ -1,7 +1,7 @@
 /** Samples of the campaigns in `test/campaigns/wal-*.ts`; `WALNUT_WAL_STEP=1` tries every bit here, too. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { SimRandom } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
 import { DamageCampaign, noCounts, sampleLog, withoutZeros } from "./testing/bits-campaign.js";
 import { crashEverywhere, noCrashCounts, tellStory } from "./testing/crash-campaign.js";
 import { shapes, tear } from "./testing/torn-campaign.js";
@@ -34,7 +34,7 @@ async function damageEverywhere(t: TestContext, files: Map<string, Uint8Array>):
 test("opening for writing gives the same result as reading, and a rejected log is not changed", async () => {
   const files = await sampleLog();
   const campaign = await DamageCampaign.begin(files);
-  const random = new SimRandom(5);
+  const random = new SeededRandom(5);
   const paths = [...files.keys()];
   for (let i = 0; i < 60; i++) {
     const path = paths[i % 3 === 0 ? paths.length - 1 : random.below(paths.length)]!;

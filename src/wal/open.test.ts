@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimDisk, SimRandom } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { SimDisk } from "../../sim/index.js";
 import { concatBytes } from "../base/bytes.js";
 import {
   repairWal,
@@ -420,7 +421,7 @@ for (const afterwards of ["new", "mixed"] as const) {
       await assert.rejects(wal.save(state(1, 3), entries(4, 9, 200)), code("FSYNC_FAILED"));
       const killed = new WalFixture(fixture.disk.kill());
       const { contents } = await killed.open();
-      const lost = new WalFixture(killed.disk.crash({ mode: "lost", random: new SimRandom(seed) }));
+      const lost = new WalFixture(killed.disk.crash({ mode: "lost", random: new SeededRandom(seed) }));
       assert.deepEqual(texts(await lost.read()), texts(contents));
     }
   });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimDisk, SimRandom } from "../../sim/index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { SimDisk } from "../../sim/index.js";
 import { InvariantError } from "../base/errors.js";
 import { WalError } from "./errors.js";
 import { entries, entry, FOLDER, METADATA, ORIGIN, state, texts, valueOf, WalFixture } from "./testing/fixture.js";
@@ -77,7 +78,7 @@ test("a change of only the commit index is not synced until the next save that i
   assert.equal(fixture.disk.count("datasync"), syncs);
   await wal.save(undefined, [entry(2)]);
   assert.equal(fixture.disk.count("datasync"), syncs + 1);
-  const crashed = new WalFixture(fixture.disk.crash({ mode: "lost", random: new SimRandom(1) }));
+  const crashed = new WalFixture(fixture.disk.crash({ mode: "lost", random: new SeededRandom(1) }));
   assert.equal((await crashed.read()).hardState.commit, 1);
   await wal.save(state(2, 1), []);
   assert.equal(fixture.disk.count("datasync"), syncs + 2, "a new term is synced");
@@ -280,7 +281,7 @@ test("a batch larger than the write limit is written in pieces, and all of it is
     state(1, 0),
     Array.from({ length: 6 }, (_, i) => entry(i + 1, big)),
   );
-  const crashed = new WalFixture(fixture.disk.crash({ mode: "lost", random: new SimRandom(1) }));
+  const crashed = new WalFixture(fixture.disk.crash({ mode: "lost", random: new SeededRandom(1) }));
   assert.equal((await crashed.read()).entries.length, 6);
   await wal.close();
 });
@@ -314,7 +315,9 @@ test("a save with `alone` is durable when the call returns, and writes the same 
     const wal = await quickLog(fixture);
     for (let i = 2; i < 12; i++) {
       const saving = wal.save(state(1, i - 1), [entry(i)], { alone: fixture === alone });
-      const { entries } = await new WalFixture(fixture.disk.crash({ mode: "lost", random: new SimRandom(i) })).read();
+      const { entries } = await new WalFixture(
+        fixture.disk.crash({ mode: "lost", random: new SeededRandom(i) }),
+      ).read();
       assert.equal(entries.length, fixture === alone ? i : i - 1);
       await saving;
     }

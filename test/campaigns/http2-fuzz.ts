@@ -38,7 +38,8 @@ import {
   TRAILERS,
   windowUpdate,
 } from "../../src/http2/testing/peer.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 
 const NONE = new Uint8Array(0);
 const BODY = new Uint8Array(50_000).fill(0x2e);

@@ -11,7 +11,8 @@
 import { parseArgs } from "node:util";
 import { etcd } from "../support/binaries.js";
 import { compareReplay, compareRestored, noteLog } from "../support/recovered.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 import { checkUndo } from "../support/undone.js";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import test from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
+import { until } from "../../src/base/testing/until.js";
 import { line, runInProcess, type CommandOutput } from "../compat/command-lines.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
@@ -28,7 +28,7 @@ test("the commands of 3.6 and 3.7 work on a member and on its files", async (t) 
   };
   for (const key of ["a", "b", "c", "a"]) await server.client.put(key, "1");
   await printed("del c");
-  while (!(await printed("downgrade validate 3.5")).includes("success")) await pause(20);
+  await until(async () => (await printed("downgrade validate 3.5")).includes("success"));
 
   await t.test("filters and limits", async () => {
     assert.equal(await printed("get ~ --prefix --min-mod-rev=4 --max-create-rev=2"), "a\n1\n");

@@ -19,7 +19,7 @@ import type {
 import { idOf, keyValue, revisionOf, type Method } from "../support/client.js";
 import type { Connection } from "../support/load.js";
 import type { Message } from "../support/messages.js";
-import type { SeededRandom } from "../support/random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 
 const PREFIX = "lin/";
 const ALL: Pick<RangeRequest, "key" | "end"> = { key: PREFIX, end: "lin0" };

@@ -33,7 +33,8 @@ import { checkSerializable } from "../../sim/check/serializable.js";
 import { serverNamed, type ServerBinary } from "../support/binaries.js";
 import { all, Cluster, type ClusterMember } from "../support/cluster.js";
 import { Connection } from "../support/load.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 import { fromWire, partsByKey, readLog, RequestMaker, toWire } from "./linearizable-requests.js";
 

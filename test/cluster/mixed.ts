@@ -13,7 +13,8 @@ import { etcd, serverNamed, underTest, type ServerBinary } from "../support/bina
 import { Cluster, eventually, type ClusterMember } from "../support/cluster.js";
 import { PutLedger } from "../support/ledger.js";
 import { PutLoad } from "../support/load.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 
 export interface MixedOptions {

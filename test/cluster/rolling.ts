@@ -12,7 +12,8 @@ import { asReference, serverNamed, walnut, type ServerBinary } from "../support/
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { PutLedger } from "../support/ledger.js";
 import { PutLoad } from "../support/load.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 

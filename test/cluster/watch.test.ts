@@ -1,6 +1,7 @@
 /** Watches in a cluster: across a change of the leader, across a snapshot that replaces a member's store, and without a leader. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { skipReason, underTest } from "../support/binaries.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
@@ -39,7 +40,7 @@ async function revisionOf({ client }: ClusterMember): Promise<number> {
 
 /** Checks the revision, because etcd reports the applied index of a snapshot only after the next entry, which may never be written. */
 async function reaches(member: ClusterMember, revision: number): Promise<void> {
-  while ((await revisionOf(member)) < revision) await new Promise((resolve) => setTimeout(resolve, 20));
+  await until(async () => (await revisionOf(member)) >= revision);
 }
 
 test("watchers on every member receive every put, whichever member leads", { skip }, async (t) => {

@@ -8,7 +8,8 @@ import { asReference, etcd, reference, skipReason, underTest, type ServerBinary 
 import { AuthAdmin, authPath, authRequest, CHEAP_PASSWORDS, describeAuthAnswer } from "../support/auth.js";
 import { runToEnd, TestServers, type Server } from "../support/servers.js";
 import { describeMessage, encode } from "../support/messages.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { compareServices } from "./service-differential.js";
 import { CALLERS, cellName, missingAuthCalls, answerTable, ROWS } from "./auth-table.js";
 

@@ -1,6 +1,7 @@
 /** `walnut check` reports the same as `etcdctl check`, and deletes its keys. */
 import assert from "node:assert/strict";
 import test, { before, type TestContext } from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { reference, skipReason, underTest, walnut } from "../support/binaries.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { type CommandResult, runCommand, RunningCommand } from "./running-commands.js";
@@ -50,7 +51,7 @@ test("an interrupted check perf reports its results so far and deletes its keys"
   for (const command of [etcdctlCommand, walnutCommand]) {
     const running = new RunningCommand(command, server.address, { args });
     t.after(() => running.end());
-    while ((await count(server)) < 100) await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(async () => (await count(server)) >= 100);
     const ended = await running.end("SIGINT");
     assert.equal(ended.code, ended.stdout.trimEnd().endsWith("PASS") ? 0 : 1);
     outputs.push(normalized(ended));

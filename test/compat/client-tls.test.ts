@@ -8,6 +8,7 @@ import net from "node:net";
 import { join } from "node:path";
 import test from "node:test";
 import * as grpc from "@grpc/grpc-js";
+import { until } from "../../src/base/testing/until.js";
 import { type CertificateFiles, TestAuthority } from "../../src/tls/testing/authority.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import { asReference, etcd, reference, skipReason, walnut, type ServerBinary } from "../support/binaries.js";
@@ -399,7 +400,7 @@ test("HTTP and HTTPS URLs, unix sockets, separate ports for HTTP and metrics", {
       const addresses = ports.get(server.memberConfig)!.map((port) => ({ port }));
       // etcd may log that it is ready before it listens on these ports; Walnut must not.
       if (server.binary.family === "walnut") for (const each of addresses) (await openSocket(each)).destroy();
-      await until(() => server.log.filter((line) => line.includes('"serving metrics"')).length === 2 || undefined);
+      await until(() => server.log.filter((line) => line.includes('"serving metrics"')).length === 2);
       const [http, https, metrics, secureMetrics] = addresses as [TlsAddress, TlsAddress, TlsAddress, TlsAddress];
       const { name } = server.binary;
       assert.deepEqual(await protocols(portOf(server)), ["http2"], name);
@@ -749,15 +750,6 @@ test(
     }
   },
 );
-
-async function until<Found>(look: () => Found | undefined): Promise<Found> {
-  for (let attempt = 0; attempt < 2_000; attempt++) {
-    const found = look();
-    if (found !== undefined) return found;
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-  throw new Error("nothing was found within ten seconds");
-}
 
 async function answersHttp2(address: TlsAddress, preface: string): Promise<boolean> {
   const socket = net.connect("port" in address ? { ...address, host: "127.0.0.1" } : address);

@@ -1,6 +1,7 @@
 /** What `Etcd` of `walnut/client` promises, against Walnut and against real etcd. */
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import {
   type Change,
   CompactionRequest,
@@ -273,10 +274,6 @@ async function take(watcher: Watcher<string>, count: number): Promise<string[]> 
     seen.push(value === undefined ? `${type} ${key}` : `${type} ${key}=${value}`);
   }
   return seen;
-}
-
-async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) await new Promise((resolve) => void setTimeout(resolve, 5));
 }
 
 async function checkClient(t: TestContext, binary: ReturnType<typeof underTest>): Promise<void> {

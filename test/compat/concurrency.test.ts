@@ -4,12 +4,14 @@
  */
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { etcd, reference, skipReason, underTest, type ServerBinary } from "../support/binaries.js";
 import { beginCall, messageOf } from "../support/concurrency.js";
 import { AuthAdmin } from "../support/auth.js";
 import { EtcdClient, type Answer, type PendingCall } from "../support/client.js";
 import { decode, encode } from "../support/messages.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 import { ScriptRun, SCRIPTS, type Script, type ScriptServer } from "./concurrency-scripts.js";
 
@@ -209,9 +211,6 @@ test("a waiting call has the permissions of its caller, unlike in etcd", { skip 
       const answer = await client.send("/etcdserverpb.KV/Range", request, undefined, admin.token);
       assert.equal(answer.kind, "response");
       return answer.kind === "response" && decode("RangeResponse", answer.bytes)["count"] !== undefined;
-    };
-    const until = async (holds: () => Promise<boolean>): Promise<void> => {
-      while (!(await holds())) await new Promise((resolve) => void setTimeout(resolve, 5));
     };
     for (const name of ["a", "b"] as const) messageOf("Lock", await lock(name, holding[name]).answer);
     const first = lock("a", waiting.a);

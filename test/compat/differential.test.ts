@@ -4,7 +4,8 @@ import test from "node:test";
 import { asReference, reference, skipReason, underTest } from "../support/binaries.js";
 import { METHODS } from "../support/client.js";
 import { decode, describeMessage, encode, type Message } from "../support/messages.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { compareFresh } from "./differential.js";
 

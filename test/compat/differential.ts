@@ -12,7 +12,7 @@ import type { ServerBinary } from "../support/binaries.js";
 import { METHODS, revisionOf, type Answer, type EtcdClient } from "../support/client.js";
 import { describeRefusals, DifferenceError, runComparison } from "../support/comparison-command.js";
 import { decode, describeMessage, encode, wireFields, type Message } from "../support/messages.js";
-import { SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { TestServers } from "../support/servers.js";
 import { nextRequest, type Request } from "./requests.js";
 

@@ -4,6 +4,7 @@
  */
 import { type EventEmitter, once } from "node:events";
 import type * as npm from "etcd3";
+import { until } from "../../src/base/testing/until.js";
 
 /** `etcd3`, or the adapter in its place. */
 export type Library = typeof npm;
@@ -17,14 +18,6 @@ export interface Scene {
 }
 
 const WITHIN_MS = 60_000;
-
-export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + WITHIN_MS;
-  while (!(await holds())) {
-    if (Date.now() > deadline) throw new Error(`did not happen within ${WITHIN_MS} ms: ${holds.toString()}`);
-    await new Promise((resolve) => void setTimeout(resolve, 10));
-  }
-}
 
 export async function event(emitter: EventEmitter, name: string): Promise<void> {
   await once(emitter, name, { signal: AbortSignal.timeout(WITHIN_MS) });

@@ -9,7 +9,7 @@
 import type { ServerBinary } from "../support/binaries.js";
 import { DifferenceError, runComparison } from "../support/comparison-command.js";
 import { askToCompare, describeGatewayAnswer, type GatewayRequest } from "../support/gateway.js";
-import { SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { TestServers } from "../support/servers.js";
 
 export interface GatewayComparison {

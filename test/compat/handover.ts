@@ -14,7 +14,8 @@ import { cpSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { asReference, etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { contents, differences, type Contents } from "../support/contents.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { compact, filesOf, write, type Work } from "./store.js";
 

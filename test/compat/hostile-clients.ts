@@ -25,7 +25,8 @@ import { answerOf } from "../support/child-answer.js";
 import { EtcdClient, type Answer } from "../support/client.js";
 import { memoryInUse, withMemoryProbe } from "../support/memory-in-use.js";
 import { encode, type Message } from "../support/messages.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
 
 const PUT = "/etcdserverpb.KV/Put";

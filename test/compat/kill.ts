@@ -10,7 +10,8 @@
 import { parseArgs } from "node:util";
 import { serverNamed, type ServerBinary } from "../support/binaries.js";
 import { PutLedger, valueOf } from "../support/ledger.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers, type Server } from "../support/servers.js";
 
 export interface KillOptions {

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import test, { after, before, type TestContext } from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { RangeRequest_SortOrder, RangeRequest_SortTarget } from "../../src/proto/index.js";
 import { reference, skipReason, underTest, walnut } from "../support/binaries.js";
 import { TestServers, type Server } from "../support/servers.js";
@@ -247,5 +248,5 @@ async function keys(server: Server): Promise<string[]> {
 
 /** Waits until the queue has this length, the holder included. */
 async function untilQueueLength(server: Server, count: number): Promise<void> {
-  while ((await keys(server)).length !== count) await new Promise((resolve) => setTimeout(resolve, 20));
+  await until(async () => (await keys(server)).length === count);
 }

@@ -14,7 +14,8 @@ import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { asBytes, revisionOf, type EtcdClient } from "../support/client.js";
 import type { Message } from "../support/messages.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { TestServers } from "../support/servers.js";
 
 const d = { ...nodePlatform({ log: { level: "error" } }), timesOf: fileTimes };

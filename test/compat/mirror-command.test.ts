@@ -1,6 +1,7 @@
 /** `walnut make-mirror` copies the same keys as `etcdctl make-mirror`, and rejects the same arguments. */
 import assert from "node:assert/strict";
 import test, { after, before } from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { runClientCommand } from "../../src/cli/commands/index.js";
 import { reference, skipReason, underTest, walnut } from "../support/binaries.js";
 import { AuthAdmin } from "../support/auth.js";
@@ -44,10 +45,6 @@ async function pairs(server: Server): Promise<string[]> {
     found.push(`${text(key)}=${text(value)}`);
   }
   return found;
-}
-
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
 const FLAGS: readonly (readonly string[])[] = [

@@ -16,6 +16,7 @@ import {
   Range,
   type Watcher,
 } from "etcd3";
+import { until } from "../../src/base/testing/until.js";
 import { reference, type ServerBinary, skipReason, underTest } from "../support/binaries.js";
 import { type Server, TestServers } from "../support/servers.js";
 
@@ -82,14 +83,6 @@ function testWithBoth(
 }
 
 const WITHIN_MS = 30_000;
-
-async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + WITHIN_MS;
-  while (!(await holds())) {
-    assert.ok(Date.now() < deadline, `timeout: ${holds.toString()}`);
-    await new Promise((resolve) => void setTimeout(resolve, 10));
-  }
-}
 
 /** Waits for an event of an emitter. */
 async function eventOf(emitter: EventEmitter, event: string): Promise<void> {

@@ -7,6 +7,7 @@
  */
 import assert from "node:assert/strict";
 import test, { type TestContext } from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { AuthAdmin } from "../support/auth.js";
 import { reference, type ServerBinary, serverNamed, skipReason, underTest } from "../support/binaries.js";
 import { hasPatroni, type Login, type NodeState, PatroniCluster, type PatroniNode, TIMES } from "../support/patroni.js";
@@ -26,22 +27,18 @@ const servers = (): ServerBinary[] =>
 const WITHIN_MS = 120_000;
 const POLL_INTERVAL_MS = 100;
 
-/** Waits until a node has a state. */
-async function until(node: PatroniNode, what: string, holds: (state: NodeState) => boolean): Promise<NodeState> {
-  const deadline = Date.now() + WITHIN_MS;
-  for (;;) {
-    const state = await node.state();
-    if (state !== undefined && holds(state)) return state;
-    if (Date.now() > deadline) {
-      const found = JSON.stringify(state);
-      throw new Error(`${node.name} is not ${what}: ${found}\n${node.log.slice(-30).join("\n")}`);
-    }
-    await new Promise((resolve) => void setTimeout(resolve, POLL_INTERVAL_MS));
-  }
-}
-
 const leads = ({ role, state }: NodeState): boolean => role === "master" && state === "running";
 const follows = ({ role, state }: NodeState): boolean => role === "replica" && state === "running";
+
+/** Waits until a node has a state. */
+async function untilState(node: PatroniNode, what: string, holds: (state: NodeState) => boolean): Promise<NodeState> {
+  let state: NodeState | undefined;
+  return until(
+    async () => (state = await node.state()) !== undefined && holds(state) && state,
+    () => `${node.name} as ${what}; it is ${JSON.stringify(state)}\n${node.log.slice(-30).join("\n")}`,
+    { withinMs: WITHIN_MS, everyMs: POLL_INTERVAL_MS },
+  );
+}
 
 async function untilSql(node: PatroniNode, statement: string, answer: string): Promise<void> {
   const deadline = Date.now() + WITHIN_MS;
@@ -62,9 +59,9 @@ async function failover(t: TestContext, cluster: PatroniCluster, title: string):
   const began = Date.now();
   const seconds = (): string => ((Date.now() - began) / 1000).toFixed(1);
   const first = await cluster.start("n1");
-  const { timeline } = await until(first, "the leader", leads);
+  const { timeline } = await untilState(first, "the leader", leads);
   const second = await cluster.start("n2");
-  await until(second, "a follower", follows);
+  await untilState(second, "a follower", follows);
   await untilSql(first, "select count(*) from pg_stat_replication where state = 'streaming'", "1");
   const formed = seconds();
   first.sql("create table events (name text)");
@@ -72,12 +69,12 @@ async function failover(t: TestContext, cluster: PatroniCluster, title: string):
   await untilSql(second, "select name from events", "before");
   await first.kill();
   const killed = Date.now();
-  const after = await until(second, "the leader", leads);
+  const after = await untilState(second, "the leader", leads);
   const tookOver = ((Date.now() - killed) / 1000).toFixed(1);
   assert.ok(after.timeline > timeline, `timeline ${after.timeline} after ${timeline}`);
   second.sql("insert into events values ('after')");
   first.start();
-  await until(first, "a follower", (state) => follows(state) && state.timeline === after.timeline);
+  await untilState(first, "a follower", (state) => follows(state) && state.timeline === after.timeline);
   await untilSql(first, "select string_agg(name, ' ') from events", "before after");
   assert.throws(() => first.sql("insert into events values ('never')"), /read-only transaction/);
   t.diagnostic(

@@ -5,7 +5,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { etcd, skipReason } from "../support/binaries.js";
-import { chooseSeed, SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
+import { chooseSeed } from "../support/random.js";
 import { compareReplay, compareRestored, noteLog } from "../support/recovered.js";
 import { TestServers } from "../support/servers.js";
 import { checkUndo } from "../support/undone.js";

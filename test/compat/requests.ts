@@ -5,7 +5,7 @@
 import type { Method } from "../support/client.js";
 import { asBytes } from "../support/client.js";
 import type { Message } from "../support/messages.js";
-import type { SeededRandom } from "../support/random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 
 /** A request to be sent to both servers. */
 export interface Request {

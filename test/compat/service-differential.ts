@@ -15,7 +15,7 @@ import { METHODS, revisionOf, type Answer, type EtcdClient } from "../support/cl
 import { describeRefusals, runComparison } from "../support/comparison-command.js";
 import { JSON_PATHS, toJson } from "../support/json.js";
 import { decode, describeMessage, encode, type Message, type MessageName } from "../support/messages.js";
-import { SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { TestServers, type Server } from "../support/servers.js";
 import { comparable, OF_ONE_MEMBER } from "./differential.js";
 import { key, nextRequest, rangeEnd, type StoreView } from "./requests.js";

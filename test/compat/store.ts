@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { EtcdClient } from "../support/client.js";
-import type { SeededRandom } from "../support/random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Server } from "../support/servers.js";
 
 export interface Work {

@@ -15,7 +15,7 @@ import type { ServerBinary } from "../support/binaries.js";
 import { METHODS, revisionOf, type EtcdClient } from "../support/client.js";
 import { DifferenceError, runComparison } from "../support/comparison-command.js";
 import { decode, describeMessage, encode, type Message } from "../support/messages.js";
-import { SeededRandom } from "../support/random.js";
+import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { TestServers } from "../support/servers.js";
 import { countEvents, eventsOf, type WatchStream } from "../support/watch-stream.js";
 import { key, nextRequest, rangeEnd, type StoreView } from "./requests.js";

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { after, before, test } from "node:test";
 import * as grpc from "@grpc/grpc-js";
+import { until } from "../../src/base/testing/until.js";
 import { attack, endsAs } from "./hostile.js";
 import { hostileServer } from "./hostile-server.js";
 import { HOSTILE_SCRIPTS } from "./hostile-table.js";
@@ -40,14 +41,6 @@ after(async () => {
   await server.shared.stop(2_000);
   assert.equal(server.grpc.callCount, 0);
 });
-
-/** Waits up to ten seconds for a condition. */
-async function until(holds: () => boolean, what: string): Promise<void> {
-  for (let left = 1_000; !holds(); left--) {
-    assert.ok(left > 0, what);
-    await new Promise((resolve) => void setTimeout(resolve, 10));
-  }
-}
 
 test("the table has at least forty scripts", () => assert.ok(HOSTILE_SCRIPTS.length >= 40));
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { setTimeout as pause } from "node:timers/promises";
+import { until } from "../../src/base/testing/until.js";
 import { Deframer, frameMessage } from "../../src/grpc/framing.js";
 import { underTest } from "../support/binaries.js";
 import { memoryInUse, withMemoryProbe } from "../support/memory-in-use.js";
@@ -13,10 +13,6 @@ import { type Server, TestServers } from "../support/servers.js";
 
 const MEGABYTE = 1_000_000;
 const isWalnut = underTest().family === "walnut";
-
-async function until(holds: () => boolean, what: string): Promise<void> {
-  for (const end = performance.now() + 60_000; !holds(); await pause(5)) assert.ok(performance.now() < end, what);
-}
 
 interface Setup {
   readonly server: Server;

@@ -5,7 +5,7 @@ import { nextRequest } from "../compat/requests.js";
 import { AuthAdmin } from "./auth.js";
 import { asBytes, CallError, METHODS, revisionOf, type EtcdClient, type Method } from "./client.js";
 import { decode, encode, type Message } from "./messages.js";
-import type { SeededRandom } from "./random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 
 /** HashKV's answer right after the put that made `revision`. */
 export interface NotedHash {

@@ -5,7 +5,7 @@ import { replay } from "../../src/replay/index.js";
 import { CHEAP_PASSWORDS } from "./auth.js";
 import { etcd, walnut } from "./binaries.js";
 import { hashAt, noteHashes, type NotedHash } from "./noted-hashes.js";
-import type { SeededRandom } from "./random.js";
+import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { TestServers } from "./servers.js";
 import { run, type Output } from "./tools.js";
 

@@ -47,12 +47,3 @@ export function metadataOf(fields: Readonly<Record<string, string>>): grpc.Metad
   for (const [name, value] of Object.entries(fields)) metadata.set(name, value);
   return metadata;
 }
-
-/** Waits for a condition. */
-export async function until(holds: () => boolean): Promise<void> {
-  const deadline = Date.now() + 60_000;
-  while (!holds()) {
-    assert.ok(Date.now() < deadline, "the condition was not met within 60 s");
-    await new Promise((resolve) => void setTimeout(resolve, 1));
-  }
-}

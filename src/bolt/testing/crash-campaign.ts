@@ -6,10 +6,11 @@
  * committed: the last one acknowledged before the failure, or a later one in progress.
  */
 import assert from "node:assert/strict";
-import { CRASH_MODES, SimClock, SimDisk, SimRandom } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { CRASH_MODES, SimClock, SimDisk } from "../../../sim/index.js";
 import { silentLog } from "../../platform/log.js";
 import { openBolt, type BoltDatabase, type CommitOptions, type WriteTransaction } from "../index.js";
-import { Chance, work } from "./random-work.js";
+import { work } from "./random-work.js";
 import { assertSame, ModelBucket } from "./model-bucket.js";
 
 const PATH = "/data/db";
@@ -57,7 +58,7 @@ export async function runCrashes(
   for (let position = 0; position <= positions; position++) {
     for (const mode of CRASH_MODES) {
       for (let draw = 0; draw < (mode === "lost" ? 1 : drawsPerPosition); draw++) {
-        const random = new SimRandom(seed * 1_000_003 + position * 31 + draw);
+        const random = new SeededRandom(seed * 1_000_003 + position * 31 + draw);
         const where = `seed ${seed}, before ${recording.disk.label(position)} (${position}), ${mode}, draw ${draw}`;
         const disk = recording.disk.platterAt(position, mode, random);
         counts.crashes++;
@@ -82,7 +83,7 @@ async function record(seed: number, commits: number, syncFreeList: boolean): Pro
     acknowledged: [],
     createdAt: Number.POSITIVE_INFINITY,
   };
-  const chance = new Chance(seed);
+  const chance = new SeededRandom(seed);
   let db = await openBolt(dependenciesOf(disk), PATH, { pageSize: PAGE_BYTES, syncFreeList });
   recording.createdAt = disk.journal.length;
   const model = new ModelBucket();
@@ -161,11 +162,11 @@ async function assertIs(db: BoltDatabase, model: ModelBucket, where: string): Pr
 async function crashAgain(
   disk: SimDisk,
   before: ModelBucket,
-  random: SimRandom,
+  random: SeededRandom,
   where: string,
   syncFreeList: boolean,
 ): Promise<void> {
-  const chance = new Chance(random.below(2 ** 31));
+  const chance = new SeededRandom(random.below(2 ** 31));
   const db = await openBolt(dependenciesOf(disk), PATH, { pageSize: PAGE_BYTES, syncFreeList });
   const first = db.stats().txid;
   const states = [before];

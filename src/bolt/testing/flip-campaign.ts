@@ -15,7 +15,7 @@ import { BoltError, openBolt, type BoltDatabase, type Bucket } from "../index.js
 import { BUCKET_FLAG, ELEMENT_BYTES, PAGE_HEADER_BYTES, PageKind, readUint16LE, SEAL_BYTES } from "../format.js";
 import { readUint32LE } from "../../base/bytes.js";
 import { ByteDisk } from "./byte-disk.js";
-import { Chance } from "./random-work.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { bytesOf } from "./model-bucket.js";
 
 const PATH = "/data/db";
@@ -55,7 +55,7 @@ export async function runFlips(seed: number, flips: number, { seals, syncFreeLis
   else removeSeals(original);
   const expected = await readAll(original);
   const disk = new ByteDisk(original.slice());
-  const chance = new Chance(seed);
+  const chance = new SeededRandom(seed);
   const counts: FlipCounts = {
     flips: 0,
     harmless: 0,
@@ -171,7 +171,7 @@ async function build(seed: number, syncFreeList: boolean): Promise<Uint8Array> {
     pageSize: PAGE_BYTES,
     syncFreeList,
   });
-  const chance = new Chance(seed);
+  const chance = new SeededRandom(seed);
   for (let commit = 0; commit < 6; commit++) {
     const write = db.beginWrite();
     const keys = write.createBucketIfNotExists(bytesOf("key"));

@@ -8,7 +8,7 @@ import { silentLog } from "../../platform/log.js";
 import { checkBolt, compactBolt, openBolt, type Bucket, type WriteTransaction } from "../index.js";
 import { dumpLinesOf } from "./dump-lines.js";
 import type { GoTool } from "./go-bolt.js";
-import { Chance } from "./random-work.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
 
 const dependencies = { disk: new NodeDisk(), clock: new NodeClock(), log: silentLog };
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
@@ -30,7 +30,7 @@ export interface DifferentialCounts {
 export async function runDifferential(tool: GoTool, seed: number, rounds: number): Promise<DifferentialCounts> {
   const folder = mkdtempSync(join(tmpdir(), "walnut-bolt-"));
   const file = join(folder, "db");
-  const chance = new Chance(seed);
+  const chance = new SeededRandom(seed);
   const counts: DifferentialCounts = { rounds: 0, operations: 0, keysCompared: 0 };
   const known = new Set<string>();
   const pageSize = chance.pick([1024, 4096]);
@@ -75,7 +75,7 @@ export async function runDifferential(tool: GoTool, seed: number, rounds: number
 }
 
 /** Operations as text: `put PATH KEY VALUE [FILL]`, `del PATH KEY`, `rmb PATH NAME`, `seq PATH NUMBER`, `commit`; bytes in hex. */
-function randomLines(chance: Chance, known: Set<string>, keys: number, count: number): string[] {
+function randomLines(chance: SeededRandom, known: Set<string>, keys: number, count: number): string[] {
   const lines: string[] = [];
   const names = ["6b6579", "6d657461", "6c65617365"];
   for (let i = 0; i < count; i++) {

@@ -1,31 +1,7 @@
 /** Applies random operations to a database and to a model of it; the same seed gives the same operations. */
+import type { SeededRandom } from "../../base/testing/seeded-random.js";
 import type { Bucket, WriteTransaction } from "../index.js";
 import { bytesOf, textOf, ModelBucket } from "./model-bucket.js";
-
-/** A small random generator with a seed (mulberry32): these tests do not depend on any other generator. */
-export class Chance {
-  #state: number;
-
-  constructor(seed: number) {
-    this.#state = seed >>> 0;
-  }
-
-  below(bound: number): number {
-    this.#state = (this.#state + 0x6d2b79f5) >>> 0;
-    let value = this.#state;
-    value = Math.imul(value ^ (value >>> 15), value | 1);
-    value ^= value + Math.imul(value ^ (value >>> 7), value | 61);
-    return Math.floor((((value ^ (value >>> 14)) >>> 0) / 0x1_0000_0000) * bound);
-  }
-
-  bytes(count: number): Uint8Array {
-    return Uint8Array.from({ length: count }, () => this.below(256));
-  }
-
-  pick<Item>(items: readonly Item[]): Item {
-    return items[this.below(items.length)]!;
-  }
-}
 
 export interface WorkShape {
   /** Number of distinct keys; a small number causes more overwrites and deletes of existing keys. */
@@ -41,14 +17,14 @@ const BUCKET_NAMES = ["alpha", "beta", "gamma", "delta"];
 export function work(
   transaction: WriteTransaction,
   model: ModelBucket,
-  chance: Chance,
+  chance: SeededRandom,
   count: number,
   shape: WorkShape,
 ): void {
   for (let i = 0; i < count; i++) step(transaction, model, chance, shape);
 }
 
-function step(transaction: WriteTransaction, model: ModelBucket, chance: Chance, shape: WorkShape): void {
+function step(transaction: WriteTransaction, model: ModelBucket, chance: SeededRandom, shape: WorkShape): void {
   let name = chance.pick(BUCKET_NAMES);
   if (chance.below(200) === 0 && model.items.has(name)) {
     transaction.deleteBucket(bytesOf(name));
@@ -73,7 +49,7 @@ function step(transaction: WriteTransaction, model: ModelBucket, chance: Chance,
   change(bucket, copy, chance, shape);
 }
 
-function change(bucket: Bucket, copy: ModelBucket, chance: Chance, shape: WorkShape): void {
+function change(bucket: Bucket, copy: ModelBucket, chance: SeededRandom, shape: WorkShape): void {
   const key = keyOf(chance, shape);
   switch (chance.below(16)) {
     case 0:
@@ -93,7 +69,7 @@ function change(bucket: Bucket, copy: ModelBucket, chance: Chance, shape: WorkSh
       prune(bucket, copy, chance, key);
       return;
     default: {
-      const size = chance.below(20) === 0 ? chance.below(shape.valueBytesMax) : chance.below(60);
+      const size = chance.below(20) === 0 ? chance.between(0, shape.valueBytesMax) : chance.below(60);
       const value = chance.bytes(size);
       bucket.fillPercent = chance.pick([0.5, 0.9, 1]);
       bucket.put(bytesOf(key), value);
@@ -103,7 +79,7 @@ function change(bucket: Bucket, copy: ModelBucket, chance: Chance, shape: WorkSh
 }
 
 /** Deletes some keys of a range, all of them half the time, as a compaction does. */
-function prune(bucket: Bucket, copy: ModelBucket, chance: Chance, from: string): void {
+function prune(bucket: Bucket, copy: ModelBucket, chance: SeededRandom, from: string): void {
   const to = chance.below(4) === 0 ? undefined : keyOf(chance, { keys: 500 });
   const odds = chance.below(2) === 0 ? 1 : 4;
   let left = chance.below(60);
@@ -128,7 +104,7 @@ function prune(bucket: Bucket, copy: ModelBucket, chance: Chance, from: string):
 }
 
 /** Deletes a range of keys with the cursor. */
-function deleteRange(bucket: Bucket, copy: ModelBucket, chance: Chance, from: string): void {
+function deleteRange(bucket: Bucket, copy: ModelBucket, chance: SeededRandom, from: string): void {
   const cursor = bucket.cursor();
   let left = chance.below(30);
   for (let more = cursor.seek(bytesOf(from)); more && left > 0; more = cursor.next(), left--) {
@@ -138,7 +114,7 @@ function deleteRange(bucket: Bucket, copy: ModelBucket, chance: Chance, from: st
   }
 }
 
-function keyOf(chance: Chance, shape: Pick<WorkShape, "keys">): string {
+function keyOf(chance: SeededRandom, shape: Pick<WorkShape, "keys">): string {
   const number = chance.below(shape.keys);
   const pad = number % 7 === 0 ? 40 : 6;
   return `k${String(number).padStart(pad, "0")}`;

@@ -1,5 +1,6 @@
 /** Members without raft, each with its own peer port. The end of a test checks that no socket and no timer is left. */
 import assert from "node:assert/strict";
+import { until } from "../../base/testing/until.js";
 import { NodeClock } from "../../platform/node/index.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
 import { makeMessage, type Message, MessageType } from "../../proto/raft.js";
@@ -153,7 +154,7 @@ export class PeerFixture {
 
   /** Waits until both have all four streams. */
   async connected(a: TestNode, b: TestNode): Promise<void> {
-    await this.until(() => open(a, b.id) && open(b, a.id), "all streams are open");
+    await until(() => open(a, b.id) && open(b, a.id), "all streams are open");
   }
 
   /** The current sum of a metric; with an ID, for that member only. */
@@ -164,15 +165,6 @@ export class PeerFixture {
   /** How often a message was logged. */
   logCount(message: string): number {
     return this.#lines.filter((line) => line === message).length;
-  }
-
-  /** Waits for a condition by polling. */
-  async until(condition: () => boolean, what: string, withinMs = 30_000): Promise<void> {
-    const end = performance.now() + withinMs;
-    while (!condition()) {
-      assert.ok(performance.now() < end, `waited ${withinMs} ms for: ${what}`);
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
   }
 
   snapshotMessage(from: TestNode, to: TestNode, index: number): Message {

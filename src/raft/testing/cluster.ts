@@ -33,7 +33,7 @@ import { RawNode } from "../raw-node.js";
 import type { Ready } from "../ready.js";
 import { MemoryStorage } from "../storage.js";
 import { confState } from "./messages.js";
-import { SeededRandom } from "./random.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
 
 export interface ClusterOptions {
   readonly seed: number;

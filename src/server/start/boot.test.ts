@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle, SimDisk, SimRandom } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { settle, SimDisk } from "../../../sim/index.js";
 import { boltEngine, Backend } from "../../mvcc/index.js";
 import { utf8FromText } from "../../base/text.js";
 import type { MemberOptions } from "../options.js";
@@ -239,7 +240,7 @@ test("after a first start is killed at any folder sync, the next start makes all
     kills++;
     const running = await startMember(machineOf(killed));
     await timePassesUntil(running, running.member.put(putRequest("key", "acknowledged")));
-    const left = running.disk.crash({ mode: "lost", random: new SimRandom(nth) });
+    const left = running.disk.crash({ mode: "lost", random: new SeededRandom(nth) });
     const again = await startMember(machineOf(left));
     assert.equal((await contentOf(again.member)).get("key")?.value, "acknowledged", `killed at folder sync ${nth}`);
     await stopMember(again);

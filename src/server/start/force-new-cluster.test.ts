@@ -1,7 +1,8 @@
 /** `--force-new-cluster` on members in every state: each becomes the only voter, with its data. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CRASH_MODES, SimDisk, SimRandom } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { CRASH_MODES, SimDisk } from "../../../sim/index.js";
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import { encodeChangeContext, encodeMember, type Member } from "../../membership/member.js";
 import { readMembership } from "../../membership/stored-members.js";
@@ -208,7 +209,7 @@ test("after a power loss at any moment of a forced start, the next forced start 
     await stopMember(await startMember(machineOf(disk), { ...OPTIONS, forceNewCluster: true }));
     for (let at = 0; at <= disk.journal.length; at++) {
       const mode = CRASH_MODES[at % CRASH_MODES.length]!;
-      await assertAlone(disk.platterAt(at, mode, new SimRandom(at)), { forceNewCluster: true }, [...keys]);
+      await assertAlone(disk.platterAt(at, mode, new SeededRandom(at)), { forceNewCluster: true }, [...keys]);
     }
   }
 });

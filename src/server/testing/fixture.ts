@@ -1,7 +1,8 @@
 /** A member on a simulated disk, with a clock that the test advances. */
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import { SimClock, SimRandom, recordingLog, settle, type RecordingLog, type SimDisk } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { SimClock, recordingLog, settle, type RecordingLog, type SimDisk } from "../../../sim/index.js";
 import type { Credentials } from "../../auth/index.js";
 import type { BucketTable } from "../../base/bucket-table.js";
 import { Backend, boltEngine } from "../../mvcc/index.js";
@@ -32,7 +33,7 @@ export interface Machine {
 export function machineOf(disk: SimDisk, seed = 1): Machine {
   const clock = new SimClock();
   const log = recordingLog();
-  return { disk, clock, log, platform: { disk, clock, log, random: new SimRandom(seed), network: noNetwork } };
+  return { disk, clock, log, platform: { disk, clock, log, random: new SeededRandom(seed), network: noNetwork } };
 }
 
 /** Small segments and frequent snapshots, so that few writes reach their limits. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { settle, SimClock, SimDisk, SimRandom } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { settle, SimClock, SimDisk } from "../../../sim/index.js";
 import { CodedError } from "../../base/errors.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { KeySpan, Watcher, WatchEvent } from "../../mvcc/index.js";
@@ -73,7 +74,7 @@ async function fixture(
   const streams = new WatchStreams({
     metrics: noMetrics,
     clock,
-    random: new SimRandom(1),
+    random: new SeededRandom(1),
     progressMs: 60_000,
     leaderLoss: new LeaderLoss({ clock, electionMs: 1000, hasLeader: () => state.hasLeader }),
     stall: { onFallenBehind: () => () => undefined },

@@ -5,7 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { equalBytes } from "../../base/bytes.js";
-import { CRASH_MODES, SimRandom, type CrashMode, type SimDisk } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import { CRASH_MODES, type CrashMode, type SimDisk } from "../../../sim/index.js";
 import type { Entry, HardState } from "../../proto/raft.js";
 import { validSnapshotEntries, walExists, type SnapshotPoint, type WalWriter } from "../index.js";
 import { entry, FOLDER, ORIGIN, state, WalFixture } from "./fixture.js";
@@ -39,7 +40,7 @@ class ScenarioRunner {
   readonly fixture = new WalFixture();
   readonly saves: SaveStep[] = [];
   readonly snapshots: SnapshotStep[] = [];
-  readonly #random: SimRandom;
+  readonly #random: SeededRandom;
   wal!: WalWriter;
   created = 0;
   index = 0;
@@ -47,7 +48,7 @@ class ScenarioRunner {
   commit = 0;
 
   constructor(seed: number) {
-    this.#random = new SimRandom(seed);
+    this.#random = new SeededRandom(seed);
   }
 
   get #now(): number {
@@ -154,7 +155,7 @@ export interface CrashOptions {
 }
 
 export async function crashEverywhere(scenario: Scenario, counts: CrashCounts, options: CrashOptions): Promise<void> {
-  const random = new SimRandom(options.seed);
+  const random = new SeededRandom(options.seed);
   for (let position = 0; position <= scenario.disk.journal.length; position += options.step) {
     counts.places++;
     for (const mode of CRASH_MODES) {
@@ -171,7 +172,7 @@ export async function crashEverywhere(scenario: Scenario, counts: CrashCounts, o
 
 interface Again {
   readonly mode: CrashMode;
-  readonly random: SimRandom;
+  readonly random: SeededRandom;
 }
 
 async function judge(

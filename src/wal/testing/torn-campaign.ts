@@ -3,7 +3,8 @@
  * saved before, and with nothing of the torn save that was not written; new saves must then be kept.
  */
 import assert from "node:assert/strict";
-import { type SimDisk, SimRandom } from "../../../sim/index.js";
+import { SeededRandom } from "../../base/testing/seeded-random.js";
+import type { SimDisk } from "../../../sim/index.js";
 import type { Entry, HardState } from "../../proto/raft.js";
 import { equalBytes } from "../../base/bytes.js";
 import type { WalContents } from "../index.js";
@@ -18,7 +19,7 @@ export interface Shape {
 
 /** Saves that span up to `sectors` sectors and begin at all kinds of offsets. */
 export function shapes(count: number, sectors: number, seed: number): Shape[] {
-  const random = new SimRandom(seed);
+  const random = new SeededRandom(seed);
   return Array.from({ length: count }, (_, i): Shape => {
     const before = Array.from({ length: 1 + random.below(4) }, (_, k) =>
       entry(k + 1, valueFor(random, 10 + random.below(300), i)),
@@ -41,7 +42,7 @@ export function shapes(count: number, sectors: number, seed: number): Shape[] {
 }
 
 /** Values without zeros, of only zeros, and mixed: a sector of zeros may be valid data. */
-function valueFor(random: SimRandom, bytes: number, shape: number): Uint8Array {
+function valueFor(random: SeededRandom, bytes: number, shape: number): Uint8Array {
   if (shape % 5 === 1) return new Uint8Array(bytes);
   const value = random.bytes(bytes);
   if (shape % 5 === 2) value.fill(0, bytes >> 2, (bytes * 3) >> 2);

@@ -1,7 +1,7 @@
 /** One case of the campaign: which directory, in which layout, and what happened to it. All of it follows from the seed and the number. */
 import { chownSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { SeededRandom } from "../../support/random.js";
+import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { copyTree } from "./files.js";
 import { memberAt, strike } from "./kinds.js";
 import { directoryOf, type Origin } from "./origins.js";

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { AUTH_CALLS, authPath, authRequest, type AuthCall } from "../../support/auth.js";
 import { CallError, keyValue, revisionOf, type EtcdClient, type KeyValue } from "../../support/client.js";
 import { decode, type Message } from "../../support/messages.js";
-import type { SeededRandom } from "../../support/random.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 
 /** One acknowledged revision. */
 export interface RecordedRevision {

@@ -16,7 +16,7 @@ import {
   writeSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import type { SeededRandom } from "../../support/random.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { copyTree, usedBytes } from "./files.js";
 
 /** The directory to which a mishap happens, and those from which files are taken. */

@@ -11,7 +11,7 @@ import { etcd } from "../../support/binaries.js";
 import type { EtcdClient } from "../../support/client.js";
 import { all, eventually } from "../../support/cluster.js";
 import { freePort } from "../../support/ports.js";
-import { SeededRandom } from "../../support/random.js";
+import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { MemberConfig } from "../../support/servers.js";
 import { copyTree, shortenSegments } from "./files.js";
 import { Recorder, type History } from "./history.js";

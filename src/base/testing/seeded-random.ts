@@ -4,14 +4,14 @@
  * The generator is xoshiro128** (Blackman and Vigna, public domain), whose 128 bits of state are derived from a 64-bit seed with SplitMix64.
  * Named streams are independent of each other, so that an additional number in one does not change the others.
  */
-import { invariant } from "../src/base/errors.js";
-import { utf8FromText } from "../src/base/text.js";
-import type { Random } from "../src/platform/index.js";
+import { invariant } from "../errors.js";
+import { utf8FromText } from "../text.js";
 
 const TWO_32 = 0x1_0000_0000;
 const MASK_64 = 0xffff_ffff_ffff_ffffn;
 
-export class SimRandom implements Random {
+/** The generator of all tests and of the simulation. It is also a `Random` of `platform/`. */
+export class SeededRandom {
   readonly seed: bigint;
   #a: number;
   #b: number;
@@ -29,10 +29,10 @@ export class SimRandom implements Random {
   }
 
   /** Returns a new generator for this name and the same seed; using it does not affect this one. */
-  stream(name: string): SimRandom {
+  stream(name: string): SeededRandom {
     let hash = 0xcbf2_9ce4_8422_2325n; // FNV-1a
     for (const byte of utf8FromText(name)) hash = ((hash ^ BigInt(byte)) * 0x100_0000_01b3n) & MASK_64;
-    return new SimRandom(splitMix64(this.seed ^ hash));
+    return new SeededRandom(splitMix64(this.seed ^ hash));
   }
 
   /** Returns 32 random bits. */
@@ -49,6 +49,7 @@ export class SimRandom implements Random {
     return result;
   }
 
+  /** Returns an integer in `[0, bound)`; `bound` from 1 to 2^32. */
   below(bound: number): number {
     invariant(bound >= 1, () => `invalid bound ${bound}`);
     invariant(bound <= TWO_32, () => `a bound of ${bound} is over 2^32`);
@@ -58,6 +59,11 @@ export class SimRandom implements Random {
       const draw = this.next();
       if (draw < fair) return draw % bound;
     }
+  }
+
+  /** Returns an integer in `[low, high)`, or `low` if the range is empty. */
+  between(low: number, high: number): number {
+    return low + Math.floor((this.next() / TWO_32) * (high - low));
   }
 
   bytes(count: number): Uint8Array {
@@ -73,6 +79,17 @@ export class SimRandom implements Random {
 
   pick<Item>(items: readonly Item[]): Item {
     return items[this.below(items.length)]!;
+  }
+
+  /** Returns one of the choices, with a probability proportional to its weight. */
+  weighted<Item>(choices: readonly (readonly [weight: number, choice: Item])[]): Item {
+    const total = choices.reduce((sum, [weight]) => sum + weight, 0);
+    let rest = this.between(0, total);
+    for (const [weight, choice] of choices) {
+      if (rest < weight) return choice;
+      rest -= weight;
+    }
+    return choices.at(-1)![1];
   }
 }
 

@@ -1,0 +1,33 @@
+/** The one way in which tests wait in real time for a condition that no event announces. */
+
+// Taken at load time: a test may replace the global timers and the clock.
+const realSetTimeout = setTimeout;
+const realNow = performance.now.bind(performance);
+
+export interface UntilOptions {
+  /** Default: 60,000, so that only a hang reaches it, also on a loaded host. */
+  readonly withinMs?: number;
+  /** Pause between two checks. Default: 2. */
+  readonly everyMs?: number;
+}
+
+/**
+ * Calls `check` until it returns neither `false` nor `undefined`, and returns that result.
+ *
+ * @param what the condition, for the error; a function is called when the time is up. Default: the source of `check`
+ * @throws when the time is up, and whatever `check` throws
+ */
+export async function until<Found>(
+  check: () => Found | false | undefined | Promise<Found | false | undefined>,
+  what: string | (() => string | Promise<string>) = check.toString(),
+  { withinMs = 60_000, everyMs = 2 }: UntilOptions = {},
+): Promise<Found> {
+  const deadline = realNow() + withinMs;
+  for (;;) {
+    const found = await check();
+    if (found !== false && found !== undefined) return found;
+    if (realNow() > deadline)
+      throw new Error(`waited ${withinMs} ms for: ${typeof what === "string" ? what : await what()}`);
+    await new Promise((resolve) => void realSetTimeout(resolve, everyMs));
+  }
+}

@@ -9,6 +9,7 @@ import { rolldown } from "rolldown";
 import { withDirectCalls } from "./direct-calls.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
+import { isInGroup, moduleName, rejectUnmatched } from "./module-patterns.mjs";
 
 const root = join(import.meta.dirname, "..");
 const compiled = join(root, "dist/src");
@@ -17,24 +18,41 @@ const command = join(compiled, "cli/main.js");
 const launcher = join(compiled, "cli/start/launcher.js");
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const entries = entryPoints(root).map(({ file, module }) => ({ file, module: join(compiled, module) }));
+const nameOf = (id) => moduleName(id, join(root, "dist"));
 
 /**
  * Modules that most starts load together are one file each: a few files load faster than the many that the bundler would make for all entries.
- * The log's writer, which brings packages of its own, stays apart.
+ * The log's writer, which brings packages of its own, stays apart. `module-patterns.mjs` explains the patterns; each must match a module.
  */
 const GROUPS = [
   // Node finds the exports of an entry in its text, where those of an older package would look like its own.
-  { name: "ws", test: /node_modules\/ws\// },
-  { name: "prom-client", test: /node_modules\/prom-client\// },
-  { name: "common", test: /dist\/src\/(?:base|platform(?!\/node\/(?:log|index)\.))\// },
+  { name: "ws", modules: ["node_modules/ws/**"] },
+  { name: "prom-client", modules: ["node_modules/prom-client/**"] },
+  {
+    name: "common",
+    modules: ["src/base/*", "src/platform/**"],
+    except: ["src/platform/node/log.js", "src/platform/node/index.js"],
+  },
   // Loaded by the server and by tokens, which are loaded later.
-  { name: "auth", test: /dist\/src\/(?:auth\/|credentials\/(?:errors|auth-token))/ },
-  { name: "messages", test: /dist\/src\/(?:proto|grpc\/status)/ },
+  { name: "auth", modules: ["src/auth/**", "src/credentials/errors.js", "src/credentials/auth-token.js"] },
+  { name: "messages", modules: ["src/proto/**", "src/grpc/status.js"] },
   {
     name: "flags",
-    test: /dist\/src\/cli\/(?:nearest|raw-text|server\/(?:flag|arguments)|commands\/global-flag-table)/,
+    modules: [
+      "src/cli/closest-word.js",
+      "src/cli/raw-text.js",
+      "src/cli/server/flag*",
+      "src/cli/server/arguments.js",
+      "src/cli/commands/global-flag-table.js",
+    ],
   },
 ];
+
+/** Modules that find a file by their own place, and their code in the bundle. */
+const REPLACED = {
+  "src/embed/version.js": `export const VERSION = ${JSON.stringify(version)};`,
+  "src/explorer/page-folder.js": 'export const PAGE_FOLDER = __dirname + "/page";',
+};
 
 /** Native parts of `ws`, which it can do without. As they are, each bundler of a program would report them as missing. */
 const LEFT_OUT = ["bufferutil", "utf-8-validate"];
@@ -42,7 +60,7 @@ const LEFT_OUT = ["bufferutil", "utf-8-validate"];
 /** Parts of packages that Walnut does not use: pino's logs in other threads, and prom-client's gateway, clusters, summaries and exemplars. */
 const UNUSED = ["thread-stream", "./lib/pushgateway", "./lib/cluster", "./lib/summary", "@opentelemetry/api"];
 
-/** Passes the compiler's source maps on, and replaces what reads package.json by its place. */
+/** Passes the compiler's source maps on, and replaces the modules of the lists above. */
 const sources = {
   name: "compiled-sources",
   resolveId: (id) => (LEFT_OUT.includes(id) ? `left-out:${id}` : UNUSED.includes(id) ? `unused:${id}` : undefined),
@@ -50,10 +68,19 @@ const sources = {
     if (id.startsWith("unused:")) return "module.exports = {};";
     if (id.startsWith("left-out:")) return 'module.exports = {}; throw new Error("left out of the bundle");';
     if (!id.startsWith(compiled + sep)) return undefined;
-    if (id === join(compiled, "embed/version.js")) return `export const VERSION = ${JSON.stringify(version)};`;
-    if (id === join(compiled, "explorer/page-folder.js")) return 'export const PAGE_FOLDER = __dirname + "/page";';
+    if (nameOf(id) in REPLACED) return REPLACED[nameOf(id)];
     const code = readFileSync(id, "utf8").replace(/^#!.*/, "").replaceAll("import.meta.url", OWN_PATH);
     return { code, map: readFileSync(`${id}.map`, "utf8") };
+  },
+  buildEnd(error) {
+    if (error !== undefined) return;
+    const patterns = [
+      ...GROUPS.flatMap(({ modules, except = [] }) => [...modules, ...except]),
+      ...Object.keys(REPLACED),
+      ...LEFT_OUT.map((name) => `left-out:${name}`),
+      ...UNUSED.map((name) => `unused:${name}`),
+    ];
+    rejectUnmatched(patterns, [...this.getModuleIds()].map(nameOf));
   },
 };
 
@@ -148,13 +175,13 @@ const { output } = await bundle.generate({
   comments: { jsdoc: false, annotation: true, legal: true },
   // The launcher's modules have no `import()`.
   dynamicImportInCjs: false,
-  codeSplitting: { groups: GROUPS },
+  codeSplitting: { groups: GROUPS.map((group) => ({ name: group.name, test: (id) => isInGroup(group, nameOf(id)) })) },
   // The first lines of the command are for the shell. They are comments to the bundler, which drops them.
   banner: ({ facadeModuleId }) =>
     facadeModuleId === launcher ? readFileSync(command, "utf8").split("\n").slice(0, 4).join("\n") : "",
 });
 const chunks = output.filter(({ type }) => type === "chunk");
-const lazy = chunks.map(({ fileName, code }) => [fileName, withLazyModules(withoutRequire(code))]);
+const lazy = chunks.map(({ fileName, code }) => [fileName, withoutRequire(withLazyModules(code))]);
 const codes = [...withDirectCalls(new Map(lazy))];
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);

@@ -1,6 +1,7 @@
 // Removes two kinds of indirection from the files of the bundle. V8 removes them, too, but only when it optimizes a function: until then they
 // cost every request of a new process, and then they cost the compiler. Lines stay where they are, for `positions.json`.
 import { parseAst } from "rolldown/parseAst";
+import { edited, walk } from "./code-edits.mjs";
 
 /**
  * @param {Map<string, string>} files the code of each file, by its name
@@ -81,20 +82,4 @@ function rejectCircle(modules, path, checked) {
   }
   for (const { file } of modules.get(name).imports.values()) rejectCircle(modules, [...path, file], checked);
   checked.add(name);
-}
-
-function walk(node, visit) {
-  if (typeof node.type === "string") visit(node);
-  for (const child of Object.values(node)) if (typeof child === "object" && child !== null) walk(child, visit);
-}
-
-/** Replaces ranges that do not overlap, and keeps their line breaks. */
-function edited(code, edits) {
-  let result = "";
-  let at = 0;
-  for (const { start, end, text } of edits.toSorted((a, b) => a.start - b.start)) {
-    result += code.slice(at, start) + text + code.slice(start, end).replace(/[^\n]/g, "");
-    at = end;
-  }
-  return result + code.slice(at);
 }

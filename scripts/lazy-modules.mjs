@@ -1,44 +1,85 @@
-// Makes the files of the bundle load packages, and Node's larger modules, at their first use. Most starts use few of them.
+// Makes the files of the bundle load packages, and Node's larger modules, at their first use. Most starts use few of them. The bundler can delay
+// only `import()`, which would make their callers asynchronous. Lines stay where they are, for `positions.json`.
+import { parseAst } from "rolldown/parseAst";
+import { edited, walk } from "./code-edits.mjs";
 
 /** Modules of Node that are not part of its own start. Loading one takes up to some milliseconds. */
-const LATE =
-  /"(?:node:)?(?:child_process|crypto|dns|dns\/promises|fs\/promises|http|https|inspector\/promises|readline|stream\/promises|tls|worker_threads|zlib)"/;
-
-/** A package, as the bundler loads it: `var import_ws = require_ws();`, possibly of another file, and possibly with its exports copied. */
-const PACKAGE = /^var (import_\w+) = (.+);$/;
-const BUILT_IN = /^let (\w+) = (\(globalThis\.process\.getBuiltinModule.+\));$/;
-/** A module of a package that the bundler loads only because another one of the package would. */
-const UNNAMED = /^require_\w+\(\);$/;
-/** The copy of the exports that follows, where the source imports all of them under one name. */
-const COPY = /^(\w+) = (require_rolldown_runtime\.__toESM\()\1(.*\));$/;
+const LATE = new Set([
+  "child_process",
+  "crypto",
+  "dns",
+  "dns/promises",
+  "fs/promises",
+  "http",
+  "https",
+  "inspector/promises",
+  "readline",
+  "stream/promises",
+  "tls",
+  "worker_threads",
+  "zlib",
+]);
 
 /**
- * @param {string} code a file of the bundle, in which each declaration is one line
- * @returns {string} the same lines
+ * @param {string} code a file of the bundle
+ * @returns {string} the same lines, in which each variable that held such a module is a function that loads it
  */
 export function withLazyModules(code) {
-  const lines = code.split("\n");
+  const program = parseAst(code);
+  const textOf = ({ start, end }) => code.slice(start, end);
   const loads = new Map();
-  for (const [i, line] of lines.entries()) {
-    if (UNNAMED.test(line)) lines[i] = "";
-    const [, name, load] = PACKAGE.exec(line) ?? BUILT_IN.exec(line) ?? [];
-    if (name !== undefined && (name.startsWith("import_") || LATE.test(load))) {
-      loads.set(name, { line: i, load });
-      continue;
+  const edits = [];
+  const others = [];
+  for (const statement of program.body) {
+    const { start, end, expression } = statement;
+    const variable = statement.declarations?.length === 1 ? statement.declarations[0] : undefined;
+    // A declaration of several lines contains the package's code. Such a file is loaded for that package.
+    if (variable !== undefined && isLate(variable) && !textOf(statement).includes("\n")) {
+      loads.set(variable.id.name, { start, end, load: textOf(variable.init) });
+    } else if (isCopyOfExports(expression) && loads.has(expression.left.name)) {
+      const found = loads.get(expression.left.name);
+      const { callee, arguments: args } = expression.right;
+      found.load = `${textOf(callee)}(${[found.load, ...args.slice(1).map(textOf)].join(", ")})`;
+      edits.push({ start, end, text: "" });
+    } else if (isUnusedModule(expression)) {
+      edits.push({ start, end, text: "" });
+    } else {
+      others.push(statement);
     }
-    const [, copied, before, after] = COPY.exec(line) ?? [];
-    const found = loads.get(copied);
-    if (found === undefined) continue;
-    found.load = `${before}${found.load}${after}`;
-    lines[i] = "";
   }
-  for (const { line } of loads.values()) lines[line] = "";
-  let lazy = lines.join("\n");
-  // Not where the name is a text or a property: another file's.
-  for (const name of loads.keys())
-    lazy = lazy.replace(new RegExp(String.raw`(?<![\w$."'])${name}(?![\w$"'])`, "g"), `(${name}())`); // `new` takes the first call that is not in parentheses
-  const result = lazy.split("\n");
-  for (const [name, { line, load }] of loads)
-    result[line] = `let ${name}$loaded; const ${name} = () => (${name}$loaded ??= ${load});`;
-  return result.join("\n");
+  if (loads.size > 0) edits.push(...others.flatMap((statement) => usesOf(loads, statement)));
+  for (const [name, { start, end, load }] of loads)
+    edits.push({ start, end, text: `let ${name}$loaded; const ${name} = () => (${name}$loaded ??= ${load});` });
+  return edited(code, edits);
+}
+
+/** `var import_ws = require_ws()` is how the bundler loads a package, and `let node_tls = require("node:tls")` a module of Node. */
+function isLate({ id, init }) {
+  if (id.type !== "Identifier" || init === null) return false;
+  if (id.name.startsWith("import_")) return true;
+  return init.callee?.name === "require" && LATE.has(init.arguments[0].value?.replace(/^node:/, ""));
+}
+
+/** `node_tls = __toESM(node_tls, 1)` follows where the source imports all exports under one name. */
+function isCopyOfExports(expression) {
+  if (expression?.type !== "AssignmentExpression") return false;
+  const { callee } = expression.right;
+  return (callee?.property ?? callee)?.name === "__toESM";
+}
+
+/** `require_x()` alone is a module of a package that the bundler loads only because another one of the package would. */
+function isUnusedModule(expression) {
+  return expression?.type === "CallExpression" && expression.callee.name?.startsWith("require_") === true;
+}
+
+/** The edits that turn the uses of these variables into calls. The bundler gives no other variable their names. */
+function usesOf(loads, statement) {
+  const edits = [];
+  walk(statement, (node, parent) => {
+    if (node.type !== "Identifier" || !loads.has(node.name)) return;
+    if (!parent.computed && (parent.property === node || parent.key === node)) return;
+    const call = `(${node.name}())`; // `new` takes the first call that is not in parentheses
+    edits.push({ start: node.start, end: node.end, text: parent.shorthand ? `${node.name}: ${call}` : call });
+  });
+  return edits;
 }

@@ -1,0 +1,22 @@
+/** The patterns with which `scripts/bundle.mjs` names modules. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { PROJECT } from "../support/binaries.js";
+
+const { isInGroup, rejectUnmatched } = (await import(join(PROJECT, "scripts/module-patterns.mjs"))) as {
+  isInGroup: (group: { modules: string[]; except: string[] }, name: string) => boolean;
+  rejectUnmatched: (patterns: string[], names: string[]) => void;
+};
+
+const NAMES = ["a/one.js", "a/deep/two.js", "b/deep/three.js", "b/four.js", "b/four_js", "c/b/five.js"];
+
+test("one star stays in its folder, and two include the folders below", () => {
+  const group = { modules: ["a/*", "b/**"], except: ["b/four.js"] };
+  const members = NAMES.filter((name) => isInGroup(group, name));
+  assert.deepEqual(members, ["a/one.js", "b/deep/three.js", "b/four_js"]);
+});
+
+test("every pattern that matches no module is named", () => {
+  assert.throws(() => rejectUnmatched(["a/*", "a/gone.js", "c/*"], NAMES), /matches a\/gone\.js, c\/\*: correct/);
+});

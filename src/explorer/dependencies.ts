@@ -2,8 +2,8 @@
 import type { Client } from "../client/index.js";
 import type { TimeText } from "../history/index.js";
 import type { Clock, Disk, Log } from "../platform/index.js";
-import type { Verdict } from "../server/directory/judge.js";
-import type { DirectoryFacts } from "../server/directory/read-directory.js";
+import type { Verdict } from "../doctor/judge.js";
+import type { DirectoryFacts } from "../doctor/read-directory.js";
 import type { VerdictView } from "./views.js";
 
 /** The texts of the commands, so that the page says the same. */

@@ -1,7 +1,7 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
-import { judge, type Verdict } from "../server/directory/judge.js";
-import { readDirectory, type DirectoryFacts } from "../server/directory/read-directory.js";
-import { waysOut } from "../server/directory/ways-out.js";
+import { judge, type Verdict } from "../doctor/judge.js";
+import { readDirectory, type DirectoryFacts } from "../doctor/read-directory.js";
+import { waysOut } from "../doctor/ways-out.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
 import type { VerdictView } from "./views.js";
 

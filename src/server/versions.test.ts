@@ -1,92 +1,28 @@
-/** What the version of a data directory means for a start: which version the member acts as, and which files it needs. */
+/** What the version of a data directory means for a start: which version the member acts as. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../sim/index.js";
 import type { BucketTable } from "../base/bucket-table.js";
-import { EMPTY_BYTES } from "../base/bytes.js";
 import { LEASE_BUCKET } from "../lease/leases.js";
 import { encodeMember, type Member } from "../membership/member.js";
 import { memberKey, MEMBERS_BUCKET } from "../membership/membership.js";
-import { readClusterVersion, readStorageVersion } from "../membership/storage-version.js";
 import { readMembership } from "../membership/stored-members.js";
-import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_internal.js";
 import { Lease } from "../proto/generated/leasepb/lease.js";
-import { ETCD_VERSIONS, type EtcdVersion } from "../versions/index.js";
-import { readHistory } from "../wal/history.js";
-import { openWal } from "../wal/index.js";
-import { judge } from "./directory/judge.js";
-import { readDirectory } from "./directory/read-directory.js";
-import { encodeMembershipUpdate } from "./log/membership-requests.js";
-import type { MemberOptions } from "./options.js";
+import { ETCD_VERSIONS } from "../versions/index.js";
+import { onDb, stopMember, timePassesUntil, type RunningMember } from "./testing/fixture.js";
 import {
-  contentOf,
-  DATA_DIR,
-  machineOf,
-  onDb,
-  putRequest,
-  startMember,
-  stopMember,
-  timePassesUntil,
-  tinyOptions,
-  type RunningMember,
-} from "./testing/fixture.js";
-
-const SNAP = `${DATA_DIR}/member/snap`;
-const WAL = `${DATA_DIR}/member/wal`;
-const DB = `${SNAP}/db`;
-/** Longer than the interval at which the leader checks the versions. */
-const VERSION_CHECK_MS = 6_000;
-
-/** Starts a member without `--emulate`, unless the options have it. */
-function start(disk: SimDisk, options: Partial<MemberOptions> = {}): Promise<RunningMember> {
-  return startMember(machineOf(disk), { emulate: undefined, ...options });
-}
-
-async function putKeys(running: RunningMember, count: number): Promise<void> {
-  for (let i = 0; i < count; i++)
-    await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
-}
-
-async function directoryOf(emulate: EtcdVersion, keys = 1): Promise<SimDisk> {
-  const running = await start(new SimDisk(), { emulate });
-  await putKeys(running, keys);
-  await stopMember(running);
-  return running.disk;
-}
-
-/** Appends an entry to the log of a stopped member. It is committed by the next leader. */
-async function append(disk: SimDisk, data: Uint8Array): Promise<void> {
-  const machine = machineOf(disk);
-  const { snapshots, lastIndex, hardState } = await readHistory(machine.platform, WAL);
-  const { writer } = await openWal(machine.platform, WAL, snapshots.at(-1)!, {
-    segmentBytes: tinyOptions.segmentBytes,
-  });
-  await timePassesUntil(
-    machine,
-    writer.save(hardState, [{ type: 0, term: hardState.term, index: lastIndex + 1, data }]),
-  );
-  await timePassesUntil(machine, writer.close());
-}
-
-const versionEntry = (version: string): Uint8Array => encodeMembershipUpdate(1n, { kind: "version", version }, version);
-
-function requestEntry(fields: Partial<InternalRaftRequest>): Uint8Array {
-  return InternalRaftRequest.encode({ ...InternalRaftRequest.decode(EMPTY_BYTES), ID: 1n, ...fields }).finish();
-}
-
-/** Runs a member for some time, and checks its version, that of the cluster, and those in `db`. */
-async function assertRunsAs(version: EtcdVersion, disk: SimDisk, options: Partial<MemberOptions> = {}): Promise<void> {
-  const running = await start(disk, options);
-  await running.clock.run(VERSION_CHECK_MS);
-  assert.deepEqual([running.member.serverVersion(), running.member.clusterVersion()], [version, `${version}.0`]);
-  await stopMember(running);
-  const stored = await onDb(disk, (table) => [readClusterVersion(table), readStorageVersion(table)]);
-  assert.deepEqual(stored, [`${version}.0`, version === "3.5" ? undefined : `${version}.0`]);
-}
-
-async function namesIn(disk: SimDisk, folder: string, suffix: string): Promise<string[]> {
-  return (await disk.list(folder)).filter(({ name }) => name.endsWith(suffix)).map(({ name }) => `${folder}/${name}`);
-}
+  append,
+  assertRunsAs,
+  DB,
+  directoryOf,
+  namesIn,
+  putKeys,
+  requestEntry,
+  SNAP,
+  start,
+  VERSION_CHECK_MS,
+  versionEntry,
+} from "./testing/versioned-directory.js";
 
 test("a new cluster has version 3.6", async () => {
   await assertRunsAs("3.6", new SimDisk());
@@ -185,66 +121,6 @@ test("a downgrade that is complete cannot be canceled after a restart", async ()
   const canceled = timePassesUntil(running, running.member.downgrade({ action: 2, version: "" }));
   await assert.rejects(canceled, { code: "SERVER_NO_DOWNGRADE" });
   await stopMember(running);
-});
-
-/** A directory without its `.snap` files, and without the beginning of its log. */
-async function withoutSnapshots(version: EtcdVersion): Promise<SimDisk> {
-  const disk = await directoryOf(version, 60);
-  for (const path of await namesIn(disk, SNAP, ".snap")) await disk.removeFile(path);
-  await disk.removeFile((await namesIn(disk, WAL, ".wal"))[0]!);
-  return disk;
-}
-
-async function verdictOn(disk: SimDisk): Promise<readonly [code: string | undefined, kind: string]> {
-  const { segmentBytes } = tinyOptions;
-  const { refusal, kind } = judge(await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes }));
-  return [refusal?.code, kind];
-}
-
-test("a member of 3.7 starts without a .snap file, and writes a new one", async () => {
-  const original = await withoutSnapshots("3.7");
-  await append(original, requestEntry({ put: putRequest("only in the log", "v") }));
-  assert.deepEqual(await verdictOn(original), [undefined, "healthy"]);
-  for (const forceNewCluster of [false, true]) {
-    const disk = original.copy();
-    const running = await start(disk, { forceNewCluster });
-    assert.equal((await contentOf(running.member)).size, 61);
-    const { members } = await timePassesUntil(running, running.member.memberList(true));
-    assert.deepEqual(
-      members.map(({ id }) => id),
-      [running.member.memberId],
-    );
-    await stopMember(running);
-    assert.equal((await namesIn(disk, SNAP, ".snap")).length, 1);
-    await assertRunsAs("3.7", disk);
-  }
-});
-
-test("a member of 3.7 installs the database of a snapshot that has no .snap file", async () => {
-  const disk = await withoutSnapshots("3.7");
-  const { index } = (await readHistory(machineOf(disk).platform, WAL)).snapshots.at(-1)!;
-  await disk.rename(DB, `${SNAP}/${index.toString(16).padStart(16, "0")}.snap.db`);
-  assert.deepEqual(await verdictOn(disk), [undefined, "repairable"]);
-  const running = await start(disk);
-  assert.equal((await contentOf(running.member)).size, 60);
-  await stopMember(running);
-});
-
-test("a start without a .snap file is refused in a cluster of 3.6, and with the db of another cluster", async () => {
-  const foreign = await withoutSnapshots("3.7");
-  const other = await start(new SimDisk(), { emulate: "3.7", initialClusterToken: "another" });
-  await putKeys(other, 60);
-  await stopMember(other);
-  foreign.writeAll(DB, other.disk.readAll(DB));
-  for (const [disk, code] of [
-    [await withoutSnapshots("3.6"), "WAL_NOT_FOUND"],
-    [foreign, "CLUSTER_MISMATCH"],
-  ] as const) {
-    const before = disk.tree();
-    assert.equal((await verdictOn(disk))[0], code);
-    await assert.rejects(start(disk), { code });
-    assert.deepEqual(disk.tree(), before);
-  }
 });
 
 async function addLearner(running: RunningMember, port: number): Promise<bigint> {

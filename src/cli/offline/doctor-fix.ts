@@ -1,6 +1,6 @@
 /** Says why `doctor --fix` leaves a directory as it is. Pure. */
-import type { Examined } from "../../server/directory/clusters.js";
-import { identityOf } from "../../server/directory/judge.js";
+import type { Examined } from "../../doctor/clusters.js";
+import { identityOf } from "../../doctor/judge.js";
 
 /** For a directory that `--fix` has not changed: a sentence, or null if it is healthy. */
 export function whyNotFixed(examined: Examined): string | null {

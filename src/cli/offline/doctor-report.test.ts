@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { judge } from "../../server/directory/judge.js";
-import { readDirectory } from "../../server/directory/read-directory.js";
-import { waysOut } from "../../server/directory/ways-out.js";
+import { judge } from "../../doctor/judge.js";
+import { readDirectory } from "../../doctor/read-directory.js";
+import { waysOut } from "../../doctor/ways-out.js";
 import {
   DATA_DIR,
   putRequest,

@@ -9,9 +9,9 @@ import {
   ownContentOf,
   ownerOf,
   type Verdict,
-} from "../../server/directory/judge.js";
-import type { DirectoryFacts } from "../../server/directory/read-directory.js";
-import { describeLoss, type WayOut } from "../../server/directory/ways-out.js";
+} from "../../doctor/judge.js";
+import type { DirectoryFacts } from "../../doctor/read-directory.js";
+import { describeLoss, type WayOut } from "../../doctor/ways-out.js";
 import { humanBytes } from "../commands/go-text.js";
 
 /** One object for each directory. */

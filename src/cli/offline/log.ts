@@ -6,7 +6,7 @@
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
-import { readDatabaseBeside } from "../../server/directory/log-verdict.js";
+import { readDatabaseBeside } from "../../doctor/log-verdict.js";
 import { joinPath, parentPath } from "../../platform/disk.js";
 import { fileTimes } from "../../platform/node/file-times.js";
 import { isOutputLost, writeOutput } from "../output.js";

@@ -9,7 +9,7 @@ import { escapeLine } from "../../base/control-characters.js";
 import { findWal, oldestReadable } from "../../inspect/data-files.js";
 import { memberIdText } from "../../membership/member.js";
 import { decodeWalMetadata } from "../../proto/wal.js";
-import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../server/directory/log-verdict.js";
+import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../doctor/log-verdict.js";
 import { readHistory, type LogHistory } from "../../wal/history.js";
 import { repairWal } from "../../wal/index.js";
 import { isOutputLost } from "../output.js";

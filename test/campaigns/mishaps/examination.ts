@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { CodedError } from "../../../src/base/errors.js";
 import { computeMemberId, memberIdText } from "../../../src/membership/index.js";
-import { identityOf, ownerOf } from "../../../src/server/directory/judge.js";
+import { identityOf, ownerOf } from "../../../src/doctor/judge.js";
 import { peerUrl } from "../../support/servers.js";
 import type { Case } from "./case.js";
 import { diagnose, repair, type Diagnosis, type DoctorReport, type WayOut } from "./diagnosis.js";

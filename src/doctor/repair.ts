@@ -5,21 +5,21 @@
  * Invariants: nothing is deleted, and files that are replaced are renamed to `NAME.broken`; the new log is complete and durable before the old
  * one is renamed; an interrupted repair is completed by the next one.
  */
-import { equalBytes } from "../../base/bytes.js";
-import { invariant } from "../../base/errors.js";
-import { computeClusterId, parseMemberId } from "../../membership/member.js";
-import { confStateOfMembers } from "../../membership/stored-members.js";
-import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../../platform/index.js";
-import type { ConfState, Entry, HardState, Snapshot } from "../../proto/raft.js";
-import { encodeWalMetadata } from "../../proto/wal.js";
-import { snapshotName } from "../../snap/format.js";
-import { SnapshotStore } from "../../snap/index.js";
-import { createWal, listSegments, scanWal, walExists, type WalWriter } from "../../wal/index.js";
-import { MemberError } from "../errors.js";
-import { SnapshotData } from "../snapshots/snapshot-data.js";
-import { writeDamagedEnd } from "../start/damaged-end.js";
-import { memberIds } from "../start/force-new-cluster.js";
-import type { Layout } from "../../data-directory/index.js";
+import { equalBytes } from "../base/bytes.js";
+import { invariant } from "../base/errors.js";
+import { computeClusterId, parseMemberId } from "../membership/member.js";
+import { confStateOfMembers } from "../membership/stored-members.js";
+import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../platform/index.js";
+import type { ConfState, Entry, HardState, Snapshot } from "../proto/raft.js";
+import { encodeWalMetadata } from "../proto/wal.js";
+import { snapshotName } from "../snap/format.js";
+import { SnapshotStore } from "../snap/index.js";
+import { createWal, listSegments, scanWal, walExists, type WalWriter } from "../wal/index.js";
+import { MemberError } from "../server/errors.js";
+import { SnapshotData } from "../server/snapshots/snapshot-data.js";
+import { writeDamagedEnd } from "../server/start/damaged-end.js";
+import { memberIds } from "../server/start/force-new-cluster.js";
+import type { Layout } from "../data-directory/index.js";
 import { historyOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
 import type { DirectoryFacts } from "./read-directory.js";

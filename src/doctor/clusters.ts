@@ -1,5 +1,5 @@
 /** Sorts several directories into their clusters, and finds the member of a directory that has lost its log. Pure. */
-import { memberIdText, type Member } from "../../membership/member.js";
+import { memberIdText, type Member } from "../membership/member.js";
 import { identityOf, membersOf, type Verdict } from "./judge.js";
 import type { DirectoryFacts } from "./read-directory.js";
 

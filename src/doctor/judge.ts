@@ -5,11 +5,11 @@
  * the effects of all entries up to some index, and all entries after it, give the state at the end of these entries. `db` is such a state; so is
  * a database that a leader sent, and the empty state at the beginning of a complete log.
  */
-import { memberIdText, type Member } from "../../membership/member.js";
-import { decodeWalMetadata } from "../../proto/wal.js";
-import { reachFrom, type LogHistory } from "../../wal/history.js";
-import type { IndexRange } from "../../wal/index.js";
-import { memberIds } from "../start/force-new-cluster.js";
+import { memberIdText, type Member } from "../membership/member.js";
+import { decodeWalMetadata } from "../proto/wal.js";
+import { reachFrom, type LogHistory } from "../wal/history.js";
+import type { IndexRange } from "../wal/index.js";
+import { memberIds } from "../server/start/force-new-cluster.js";
 import {
   checkUnused,
   isDatabaseOfAnother,
@@ -17,7 +17,7 @@ import {
   memberCountOf,
   planStart,
   type StartPlan,
-} from "../start/start-plan.js";
+} from "../server/start/start-plan.js";
 import type { DatabaseContent, Refusal } from "./read-database.js";
 import { refusalOf, type DirectoryFacts } from "./read-directory.js";
 

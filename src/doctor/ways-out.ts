@@ -4,10 +4,10 @@
  * The commands work exactly as printed: names, URLs and IDs come from the directory, and paths are quoted. What needs values from the user is a
  * `template`.
  */
-import { shellArguments, shellPath, shellWord } from "../../base/shell-word.js";
-import { memberIdText, type Member } from "../../membership/member.js";
-import type { IndexRange } from "../../wal/index.js";
-import { doctorCommand } from "../start/refusal.js";
+import { shellArguments, shellPath, shellWord } from "../base/shell-word.js";
+import { memberIdText, type Member } from "../membership/member.js";
+import type { IndexRange } from "../wal/index.js";
+import { doctorCommand } from "../server/start/refusal.js";
 import { identityOf, isDatabaseForeign, lastKnownIndex, membersOf, type Verdict } from "./judge.js";
 import type { DirectoryFacts } from "./read-directory.js";
 

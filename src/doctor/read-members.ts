@@ -1,13 +1,13 @@
 /** Reads the members' names and URLs from the log, for a directory in which neither `db` nor a snapshot has them. */
-import { equalBytes } from "../../base/bytes.js";
-import { followConfChange, publishedAttributes } from "../../membership/logged-members.js";
-import type { Member } from "../../membership/member.js";
-import type { Platform } from "../../platform/index.js";
-import { EntryParts } from "../../proto/entry-parts.js";
-import { EntryType } from "../../proto/raft.js";
-import type { LogHistory } from "../../wal/history.js";
-import { scanWal, type ScanOptions } from "../../wal/index.js";
-import { loggedMemberIds } from "../start/start-plan.js";
+import { equalBytes } from "../base/bytes.js";
+import { followConfChange, publishedAttributes } from "../membership/logged-members.js";
+import type { Member } from "../membership/member.js";
+import type { Platform } from "../platform/index.js";
+import { EntryParts } from "../proto/entry-parts.js";
+import { EntryType } from "../proto/raft.js";
+import type { LogHistory } from "../wal/history.js";
+import { scanWal, type ScanOptions } from "../wal/index.js";
+import { loggedMemberIds } from "../server/start/start-plan.js";
 
 /** Omits members that were added in a lost part of the log. */
 export async function readLoggedMembers(

@@ -1,11 +1,11 @@
 /** What a start does with a log and the `db` beside it: for `walnut wal verify` and `wal repair`. */
-import { CodedError, describeError } from "../../base/errors.js";
-import { layoutOfMember, readDatabaseFacts, type DatabaseFacts, type Layout } from "../../data-directory/index.js";
-import { parentPath, silentLog, type Platform } from "../../platform/index.js";
-import type { LogHistory } from "../../wal/history.js";
-import { doctorCommand } from "../start/refusal.js";
-import { gatherStartFacts } from "../start/start-facts.js";
-import { planStart } from "../start/start-plan.js";
+import { CodedError, describeError } from "../base/errors.js";
+import { layoutOfMember, readDatabaseFacts, type DatabaseFacts, type Layout } from "../data-directory/index.js";
+import { parentPath, silentLog, type Platform } from "../platform/index.js";
+import type { LogHistory } from "../wal/history.js";
+import { doctorCommand } from "../server/start/refusal.js";
+import { gatherStartFacts } from "../server/start/start-facts.js";
+import { planStart } from "../server/start/start-plan.js";
 import type { Refusal } from "./read-database.js";
 
 /** The part of `planStart`'s decision that concerns the log. */

@@ -1,23 +1,23 @@
 /** Reads the `db` of a stopped member as completely as a start does, and changes nothing. */
-import { Alarms } from "../../alarm/alarms.js";
-import { CodedError } from "../../base/errors.js";
-import { SLICE_MS_MAX } from "../../base/limits.js";
-import { utf8FromText } from "../../base/text.js";
-import { openBolt, type ReadTransaction } from "../../bolt/index.js";
+import { Alarms } from "../alarm/alarms.js";
+import { CodedError } from "../base/errors.js";
+import { SLICE_MS_MAX } from "../base/limits.js";
+import { utf8FromText } from "../base/text.js";
+import { openBolt, type ReadTransaction } from "../bolt/index.js";
 import {
   databaseFacts,
   loadProgress,
   tableOf,
   type DatabaseFacts,
   type ReadableTable,
-} from "../../data-directory/index.js";
-import { decodeMember, type Member } from "../../membership/member.js";
-import { readClusterVersion } from "../../membership/storage-version.js";
-import { BUCKETS, mainOf, readMarks, readStoredRevision, revisionBytes } from "../../mvcc/index.js";
-import { DiskError, type Platform } from "../../platform/index.js";
-import { StoredPair } from "../../proto/fast/stored-pair.js";
-import { Lease } from "../../proto/generated/leasepb/lease.js";
-import type { ConfState } from "../../proto/raft.js";
+} from "../data-directory/index.js";
+import { decodeMember, type Member } from "../membership/member.js";
+import { readClusterVersion } from "../membership/storage-version.js";
+import { BUCKETS, mainOf, readMarks, readStoredRevision, revisionBytes } from "../mvcc/index.js";
+import { DiskError, type Platform } from "../platform/index.js";
+import { StoredPair } from "../proto/fast/stored-pair.js";
+import { Lease } from "../proto/generated/leasepb/lease.js";
+import type { ConfState } from "../proto/raft.js";
 
 /** The first error of a start, with its stable code. */
 export interface Refusal {

@@ -1,24 +1,16 @@
 /** Reads the facts of a data directory without changing it. Memory use does not grow with the directory. */
-import { CodedError } from "../../base/errors.js";
-import {
-  baseName,
-  DiskError,
-  joinPath,
-  parentPath,
-  silentLog,
-  type Disk,
-  type Platform,
-} from "../../platform/index.js";
-import { memberIdText, type Member } from "../../membership/member.js";
-import { parseSnapshotName } from "../../snap/format.js";
-import { SnapshotError, SnapshotStore } from "../../snap/index.js";
-import { readHistory, salvageHistory, type LogDamage, type LogHistory } from "../../wal/history.js";
-import { walExists, WalError, type ScanOptions } from "../../wal/index.js";
-import { readDamagedEnd } from "../start/damaged-end.js";
-import { memberIds } from "../start/force-new-cluster.js";
-import { layoutOf, type Layout } from "../../data-directory/index.js";
-import { gatherStartFacts } from "../start/start-facts.js";
-import { compareMembers, loggedMemberIds, type StartFacts } from "../start/start-plan.js";
+import { CodedError } from "../base/errors.js";
+import { baseName, DiskError, joinPath, parentPath, silentLog, type Disk, type Platform } from "../platform/index.js";
+import { memberIdText, type Member } from "../membership/member.js";
+import { parseSnapshotName } from "../snap/format.js";
+import { SnapshotError, SnapshotStore } from "../snap/index.js";
+import { readHistory, salvageHistory, type LogDamage, type LogHistory } from "../wal/history.js";
+import { walExists, WalError, type ScanOptions } from "../wal/index.js";
+import { readDamagedEnd } from "../server/start/damaged-end.js";
+import { memberIds } from "../server/start/force-new-cluster.js";
+import { layoutOf, type Layout } from "../data-directory/index.js";
+import { gatherStartFacts } from "../server/start/start-facts.js";
+import { compareMembers, loggedMemberIds, type StartFacts } from "../server/start/start-plan.js";
 import { readDatabase, type DatabaseReading, type Refusal } from "./read-database.js";
 import { readLoggedMembers } from "./read-members.js";
 

@@ -1,12 +1,12 @@
 /** For each kind of damage: the verdict is what a start does, and a repaired directory serves, with the loss that the verdict stated. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimDisk } from "../../../sim/index.js";
-import { encodeChangeContext } from "../../membership/member.js";
-import { ConfChangeType, encodeConfChange, EntryType } from "../../proto/raft.js";
-import { encodeWalMetadata } from "../../proto/wal.js";
-import { createWal } from "../../wal/index.js";
-import { encodeMembershipUpdate } from "../log/membership-requests.js";
+import { SimDisk } from "../../sim/index.js";
+import { encodeChangeContext } from "../membership/member.js";
+import { ConfChangeType, encodeConfChange, EntryType } from "../proto/raft.js";
+import { encodeWalMetadata } from "../proto/wal.js";
+import { createWal } from "../wal/index.js";
+import { encodeMembershipUpdate } from "../server/log/membership-requests.js";
 import { waysOut } from "./ways-out.js";
 import { readDirectory, type DirectoryFacts } from "./read-directory.js";
 import { judge, type Verdict, type VerdictKind } from "./judge.js";
@@ -20,7 +20,7 @@ import {
   timePassesUntil,
   tinyOptions,
   machineOf,
-} from "../testing/fixture.js";
+} from "../server/testing/fixture.js";
 
 const DB = `${DATA_DIR}/member/snap/db`;
 const WAL = `${DATA_DIR}/member/wal`;

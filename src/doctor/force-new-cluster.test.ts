@@ -1,22 +1,22 @@
-/** `--force-new-cluster` on members in every state: each becomes the only voter, with its data. */
+/** `--force-new-cluster` on members in every state: each becomes the only voter, with its data, and doctor finds nothing to refuse. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { CRASH_MODES, SimDisk } from "../../../sim/index.js";
-import { EMPTY_BYTES } from "../../base/bytes.js";
-import { encodeChangeContext, encodeMember, type Member } from "../../membership/member.js";
-import { readMembership } from "../../membership/stored-members.js";
-import { InternalRaftRequest } from "../../proto/generated/etcdserverpb/raft_internal.js";
-import { ConfChangeType, EMPTY_CONF_STATE, encodeConfChange, EntryType, type Entry } from "../../proto/raft.js";
-import { encodeWalMetadata } from "../../proto/wal.js";
-import { SnapshotStore } from "../../snap/index.js";
-import { createWal, openWal } from "../../wal/index.js";
-import { judge } from "../directory/judge.js";
-import { readDirectory } from "../directory/read-directory.js";
-import { encodeMembershipUpdate } from "../log/membership-requests.js";
-import type { MemberOptions } from "../options.js";
-import { SnapshotData } from "../snapshots/snapshot-data.js";
-import { Member as Server } from "../index.js";
+import { SeededRandom } from "../base/testing/seeded-random.js";
+import { CRASH_MODES, SimDisk } from "../../sim/index.js";
+import { EMPTY_BYTES } from "../base/bytes.js";
+import { encodeChangeContext, encodeMember, type Member } from "../membership/member.js";
+import { readMembership } from "../membership/stored-members.js";
+import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_internal.js";
+import { ConfChangeType, EMPTY_CONF_STATE, encodeConfChange, EntryType, type Entry } from "../proto/raft.js";
+import { encodeWalMetadata } from "../proto/wal.js";
+import { SnapshotStore } from "../snap/index.js";
+import { createWal, openWal } from "../wal/index.js";
+import { judge } from "./judge.js";
+import { readDirectory } from "./read-directory.js";
+import { encodeMembershipUpdate } from "../server/log/membership-requests.js";
+import type { MemberOptions } from "../server/options.js";
+import { SnapshotData } from "../server/snapshots/snapshot-data.js";
+import { Member as Server } from "../server/index.js";
 import {
   contentOf,
   DATA_DIR,
@@ -27,7 +27,7 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-} from "../testing/fixture.js";
+} from "../server/testing/fixture.js";
 
 const [SELF, A, B] = [7n, 1n, 9n];
 const WAL = `${DATA_DIR}/member/wal`;

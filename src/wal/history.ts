@@ -74,6 +74,7 @@ export interface HistoryOptions {
   readonly onProgress?: OnProgress | undefined;
   /** See `ReadOptions`. */
   readonly segmentBytes?: number | undefined;
+  readonly chunkBytesMax?: number | undefined;
   /** Rejects missing entries after this index. By default gaps are accepted: whether one matters depends on the snapshot of the start. */
   readonly openAt?: number;
 }

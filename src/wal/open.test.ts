@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../base/testing/seeded-random.js";
 import { SimDisk } from "../../sim/index.js";
-import { concatBytes } from "../base/bytes.js";
+import { concatBytes, equalBytes } from "../base/bytes.js";
 import {
   repairWal,
   scanWal,
@@ -455,6 +455,28 @@ test("a segment filled by its last save is complete, even if its writer died bef
   assert.deepEqual([contents.entries.length, contents.damagedTail, contents.repaired], [11, undefined, undefined]);
   await next.close();
   killed.assertClean();
+});
+
+test("a start reads and rewrites a long log in growing chunks, whatever frames they cut", async () => {
+  const random = new SeededRandom(1);
+  const fixture = new WalFixture();
+  const options = { segmentBytes: mebibytes(20) };
+  const wal = await fixture.create(options);
+  const sizes = [...Array.from({ length: 100 }, () => random.pick([300, 10_000, 200_000])), mebibytes(5), 300];
+  const saved = sizes.map((size, i) => entry(i + 1, new Uint8Array(size).fill(i + 1)));
+  await wal.save(state(1, saved.length), saved);
+  await wal.close();
+
+  const history = await readHistory(fixture, FOLDER, { ...options, chunkBytesMax: mebibytes(4) });
+  assert.deepEqual([history.lastIndex, history.damagedTail], [saved.length, undefined]);
+  const { writer, contents } = await fixture.open(ORIGIN, options);
+  await writer.close();
+  for (const { entries: read } of [contents, await fixture.read()]) {
+    assert.deepEqual(
+      read.map(({ data }, i) => equalBytes(data, saved[i]!.data)),
+      saved.map(() => true),
+    );
+  }
 });
 
 test("bytes far after the end of the log are found, wherever they are", async () => {

@@ -7,7 +7,6 @@
 import { EMPTY_BYTES } from "../base/bytes.js";
 import { describeError } from "../base/errors.js";
 import { SECTOR_BYTES, SEGMENT_BYTES } from "../base/limits.js";
-import { mebibytes } from "../base/units.js";
 import type { Clock } from "../platform/clock.js";
 import { DiskError, joinPath, parentPath, type Disk, type DiskFile } from "../platform/disk.js";
 import { EMPTY_HARD_STATE, type Entry, type EntryType, type HardState } from "../proto/raft.js";
@@ -17,6 +16,7 @@ import { IndexRanges, type IndexRange } from "./index-ranges.js";
 import { WalError } from "./errors.js";
 import { segmentName, segmentsAmong, segmentsFrom, segmentsWithoutGap, type SegmentName } from "./segment-names.js";
 import { removeStalePipelineFiles, writeZeros } from "./segment-pipeline.js";
+import { START_CHUNK_BYTES } from "./segment-stream.js";
 import {
   closeAll,
   openSegments,
@@ -221,7 +221,7 @@ async function readContents(
   options: Pick<OpenOptions, "onProgress" | "segmentBytes" | "zerosFrom">,
 ): Promise<{ contents: Omit<WalContents, "repaired">; end: LogEnd }> {
   const { onProgress, segmentBytes, zerosFrom } = options;
-  const reading = { openAt: at.index, onProgress, segmentBytes, zerosFrom };
+  const reading = { openAt: at.index, onProgress, segmentBytes, zerosFrom, chunkBytesMax: START_CHUNK_BYTES };
   const { sink, end } = await readLog(clock, segments, () => new ContentsSink(at), reading);
   sink.match.require(folder, segments[0]!.name);
   const { metadata, hardState, damagedTail } = end;
@@ -536,7 +536,7 @@ async function rewriteSegment(segment: OpenSegment, end: LogEnd, segmentBytes: n
 }
 
 async function copyBytes(from: DiskFile, to: DiskFile, size: number): Promise<void> {
-  const buffer = new Uint8Array(Math.min(size, mebibytes(1)));
+  const buffer = new Uint8Array(Math.min(size, START_CHUNK_BYTES));
   for (let at = 0; at < size; at += buffer.length) {
     const piece = buffer.subarray(0, Math.min(buffer.length, size - at));
     const read = await from.read(piece, at);

@@ -10,6 +10,7 @@
  */
 import { describeError } from "../base/errors.js";
 import { SEGMENT_BYTES } from "../base/limits.js";
+import { mebibytes } from "../base/units.js";
 import type { Clock } from "../platform/clock.js";
 import type { DiskFile } from "../platform/disk.js";
 import type { EntryType, HardState } from "../proto/raft.js";
@@ -119,10 +120,12 @@ export interface ReadOptions {
    * ends there again, the zeros are not read a second time.
    */
   readonly zerosFrom?: LogPlace | undefined;
+  /** Limit of the bytes that are read at once; see `SegmentStream`. */
+  readonly chunkBytesMax?: number | undefined;
 }
 
-/** Number of chunks before other work gets a turn: about 5 ms. */
-const CHUNKS_BETWEEN_YIELDS = 3;
+/** Bytes that are checked before other work gets a turn: about 5 ms. */
+const BYTES_BETWEEN_YIELDS = mebibytes(3);
 
 /** Limit of the bytes after a damaged place that are examined. */
 const TAIL_BYTES_MAX = 256 * 1024 * 1024;
@@ -164,7 +167,8 @@ class LogRun {
   #crc = 0;
   #aheadFrom: { readonly segment: OpenSegment; readonly offset: number } | undefined;
   #bytesBefore = 0;
-  #chunks = 0;
+  /** Bytes of the log that had been read at the last pause. */
+  #yieldedAt = 0;
 
   constructor(
     clock: Clock,
@@ -217,7 +221,7 @@ class LogRun {
 
   async #readSegment(): Promise<{ offset: number; dirtyEnd: number; damage: DamagedTail | undefined }> {
     const { file, name, size } = this.#segment;
-    const stream = new SegmentStream(file, name, size, this.sink.keepsBytes);
+    const stream = new SegmentStream(file, name, size, this.sink.keepsBytes, this.#options.chunkBytesMax);
     const limit = this.#isLast ? (this.#stopAt ?? size) : size;
     try {
       this.#rules.beginSegment();
@@ -236,7 +240,11 @@ class LogRun {
 
   async #nextChunk(stream: SegmentStream): Promise<boolean> {
     this.#progress(stream.offset);
-    if (++this.#chunks % CHUNKS_BETWEEN_YIELDS === 0) await this.#clock.yield();
+    const read = this.#bytesBefore + stream.offset;
+    if (read - this.#yieldedAt >= BYTES_BETWEEN_YIELDS) {
+      this.#yieldedAt = read;
+      await this.#clock.yield();
+    }
     return stream.more();
   }
 

@@ -3,6 +3,8 @@
  *
  * Each chunk has free space before it for the beginning of a frame that the previous chunk cut off. When entries keep views of the
  * chunks, every chunk is a new buffer (nearly all of it is entry data); otherwise two buffers alternate.
+ *
+ * Each read goes to another thread and back, which takes milliseconds on a busy host. So a reader that has the memory may let the chunks grow.
  */
 import { describeError, invariant } from "../base/errors.js";
 import { mebibytes } from "../base/units.js";
@@ -11,7 +13,10 @@ import type { DiskFile } from "../platform/disk.js";
 import { WalError } from "./errors.js";
 import { firstNonZero } from "./frames.js";
 
+/** Size of the first chunks of a segment, and by default of all. */
 export const CHUNK_BYTES = mebibytes(1);
+/** Size of the reads and writes with which a member starts. Checking so many bytes takes under 10 ms. */
+export const START_CHUNK_BYTES = mebibytes(4);
 
 /** Space for the part of a frame in the previous chunk; a longer part is copied together with the chunk. */
 const HEADROOM_BYTES = 16 * 1024;
@@ -29,6 +34,7 @@ export class SegmentStream {
   readonly size: number;
   readonly #file: DiskFile;
   readonly #name: string;
+  readonly #chunkBytesMax: number;
   /** File offset of `bytes[0]`. */
   #base = 0;
   #keep: boolean;
@@ -40,8 +46,9 @@ export class SegmentStream {
   #ahead: Promise<Ahead> | undefined;
   #inTail = false;
 
-  constructor(file: DiskFile, name: string, size: number, keep: boolean) {
+  constructor(file: DiskFile, name: string, size: number, keep: boolean, chunkBytesMax = CHUNK_BYTES) {
     this.#file = file;
+    this.#chunkBytesMax = chunkBytesMax;
     this.#name = name;
     this.size = size;
     this.#keep = keep;
@@ -117,8 +124,7 @@ export class SegmentStream {
       this.end = rest + count;
     }
     this.#base = base - this.at;
-    const reusable = !this.#keep && spent !== this.#pinned && spent.length === HEADROOM_BYTES + CHUNK_BYTES;
-    this.#spare = reusable ? spent : undefined;
+    this.#spare = !this.#keep && spent !== this.#pinned && spent !== this.bytes ? spent : undefined;
     this.#ahead = undefined;
     if (!this.#inTail) this.#readAhead();
     return true;
@@ -130,10 +136,16 @@ export class SegmentStream {
     this.#ahead = undefined;
   }
 
+  /** Small at first: what is read ahead of a short log is only zeros. */
+  get #chunkBytes(): number {
+    return this.#next < 2 * CHUNK_BYTES ? CHUNK_BYTES : this.#chunkBytesMax;
+  }
+
   #readAhead(): void {
-    const count = Math.min(CHUNK_BYTES, this.size - this.#next);
+    const count = Math.min(this.#chunkBytes, this.size - this.#next);
     if (count <= 0) return;
-    const chunk = this.#spare ?? new Uint8Array(HEADROOM_BYTES + Math.max(count, this.#next > 0 ? CHUNK_BYTES : count));
+    const length = HEADROOM_BYTES + (this.#next > 0 ? this.#chunkBytes : count);
+    const chunk = this.#spare?.length === length ? this.#spare : new Uint8Array(length);
     this.#spare = undefined;
     const offset = this.#next;
     this.#next += count;

@@ -32,6 +32,7 @@ import { SnapshotStore } from "../../snap/index.js";
 import { SERVERS, serverVersionOf, type EtcdVersion } from "../../versions/index.js";
 import { readHistory, type LogHistory } from "../../wal/history.js";
 import { createWal, openWal, walExists, type WalContents, type WalWriter } from "../../wal/index.js";
+import { START_CHUNK_BYTES } from "../../wal/segment-stream.js";
 import { logReceivedSnapshot } from "../log/received-snapshot.js";
 import { MemberError } from "../errors.js";
 import { readDamagedEnd, removeMarker, writeDamagedEnd, type DamagedEnd } from "./damaged-end.js";
@@ -288,7 +289,7 @@ async function restartMember(
   opened.push(db);
   if (((await disk.stat(layout.dbPath))?.size ?? 0) > 0) await db.open(); // its lock keeps other servers out of the directory
   const stored = db.backend === undefined ? undefined : databaseFacts(db.backend);
-  const history = await readHistory(platform, layout.walDir, { segmentBytes });
+  const history = await readHistory(platform, layout.walDir, { segmentBytes, chunkBytesMax: START_CHUNK_BYTES });
   let zerosFrom = db.backend === undefined ? undefined : history.end; // only the lock keeps others from writing meanwhile
   const gathered = await gatherStartFacts(platform, layout, history, stored);
   const plan = planStart(gathered.facts);

@@ -136,3 +136,8 @@ export function requestIdInEntry(data: Uint8Array): RequestId | undefined {
   if (!PARTS.read(data) || (PARTS.idHigh === 0 && PARTS.idLow === 0)) return undefined;
   return { high: PARTS.idHigh, low: PARTS.idLow };
 }
+
+/** Whether the request in a normal entry is a put or a transaction. */
+export function isPutOrTxnEntry(data: Uint8Array): boolean {
+  return PARTS.read(data) && (PARTS.kind === RequestField.put || PARTS.kind === RequestField.txn);
+}

@@ -45,6 +45,7 @@ import {
   type AlarmResponse,
 } from "../../proto/generated/etcdserverpb/maintenance.js";
 import { requestIdOf, type RequestId } from "../../proto/request-id.js";
+import { isPutOrTxnEntry } from "../../proto/entry-parts.js";
 import { decodePutEntry } from "../../proto/fast/put.js";
 import { decodeTxnEntry } from "../../proto/fast/txn.js";
 import type { PutRequest, TxnRequest } from "../../proto/generated/etcdserverpb/kv.js";
@@ -244,21 +245,26 @@ export class Applier {
       return undefined;
     }
     const { applied } = this.#dependencies;
-    const put = decodePutEntry(entry.data);
-    if (put !== undefined) {
-      const outcome = fresh ? this.#applyPut(put.put, put.caller ?? ANONYMOUS) : undefined;
-      applied.onApplied(fresh ? "Put" : undefined, outcome);
-      if (outcome !== undefined) this.#events.onOutcome(put.id, outcome);
+    // A start applies thousands of entries whose effects `db` has. Those that change only keys need no decoding.
+    if (!fresh && isPutOrTxnEntry(entry.data)) {
+      applied.onApplied(undefined, undefined);
       return undefined;
     }
-    const txn = decodeTxnEntry(entry.data);
+    const put = fresh ? decodePutEntry(entry.data) : undefined;
+    if (put !== undefined) {
+      const outcome = this.#applyPut(put.put, put.caller ?? ANONYMOUS);
+      applied.onApplied("Put", outcome);
+      this.#events.onOutcome(put.id, outcome);
+      return undefined;
+    }
+    const txn = fresh ? decodeTxnEntry(entry.data) : undefined;
     if (txn !== undefined) {
-      if (fresh && isLongTxn(this.#dependencies.store, txn.txn, this.#keysPerTurnMax)) {
+      if (isLongTxn(this.#dependencies.store, txn.txn, this.#keysPerTurnMax)) {
         return this.#applyLong("Txn", txn.id, () => this.#longTxn(txn.txn, txn.caller ?? ANONYMOUS));
       }
-      const outcome = fresh ? this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS) : undefined;
-      applied.onApplied(fresh ? "Txn" : undefined, outcome);
-      if (outcome !== undefined) this.#events.onOutcome(txn.id, outcome);
+      const outcome = this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS);
+      applied.onApplied("Txn", outcome);
+      this.#events.onOutcome(txn.id, outcome);
       return undefined;
     }
     const decoded = decodeRaftRequest(entry.data);

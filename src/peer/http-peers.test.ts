@@ -13,8 +13,9 @@ import test from "node:test";
 import { until } from "../base/testing/until.js";
 import { mebibytes } from "../base/units.js";
 import { type Entry, makeMessage, type Message, MessageType } from "../proto/raft.js";
-import { PeerFixture, type TestNode, wrongWallClock } from "./testing/fixture.js";
+import { CLUSTER_ID, PeerFixture, type TestNode, wrongWallClock } from "./testing/fixture.js";
 import { headerLines, RawConnection } from "./testing/raw.js";
+import { ScriptedMember } from "./testing/scripted-member.js";
 import { peerAddress } from "./urls.js";
 
 const vote = (from: { id: bigint }, to: { id: bigint }, term: number): Message =>
@@ -522,6 +523,25 @@ test("a port that is not serving yet, or silent, is treated as unreachable", asy
     undefined,
   );
   assert.equal(await httpPeers.fetchCluster([]), undefined);
+});
+
+test("a request for a stream waits for a member that is starting, but not for as long as its sender would", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const request = `GET /raft/stream/message/b HTTP/1.1\r\n${headerLines(0xbn, { "X-Raft-To": "a" })}\r\n`;
+  const ask = (url: string): RawConnection => {
+    const connection = new RawConnection(url).send(request);
+    fixture.onCleanup(() => connection.close());
+    return connection;
+  };
+  const starting = await fixture.openPort({ timeouts: { connectionMs: 600_000 } });
+  const waiting = ask(starting.listenUrls[0]!);
+  const slow = ask((await fixture.openPort({ timeouts: { connectionMs: 1000 } })).listenUrls[0]!);
+  await until(() => slow.text().startsWith("HTTP/1.1 503 "), "a member that takes too long refuses");
+  assert.equal(waiting.text(), "");
+
+  const local = { memberId: 0xan, clusterId: CLUSTER_ID };
+  starting.connect(local, new ScriptedMember(local)).add(0xbn, [starting.listenUrls[0]!]);
+  await until(() => waiting.text().startsWith("HTTP/1.1 200 "), "the stream begins");
 });
 
 test("a unix socket replaces one that a killed member left behind, but no other file", async (t) => {

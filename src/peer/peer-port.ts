@@ -9,7 +9,7 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { listeningHost, remoteHost } from "../base/addresses.js";
 import { PEER_BODY_BYTES_MAX, PIPELINE_REQUESTS_MAX, STREAM_WRITE_BYTES, TCP_KEEP_ALIVE_MS } from "../base/limits.js";
-import { type HttpHandler, HttpServer, plainAnswer, type StreamedAnswer } from "../http/index.js";
+import { type HttpHandler, type HttpRequest, HttpServer, plainAnswer, type StreamedAnswer } from "../http/index.js";
 import type { Clock, Log } from "../platform/index.js";
 import { removeStaleSocket } from "../platform/node/stale-socket.js";
 import { logRejectedConnection, type ServerTls } from "../tls/index.js";
@@ -38,7 +38,9 @@ export class PeerPort {
   /** All open connections, including those without a finished handshake. */
   readonly #sockets = new Set<net.Socket>();
   readonly #urls: string[] = [];
-  #handler: PeerHandler = notServing;
+  #handler: PeerHandler | undefined;
+  /** Each ends the wait of a request that came before `serve`. */
+  readonly #waiting = new Set<() => void>();
 
   private constructor(options: PeerPortOptions) {
     const { clock } = options;
@@ -56,7 +58,7 @@ export class PeerPort {
         },
         onBroken: (peer, why) => this.#refused(peer, why),
       },
-      { clock, table: { get: () => (request) => this.#handler(request) } },
+      { clock, table: { get: () => (request) => this.#handle(request) } },
     );
   }
 
@@ -80,13 +82,38 @@ export class PeerPort {
   /** Sets the handler of all further requests. */
   serve(handler: PeerHandler): void {
     this.#handler = handler;
+    for (const endWait of this.#waiting) endWait();
   }
 
   /** Closes all connections. Resolves when they are closed. */
   async close(): Promise<void> {
     const closed = this.#servers.map((server) => new Promise<void>((resolve) => void server.close(() => resolve())));
     for (const socket of this.#sockets) socket.destroy();
+    for (const endWait of this.#waiting) endWait();
     await Promise.all([...closed, this.#http.stop(0)]);
+  }
+
+  /**
+   * A request for a stream waits for a member that is starting, which then reaches the others at once and not at their next attempt. Other
+   * requests cannot wait: the members of a new cluster ask each other before they start.
+   */
+  #handle(request: HttpRequest): ReturnType<PeerHandler> {
+    if (this.#handler !== undefined) return this.#handler(request);
+    if (!request.path.startsWith("/raft/stream/")) return notServing(request);
+    return this.#whileStarting().then(() => (this.#handler ?? notServing)(request));
+  }
+
+  /** Resolves at the latest after half of the time for which the other member waits. */
+  #whileStarting(): Promise<void> {
+    return new Promise((resolve) => {
+      const endWait = (): void => {
+        this.#waiting.delete(endWait);
+        timer.cancel();
+        resolve();
+      };
+      const timer = this.#options.clock.after(this.#options.timeouts.connectionMs / 2, endWait);
+      this.#waiting.add(endWait);
+    });
   }
 
   async #listen(url: string): Promise<void> {

@@ -17,6 +17,7 @@ export function allowedNamesProblem(
   certificate: X509Certificate,
   { allowedNames = [], allowedHostnames = [] }: Pick<TlsSettings, "allowedNames" | "allowedHostnames">,
 ): string | undefined {
+  if (allowedNames.length === 0 && allowedHostnames.length === 0) return undefined; // reading the name is slow
   const name = commonNameOf(certificate);
   const allowed =
     (allowedNames.length === 0 || allowedNames.includes(name)) &&

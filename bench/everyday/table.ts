@@ -1,19 +1,16 @@
 /**
- * What users meet besides the throughput of a warm server: starts, new processes, the calls of Kubernetes, and clusters of three. Walnut and etcd
+ * What users meet besides the throughput of a warm server: new processes, the calls of Kubernetes, and clusters of three. Walnut and etcd
  * take turns in each round. `npm run bench -- --against etcd`.
  */
 import { reference, type ServerBinary, walnut } from "../../test/support/binaries.js";
 import type { LoadGenerator } from "../load/generator.js";
-import { measureStart, versionCommands } from "../start-figures.js";
 import { measureKeepAlives, measureObjects, measureWarmPuts, measureWritten, measureYoungPuts } from "./one-member.js";
 import { type Figures, ROWS, rowText } from "./rows.js";
 import { countClusterMessages, measureClusterObjects, measureLeaderKill, measureProgress } from "./three-members.js";
 
 async function measure(binary: ServerBinary, generator: LoadGenerator): Promise<Figures> {
-  const start = await measureStart(binary, versionCommands().get(binary.family)!);
   const kill = await measureLeaderKill(binary);
   return {
-    ...start,
     ...(await measureObjects(binary)),
     youngP99: await measureYoungPuts(binary),
     warmPuts: await measureWarmPuts(binary, generator),
@@ -43,5 +40,5 @@ export async function compareEveryday(
   }
   const rows = ROWS.map((row) => rowText(row, sides[0]!.figures, sides[1]!.figures));
   const names = sides.map(({ binary }) => binary.name).join(" | ");
-  return [`| | ${names} | ratio | target |`, "| --- | --- | --- | --- | --- |", ...rows].join("\n");
+  return [`| | ${names} | ratio |`, "| --- | --- | --- | --- |", ...rows].join("\n");
 }

@@ -19,7 +19,7 @@ test(
   },
 );
 
-test("a missed target is marked, a stall counts as elapsed time, and limits in seconds apply only at full size", () => {
+test("the tables have the figures of both servers, the stalls, and the growth of the cost per item", () => {
   const full = {
     restart: { seconds: 5, cpuSeconds: 5 },
     snapshot: { seconds: 10, cpuSeconds: 13, stallMs: 21, idleStallMs: 1, turnCpuMs: 3 },
@@ -32,10 +32,11 @@ test("a missed target is marked, a stall counts as elapsed time, and limits in s
     keys: undefined,
     values: { etcd: full, walnut: full, tenth },
   };
-  const verdicts = (fraction: number): string | undefined =>
-    scaleTables({ ...results, fraction }, "etcd")
-      .match(/\b(yes|no)\b/g)
-      ?.join(" ");
-  assert.equal(verdicts(1), "no yes no yes no yes no");
-  assert.equal(verdicts(0.1), "no no yes no");
+  const rows = scaleTables(results, "etcd").split("\n");
+  for (const row of [
+    "| restart after SIGKILL with little data, s | 1.00 | 0.400 |",
+    "| snapshot of large values | 1.00 | 3.00 | 21.0 |",
+    "| snapshot of large values | 40.0 | 52.0 | 30 % |",
+  ])
+    assert.ok(rows.includes(row), `${row} is not in\n${rows.join("\n")}`);
 });

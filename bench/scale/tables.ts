@@ -1,4 +1,4 @@
-/** The results of the scale benchmark as Markdown tables, with the targets and whether they are met. */
+/** The results of the scale benchmark as Markdown tables. */
 import { readable } from "../figures.js";
 import type { Cost } from "./cost.js";
 import type { ValuesFigures } from "./large-values.js";
@@ -6,12 +6,9 @@ import { type KeysFigures, PAGE_KEYS } from "./many-keys.js";
 import type { Compared, ScaleResults } from "./run.js";
 import { LARGE_VALUE_BYTES, type Sizes, sizesAt } from "./sizes.js";
 
-const STALL_MS_MAX = 20;
-const GROWTH_PERCENT_MAX = 20;
 const NO_FIGURE = "–";
 
-/** The target is a limit at full size, or etcd's figure. */
-type Row = readonly [title: string, etcd: number, walnut: number, target?: number | "below etcd"];
+type Row = readonly [title: string, etcd: number, walnut: number];
 /** Walnut's cost of a task at both sizes, and the items that the task works on. */
 type Task = readonly [title: string, items: keyof Sizes, tenth: Cost, full: Cost];
 
@@ -22,12 +19,12 @@ export function scaleTables(results: ScaleResults, etcdName: string): string {
   const rows: Row[] = [];
   if (keys !== undefined) rows.push(...rowsOfKeys(keys, sizes));
   if (values !== undefined) rows.push(...rowsOfValues(values, sizes));
-  if (kill !== undefined) rows.push(["restart after SIGKILL with little data, s", kill.etcd, kill.walnut, 0.5]);
+  if (kill !== undefined) rows.push(["restart after SIGKILL with little data, s", kill.etcd, kill.walnut]);
   const tasks = tasksOf(results);
   return [
     table(
       ["lower is better", etcdName, "walnut"],
-      rows.map((row) => comparisonCells(row, fraction)),
+      rows.map(([title, etcd, walnut]) => [title, readable(etcd), readable(walnut)]),
     ),
     table(
       ["Walnut's event loop, ms", "stall of an idle thread", "most CPU time in a turn", "longest stall"],
@@ -46,15 +43,10 @@ function rowsOfKeys({ etcd, walnut }: Compared<KeysFigures>, sizes: Sizes): Row[
   const opened = `${whole(sizes.earlierWatchers + sizes.watchers)} watchers and ${whole(sizes.leases)} leases`;
   const slowest = "the slowest get meanwhile, ms";
   return [
-    [`restart with ${whole(sizes.keys)} keys, s`, etcd.restart.seconds, walnut.restart.seconds, 10],
-    [`resident memory with those, ${opened}, MB`, etcd.residentBytes / 1e6, walnut.residentBytes / 1e6, "below etcd"],
-    ["count the keys, s", etcd.count.seconds, walnut.count.seconds, "below etcd"],
-    [
-      `list ${whole(sizes.listedKeys)} keys in pages of ${PAGE_KEYS}, s`,
-      etcd.pages.seconds,
-      walnut.pages.seconds,
-      "below etcd",
-    ],
+    [`restart with ${whole(sizes.keys)} keys, s`, etcd.restart.seconds, walnut.restart.seconds],
+    [`resident memory with those, ${opened}, MB`, etcd.residentBytes / 1e6, walnut.residentBytes / 1e6],
+    ["count the keys, s", etcd.count.seconds, walnut.count.seconds],
+    [`list ${whole(sizes.listedKeys)} keys in pages of ${PAGE_KEYS}, s`, etcd.pages.seconds, walnut.pages.seconds],
     [`open ${whole(sizes.watchers)} watchers, s`, etcd.watchers.seconds, walnut.watchers.seconds],
     ["hash the keys, s", etcd.hash.seconds, walnut.hash.seconds],
     [slowest, etcd.hash.readMs!, walnut.hash.readMs!],
@@ -64,22 +56,21 @@ function rowsOfKeys({ etcd, walnut }: Compared<KeysFigures>, sizes: Sizes): Row[
       walnut.compaction.seconds,
     ],
     [slowest, etcd.compaction.readMs!, walnut.compaction.readMs!],
-    [`defragment ${gigabytes(walnut.defragmentedBytes)}, s`, etcd.defragment.seconds, walnut.defragment.seconds, 8],
-    [slowest, etcd.defragment.readMs!, walnut.defragment.readMs!, "below etcd"],
+    [`defragment ${gigabytes(walnut.defragmentedBytes)}, s`, etcd.defragment.seconds, walnut.defragment.seconds],
+    [slowest, etcd.defragment.readMs!, walnut.defragment.readMs!],
   ];
 }
 
 function rowsOfValues({ etcd, walnut }: Compared<ValuesFigures>, sizes: Sizes): Row[] {
   const stored = gigabytes(sizes.largeValues * LARGE_VALUE_BYTES);
   return [
-    [`restart with ${stored} in 16 KB values, s`, etcd.restart.seconds, walnut.restart.seconds, 4],
+    [`restart with ${stored} in 16 KB values, s`, etcd.restart.seconds, walnut.restart.seconds],
     [
       `its snapshot of ${gigabytes(walnut.snapshotBytes)}, saved by \`etcdctl\`, s`,
       etcd.snapshot.seconds,
       walnut.snapshot.seconds,
-      15,
     ],
-    ["the same, CPU seconds of the server", etcd.snapshot.cpuSeconds, walnut.snapshot.cpuSeconds, "below etcd"],
+    ["the same, CPU seconds of the server", etcd.snapshot.cpuSeconds, walnut.snapshot.cpuSeconds],
   ];
 }
 
@@ -107,45 +98,26 @@ function tasksOf({ keys, values }: ScaleResults): Task[] {
   return tasks;
 }
 
-function comparisonCells([title, etcd, walnut, target]: Row, fraction: number): string[] {
-  const figures = [title, readable(etcd), readable(walnut)];
-  if (target === "below etcd") return [...figures, target, verdict(walnut < etcd)];
-  if (target === undefined || fraction !== 1) return [...figures, NO_FIGURE, NO_FIGURE];
-  return [...figures, String(target), verdict(walnut <= target)];
-}
-
 function stallCells([title, , , { stallMs, turnCpuMs, idleStallMs }]: Task): string[][] {
   if (stallMs === undefined || turnCpuMs === undefined || idleStallMs === undefined) return [];
-  return [
-    [
-      title,
-      readable(idleStallMs),
-      readable(turnCpuMs),
-      readable(stallMs),
-      String(STALL_MS_MAX),
-      verdict(stallMs <= STALL_MS_MAX),
-    ],
-  ];
+  return [[title, readable(idleStallMs), readable(turnCpuMs), readable(stallMs)]];
 }
 
 function growthCells([title, items, tenth, full]: Task, fraction: number): string[] {
   const before = (tenth.cpuSeconds * 1e6) / sizesAt(fraction / 10)[items];
   const after = (full.cpuSeconds * 1e6) / sizesAt(fraction)[items];
   const figures = [title, readable(before), readable(after)];
-  const target = `below ${GROWTH_PERCENT_MAX} %`;
   // Linux counts CPU time in hundredths of a second, so a tiny task may have none.
-  if (before === 0 || after === 0) return [...figures, NO_FIGURE, target, NO_FIGURE];
+  if (before === 0 || after === 0) return [...figures, NO_FIGURE];
   const percent = (after / before - 1) * 100;
-  return [...figures, `${Math.round(percent)} %`, target, verdict(percent < GROWTH_PERCENT_MAX)];
+  return [...figures, `${Math.round(percent)} %`];
 }
 
 /** One table, or none without rows. */
 function table(columns: readonly string[], rows: readonly (readonly string[])[]): string[] {
   if (rows.length === 0) return [];
-  const header = [...columns, "target", "met"];
-  return [[header, header.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n")];
+  return [[columns, columns.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n")];
 }
 
-const verdict = (isMet: boolean): string => (isMet ? "yes" : "**no**");
 const whole = (count: number): string => count.toLocaleString("en-US");
 const gigabytes = (bytes: number): string => `${readable(bytes / 1e9)} GB`;

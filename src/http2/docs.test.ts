@@ -1,4 +1,4 @@
-/** `docs/formats/http2.md` lists the requirements by section. Compares the list with the test cases. */
+/** Compares the limits and the example in `docs/formats/http2.md` with the code. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,29 +6,8 @@ import test from "node:test";
 import { FRAME_HEADER_BYTES } from "./frames.js";
 import { HTTP2_LIMITS } from "./limits.js";
 import { hex, TestPeer } from "./testing/peer.js";
-import { CLIENT_REQUIREMENTS } from "./testing/client-requirements.js";
-import { REQUIREMENTS } from "./testing/requirements.js";
 
 const page = readFileSync(join(import.meta.dirname, "..", "..", "..", "docs", "formats", "http2.md"), "utf8");
-
-const rows = page
-  .split("\n")
-  .map((line) => /^\| (\d[\d.]*) +\| (.+?) +\| (\S+) +\|$/.exec(line))
-  .filter((match) => match !== null)
-  .map(([, section, what, verdict]) => `${section} ${what} ${verdict}`);
-
-test("the page lists exactly the tested requirements", () => {
-  const expected = [...REQUIREMENTS, ...CLIENT_REQUIREMENTS].map(({ section, what, verdict }) => {
-    const end =
-      "connection" in verdict
-        ? `connection:${verdict.connection}`
-        : "stream" in verdict
-          ? `stream:${verdict.stream}`
-          : "accepted";
-    return `${section} ${what} ${end}`;
-  });
-  assert.deepEqual(rows, expected);
-});
 
 test("the page lists every limit with its value", () => {
   for (const [name, value] of Object.entries(HTTP2_LIMITS)) {

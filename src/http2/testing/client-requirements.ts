@@ -1,6 +1,5 @@
 /**
  * The requirements of RFC 9113 for clients as test cases: input of a server, and the expected result.
- * `docs/formats/http2.md` has the same list by section; a test compares them.
  */
 import { Flag, FrameType, SettingId } from "../frames.js";
 import { ascii, data, frame, headers, joined, number32, rstStream, settings, windowUpdate } from "./peer.js";

@@ -1,6 +1,5 @@
 /**
  * The requirements of RFC 9113 for servers as test cases: input of a client, and the expected result.
- * `docs/formats/http2.md` has the same list by section; a test compares them.
  */
 import { type ErrorCode, Flag, FrameType, PREFACE, SettingId } from "../frames.js";
 import {

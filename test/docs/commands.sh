@@ -162,6 +162,8 @@ walnut() {
     *) client "$PROJECT/dist/package/walnut.cjs" "$@" ;;
   esac
 }
+# The command in a checkout.
+dist/package/walnut.cjs() { walnut "$@"; }
 etcd() { start_server "etcd-$RANDOM" "$ETCD/etcd" "$@"; }
 etcdctl() { client "$ETCD/etcdctl" "$@"; }
 etcdutl() { "$ETCD/etcdutl" "$@"; }

@@ -37,6 +37,17 @@ test("a growing log is copied completely, across segments and restarts of the ar
   fixture.assertClean();
 });
 
+test("the copy continues in a segment whose first entry is longer than what is read at once", async () => {
+  const fixture = new ArchiveFixture();
+  await fixture.makeFolders();
+  const wal = await fixture.create(SMALL);
+  await save(wal, 1, 5, 20_000); // each fills a segment
+  await fixture.copyOnce();
+  assert.deepEqual(await fixture.archived(), numbers(1, 4));
+  await wal.close();
+  fixture.assertClean();
+});
+
 test("segments that the server deletes before they were read are finished; those deleted earlier are a gap", async () => {
   const fixture = new ArchiveFixture();
   await fixture.makeFolders();

@@ -14,12 +14,12 @@ import { hexText } from "../base/text.js";
 import type { Clock } from "../platform/clock.js";
 import { DiskError, joinPath, type Disk, type DiskFile } from "../platform/disk.js";
 import { decodeWalMetadata } from "../proto/wal.js";
+import { SegmentFollower, type Records } from "../wal/follow/segment-follower.js";
 import { listSegments, WalError, type SegmentName } from "../wal/index.js";
 import { ArrivalNotes } from "./arrival-times.js";
 import { ArchiveError } from "./errors.js";
 import { WAL_FOLDER } from "./layout.js";
 import { SegmentCopy } from "./segment-copy.js";
-import { SegmentFollower, type Records } from "./segment-follower.js";
 import type { Throttle } from "./throttle.js";
 
 /** Number of segments that are held open; etcd keeps five. */
@@ -182,7 +182,7 @@ export class LogCopier {
   /** The first records of a segment; undefined while its head is incomplete. */
   async #headOf(file: DiskFile, segment: SegmentName): Promise<SegmentFollower | undefined> {
     const follower = new SegmentFollower(file, segment);
-    await follower.next();
+    while (!follower.hasBegun && (await follower.next()) !== undefined); // the first entry can be longer than one read
     return follower.metadata === undefined ? undefined : follower;
   }
 
@@ -212,8 +212,8 @@ export class LogCopier {
   /** The server was killed, or lost power, and has replaced the end of the segment. */
   async #copyRewritten({ segment, copy, follower }: Current): Promise<void> {
     const original = this.#held.get(segment.sequence)!.file;
-    const end = await copy.firstDifference(original, follower.offset);
-    if (end < follower.firm) {
+    const end = await copy.firstDifference(original, follower.position.offset);
+    if (end < follower.position.firm) {
       throw otherLog(`${segment.name} differs from byte ${end} on, although later entries had been saved after it`);
     }
     this.#current = undefined;
@@ -246,7 +246,7 @@ export class LogCopier {
     if (follower.metadata !== undefined && !equalBytes(follower.metadata, head.metadata!)) {
       throw otherLog(`${next.name} belongs to another member or cluster than ${segment.name}`);
     }
-    if (next.sequence !== segment.sequence + 1 || head.headCrc !== follower.crc) {
+    if (next.sequence !== segment.sequence + 1 || head.position.headCrc !== follower.position.crc) {
       if (next.index <= follower.commit) {
         throw otherLog(`${next.name} begins before entry ${follower.commit}, which was committed`);
       }
@@ -254,7 +254,7 @@ export class LogCopier {
     }
     await this.#noteArrivals();
     this.#current = undefined;
-    await copy.finish(follower.offset);
+    await copy.finish(follower.position.offset);
     observer.onFinished(segment);
   }
 

@@ -4,11 +4,11 @@
  */
 import { utf8FromText } from "../base/text.js";
 import { joinPath, type Disk } from "../platform/disk.js";
+import { SegmentFollower } from "../wal/follow/segment-follower.js";
 import type { SegmentName } from "../wal/index.js";
 import { formatArrival, readArrivals } from "./arrival-times.js";
 import { listNames, PARTIAL_FOLDER, WAL_FOLDER } from "./layout.js";
 import { END } from "./segment-copy.js";
-import { SegmentFollower } from "./segment-follower.js";
 import type { Throttle } from "./throttle.js";
 
 /** Copies the arrival times of a segment to `partial/NAME`. */
@@ -39,7 +39,7 @@ export async function copyOpenSegment(
         await copy.write([records.bytes], records.offset);
         await throttle.spend(records.bytes.length);
       }
-      await copy.write([END], follower.offset);
+      await copy.write([END], follower.position.offset);
     } finally {
       await copy.close();
     }

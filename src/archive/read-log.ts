@@ -1,10 +1,8 @@
 /** Reads the log of an archive from beginning to end, and finds where it is interrupted or damaged. */
-import { firstNonZero } from "../wal/frames.js";
+import { SegmentFollower } from "../wal/follow/segment-follower.js";
 import { joinPath, type Disk, type DiskFile } from "../platform/disk.js";
 import { listSegments, type SegmentName } from "../wal/index.js";
-import { mebibytes } from "../base/units.js";
 import { WAL_FOLDER } from "./layout.js";
-import { SegmentFollower } from "./segment-follower.js";
 
 /** Consecutive entries, `first` to `last`. Without entries `last` is `first - 1`. */
 export interface LogPart {
@@ -52,7 +50,7 @@ class PartsReader {
   readonly damage: LogDamage[] = [];
   readonly #parts: LogPart[] = [];
   #part: { first: number; last: number; segments: number; bytes: number } | undefined;
-  #before: { readonly sequence: number; readonly crc: number } | undefined;
+  #before: { readonly sequence: number; readonly crc: number | undefined } | undefined;
 
   finish(): readonly LogPart[] {
     this.#endPart();
@@ -66,7 +64,7 @@ class PartsReader {
     for (let records = await follower.next(); records !== undefined; records = await follower.next()) {
       if (isFirst) {
         const before = this.#before;
-        const follows = before?.sequence === segment.sequence - 1 && before.crc === follower.headCrc;
+        const follows = before?.sequence === segment.sequence - 1 && before.crc === follower.position.headCrc;
         if (!follows) this.#beginPart(begin + 1);
       }
       isFirst = false;
@@ -81,13 +79,13 @@ class PartsReader {
       this.#beginPart(records.missing.high);
     }
     // A write that was interrupted is not damage at the end of the newest segment: the archiver overwrites it.
-    if (isFirst || (!isNewest && (await hasMore(file, follower.offset)))) {
-      this.damage.push({ segment: segment.name, offset: follower.offset });
+    if (isFirst || (!isNewest && (await follower.hasBytesAfter()))) {
+      this.damage.push({ segment: segment.name, offset: follower.position.offset });
     }
     if (isFirst) return;
     this.#part!.segments++;
     this.#part!.last = follower.lastIndex;
-    this.#before = { sequence: segment.sequence, crc: follower.crc };
+    this.#before = { sequence: segment.sequence, crc: follower.position.crc };
   }
 
   #beginPart(first: number): void {
@@ -98,15 +96,5 @@ class PartsReader {
   #endPart(): void {
     if (this.#part !== undefined) this.#parts.push(this.#part);
     this.#part = undefined;
-  }
-}
-
-/** Whether a file has bytes other than zeros from an offset on. */
-async function hasMore(file: DiskFile, offset: number): Promise<boolean> {
-  const chunk = new Uint8Array(mebibytes(1));
-  for (let at = offset; ; at += chunk.length) {
-    const count = await file.read(chunk, at);
-    if (count === 0) return false;
-    if (firstNonZero(chunk, 0, count) < count) return true;
   }
 }

@@ -7,9 +7,9 @@
 import { kibibytes } from "../base/units.js";
 import { joinPath, type Disk, type DiskFile } from "../platform/disk.js";
 import { publishFile } from "../platform/publish.js";
+import { SegmentFollower, type Records } from "../wal/follow/segment-follower.js";
 import type { SegmentName } from "../wal/index.js";
 import { UNFINISHED } from "./layout.js";
-import { SegmentFollower, type Records } from "./segment-follower.js";
 
 /** Follows the last record, so that a reader finds the end of the log and not the end of the file. */
 export const END = new Uint8Array(512);

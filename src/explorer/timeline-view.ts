@@ -1,7 +1,6 @@
 /** The timeline of a log: its segments, snapshots and damage, and how much was written when. */
 import { EntryTimes } from "../history/entry-times.js";
 import { FileDates } from "../history/file-dates.js";
-import { IgnoringReceiver, type LogDamage, LogReader, type ReadPosition } from "../history/log-reader.js";
 import { describeTime, type TimeBounds } from "../history/time-text.js";
 import { joinPath } from "../platform/index.js";
 import { fileTimes } from "../platform/node/file-times.js";
@@ -9,6 +8,7 @@ import { EntryParts } from "../proto/entry-parts.js";
 import { EntryType } from "../proto/raft.js";
 import { contentOf } from "../doctor/judge.js";
 import type { DirectoryFacts } from "../doctor/read-directory.js";
+import { IgnoringReceiver, type LogDamage, LogReader, type ReadPosition } from "../wal/follow/log-reader.js";
 import type { EntryFields } from "../wal/log-rules.js";
 import type { SegmentName } from "../wal/segment-names.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";

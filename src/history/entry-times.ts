@@ -5,11 +5,11 @@
 import type { Clock, Disk } from "../platform/index.js";
 import { EntryParts } from "../proto/entry-parts.js";
 import { EntryType } from "../proto/raft.js";
+import { IgnoringReceiver, LogReader } from "../wal/follow/log-reader.js";
 import type { SegmentName } from "../wal/index.js";
 import type { EntryFields } from "../wal/log-rules.js";
 import { Arrivals } from "./arrivals.js";
 import type { FileDates } from "./file-dates.js";
-import { IgnoringReceiver, LogReader } from "./log-reader.js";
 import { sourceOf, type LogSource } from "./log-source.js";
 import { RequestTimes } from "./request-times.js";
 import type { TimeBounds } from "./time-text.js";

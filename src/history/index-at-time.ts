@@ -1,11 +1,11 @@
 /** Finds the entry of a log that belongs to a time. */
 import { EntryParts } from "../proto/entry-parts.js";
 import { EntryType } from "../proto/raft.js";
+import { IgnoringReceiver, LogReader, type ReadPosition } from "../wal/follow/log-reader.js";
 import type { SegmentName } from "../wal/index.js";
 import type { EntryFields } from "../wal/log-rules.js";
 import { EntryTimes } from "./entry-times.js";
 import { FileDates } from "./file-dates.js";
-import { IgnoringReceiver, LogReader, type ReadPosition } from "./log-reader.js";
 import type { TouchingDependencies } from "./touching-entries.js";
 
 /** The last entry up to a time is one of `low` to `high`. Both are equal if it is known exactly, as in a log of Walnut; 0 if there is none. */

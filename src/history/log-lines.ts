@@ -15,6 +15,7 @@ import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_intern
 import { EntryType } from "../proto/raft.js";
 import { decodeRaftRequest } from "../proto/raft-request.js";
 import { encodeV2Request, type V2Request } from "../proto/v2-request.js";
+import { IgnoringReceiver, LogReader, type LogDamage, type ReadPosition } from "../wal/follow/log-reader.js";
 import type { SegmentName } from "../wal/index.js";
 import type { EntryFields } from "../wal/log-rules.js";
 import { EntryFilter, type FilterOptions } from "./entry-filter.js";
@@ -22,7 +23,6 @@ import { EntryTimes } from "./entry-times.js";
 import { FileDates, type ReadFileTimes } from "./file-dates.js";
 import { isKubernetesObject, isKubernetesSecret, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.js";
 import { LineBuffer } from "./line-buffer.js";
-import { IgnoringReceiver, LogReader, type LogDamage, type ReadPosition } from "./log-reader.js";
 import { sourceOf, type LogSource } from "./log-source.js";
 import { MemberNames } from "./member-names.js";
 import { MemberSearch } from "./member-search.js";

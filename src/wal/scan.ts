@@ -11,7 +11,7 @@ import { WalError } from "./errors.js";
 import { firstNonZero, FrameParser } from "./frames.js";
 import { EntryFields } from "./log-rules.js";
 import { findDamagedTail, listSegments, type ReadDependencies } from "./open.js";
-import type { SegmentName } from "./segment-names.js";
+import { segmentsHolding, type SegmentName } from "./segment-names.js";
 import { SegmentStream } from "./segment-stream.js";
 
 interface Place {
@@ -103,12 +103,6 @@ async function tornOffset(dependencies: ReadDependencies, folder: string): Promi
     if (error instanceof WalError) return Number.POSITIVE_INFINITY;
     throw error;
   }
-}
-
-function segmentsHolding(segments: readonly SegmentName[], index: number): readonly SegmentName[] {
-  let first = segments.length - 1;
-  while (first > 0 && segments[first]!.index > index) first--;
-  return segments.slice(first);
 }
 
 class SegmentScanner {

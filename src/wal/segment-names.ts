@@ -39,6 +39,13 @@ export function segmentsAmong(names: readonly string[]): SegmentName[] {
   return segments.sort((a, b) => a.sequence - b.sequence);
 }
 
+/** The segments from the one with the entry `index` on; all of them if it is older. Gaps are not checked. */
+export function segmentsHolding(segments: readonly SegmentName[], index: number): readonly SegmentName[] {
+  let first = segments.length - 1;
+  while (first > 0 && segments[first]!.index > index) first--;
+  return segments.slice(first);
+}
+
 /**
  * The segments that hold all entries after `index`: the last one that begins at or before it, and all later ones.
  *

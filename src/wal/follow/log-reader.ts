@@ -5,20 +5,14 @@
  * At the first damage, `scanWal` takes over, which knows how to continue after it. An invalid record at the end of the last segment may also be one
  * that is being written: it is read again, and reported only if a start of the server would reject it.
  */
-import { joinPath, type Clock, type Disk } from "../platform/index.js";
-import { decodeHardState } from "../proto/raft.js";
-import { decodeWalSnapshot } from "../proto/wal.js";
-import { chainCrc, RecordType } from "../wal/encoder.js";
-import { firstNonZero, FrameParser } from "../wal/frames.js";
-import {
-  listSegments,
-  parseSegmentName,
-  scanWal,
-  WalError,
-  type ScannedRecord,
-  type SegmentName,
-} from "../wal/index.js";
-import { EntryFields } from "../wal/log-rules.js";
+import { kibibytes, mebibytes } from "../../base/units.js";
+import { joinPath, type Clock, type Disk } from "../../platform/index.js";
+import { WalError } from "../errors.js";
+import { EntryFields } from "../log-rules.js";
+import { listSegments } from "../open.js";
+import { scanWal, type ScannedRecord } from "../scan.js";
+import { parseSegmentName, segmentsHolding, type SegmentName } from "../segment-names.js";
+import { SegmentReader, type RecordReceiver } from "./segment-reader.js";
 
 /** A place in a log that cannot be read. */
 export type LogDamage = Extract<ScannedRecord, { kind: "damage" }>;
@@ -30,15 +24,10 @@ export interface ReadPosition {
 }
 
 /** Receives the records, in order. */
-export interface LogReceiver {
+export interface LogReceiver extends RecordReceiver {
   /** Called before `onSegment`, to read other files that belong to the segment. */
   beforeSegment?(segment: SegmentName): Promise<void>;
   onSegment(segment: SegmentName): void;
-  /** The data is `bytes[entry.dataStart, entry.dataEnd)`. Both are valid only during the call. */
-  onEntry(entry: EntryFields, bytes: Uint8Array): void;
-  onCommit(index: number): void;
-  onSnapshot(index: number): void;
-  onMetadata(metadata: Uint8Array): void;
   onDamage(damage: LogDamage): void;
   /** Called between chunks, so that output can be written. Returns false to end the reading. */
   onPause(progress: ReadPosition): Promise<boolean>;
@@ -81,9 +70,9 @@ export class IgnoringReceiver implements LogReceiver {
   }
 }
 
-const CHUNK_BYTES = 2 * 1024 * 1024;
+const CHUNK_BYTES = mebibytes(2);
 /** Read at a time from a log that is being followed. */
-const APPENDED_BYTES = 64 * 1024;
+const APPENDED_BYTES = kibibytes(64);
 /** Attempts to read a record that may be in the middle of being written, and the pause between them. */
 const ATTEMPTS = 4;
 const ATTEMPT_MS = 25;
@@ -98,12 +87,9 @@ export class LogReader {
   readonly #clock: Clock;
   readonly #folder: string;
   readonly #receiver: LogReceiver;
-  readonly #parser = new FrameParser();
+  /** The position in the current segment. */
+  readonly #records: SegmentReader;
   readonly #entry = new EntryFields();
-  #buffer = new Uint8Array(CHUNK_BYTES);
-  /** Position of the next record in the current segment. */
-  #offset = 0;
-  #crc: number | undefined;
   #bytesBefore = 0;
   #bytesTotal = 0;
 
@@ -112,20 +98,19 @@ export class LogReader {
     this.#clock = d.clock;
     this.#folder = folder;
     this.#receiver = receiver;
+    this.#records = new SegmentReader(receiver);
   }
 
   /**
    * Reads the segments from the one that has the entry `fromIndex`.
    *
    * @param follow continues with what is appended later, until the receiver returns false
-   * @throws WalError `WAL_NOT_FOUND`
+   * @throws WalError `WAL_NOT_FOUND`; DiskError `DISK_NOT_FOUND` if the server has purged a segment before it was read
    */
   async read({ fromIndex = 0, follow = false }: { fromIndex?: number; follow?: boolean } = {}): Promise<void> {
     const all = await listSegments(this.#disk, this.#folder);
     if (all.length === 0) throw new WalError("WAL_NOT_FOUND", `there is no log in ${this.#folder}`);
-    let at = all.length - 1;
-    while (at > 0 && all[at]!.index > fromIndex) at--;
-    const segments = all.slice(at);
+    const segments = segmentsHolding(all, fromIndex);
     for (const { name } of segments) {
       this.#bytesTotal += (await this.#disk.stat(joinPath(this.#folder, name)))?.size ?? 0;
     }
@@ -143,21 +128,21 @@ export class LogReader {
   }
 
   async #readFromStart(segment: SegmentName, isLast: boolean): Promise<Stop> {
-    this.#offset = 0;
     await this.#begin(segment);
     const stop = await this.#readOn(segment, isLast ? "last" : "complete");
     if (stop !== "invalid" || !isLast) return stop;
     // What looks like damage can be a write in progress. Then the record is complete soon, and a running member's log has no end to be checked.
-    const offset = this.#offset;
+    const { offset } = this.#records;
     for (let attempt = 1; attempt < ATTEMPTS; attempt++) {
       await this.#pause(ATTEMPT_MS);
       if ((await this.#readOn(segment, "growing")) === "ended by the receiver") return "ended by the receiver";
-      if (this.#offset > offset) return "end";
+      if (this.#records.offset > offset) return "end";
     }
     return "invalid";
   }
 
   async #begin(segment: SegmentName): Promise<void> {
+    this.#records.moveTo(0, this.#records.crc);
     await this.#receiver.beforeSegment?.(segment);
     this.#receiver.onSegment(segment);
   }
@@ -173,82 +158,22 @@ export class LogReader {
    */
   async #readOn(segment: SegmentName, state: "complete" | "last" | "growing"): Promise<Stop> {
     const file = await this.#disk.open(joinPath(this.#folder, segment.name), "read");
-    let wanted = state === "growing" ? APPENDED_BYTES : this.#buffer.length;
+    const records = this.#records;
     try {
-      const size = await file.size();
+      if (state === "growing" && !(await records.isUnchanged(file))) records.rewind();
       for (;;) {
-        const from = this.#offset;
-        const count = await file.read(this.#buffer.subarray(0, wanted), from);
-        const left = size - from;
-        const stop = this.#parse(Math.min(count, left), left);
-        const progress = { bytesRead: this.#bytesBefore + this.#offset, bytesTotal: this.#bytesTotal };
+        const { end } = await records.read(file, state === "growing" ? APPENDED_BYTES : CHUNK_BYTES);
+        const progress = { bytesRead: this.#bytesBefore + records.offset, bytesTotal: this.#bytesTotal };
         if (!(await this.#receiver.onPause(progress))) return "ended by the receiver";
-        if (stop === "more") {
-          if (this.#offset > from) continue;
-          if (count < wanted) return "invalid"; // the file became shorter
-          wanted = Math.max(this.#parser.total, CHUNK_BYTES);
-          if (wanted > this.#buffer.length) this.#buffer = new Uint8Array(wanted);
-          continue;
-        }
-        if (stop === "invalid" || (stop === "zero" && state === "complete")) return "invalid";
-        if (stop === "zero" && state === "last" && (await this.#hasBytesAfter(file, size))) return "invalid";
-        if (state === "complete") this.#bytesBefore += size;
+        if (end === "more") continue;
+        if (end === "invalid" || (end === "zero" && state === "complete")) return "invalid";
+        if (end === "zero" && state === "last" && (await records.hasBytesAfter(file))) return "invalid";
+        if (state === "complete") this.#bytesBefore += records.offset;
         return "end";
       }
     } finally {
       await file.close();
     }
-  }
-
-  /** Whether the reserved space after the last record has any data, which is a sign of damage. */
-  async #hasBytesAfter(
-    file: { read(into: Uint8Array, offset: number): Promise<number> },
-    size: number,
-  ): Promise<boolean> {
-    for (let offset = this.#offset; offset < size; offset += this.#buffer.length) {
-      const count = await file.read(this.#buffer, offset);
-      if (firstNonZero(this.#buffer, 0, count) < count) return true;
-      if (count < this.#buffer.length) return false;
-    }
-    return false;
-  }
-
-  /** Parses the records in the buffer, which begins at the current position. */
-  #parse(end: number, leftInFile: number): "more" | "end" | "zero" | "invalid" {
-    const parser = this.#parser;
-    const bytes = this.#buffer;
-    let at = 0;
-    const start = this.#offset;
-    for (;;) {
-      this.#offset = start + at;
-      const parsed = parser.parse(bytes, at, end, leftInFile - at);
-      if (parsed === "end" || parsed === "more" || parsed === "zero") return parsed;
-      if (parsed !== "record" || !this.#accept(bytes)) return "invalid";
-      at += parser.total;
-    }
-  }
-
-  /** Checks a record and passes it on. Returns false if it is damaged. */
-  #accept(bytes: Uint8Array): boolean {
-    const { type, crc, dataStart, dataEnd } = this.#parser;
-    if (type === RecordType.crc) {
-      if (this.#crc !== undefined && this.#crc !== crc) return false;
-      this.#crc = crc;
-      return true;
-    }
-    const expected = this.#crc === undefined ? crc : chainCrc(this.#crc, bytes, dataStart, dataEnd);
-    if (expected !== crc) return false;
-    if (type === RecordType.entry) {
-      if (this.#entry.decode(bytes, dataStart, dataEnd) !== undefined) return false;
-      this.#receiver.onEntry(this.#entry, bytes);
-    } else {
-      const data = bytes.subarray(dataStart, dataEnd);
-      if (type === RecordType.state) this.#receiver.onCommit(decodeHardState(data).commit);
-      else if (type === RecordType.snapshot) this.#receiver.onSnapshot(decodeWalSnapshot(data).index);
-      else this.#receiver.onMetadata(data);
-    }
-    this.#crc = crc;
-    return true;
   }
 
   /**
@@ -257,10 +182,12 @@ export class LogReader {
    * @returns the segment in which the log ends; the position is at its end. Undefined if the receiver ended the reading
    */
   async #skipDamage(damaged: SegmentName): Promise<SegmentName | undefined> {
-    const offset = this.#offset;
+    const { offset } = this.#records;
     const receiver = this.#receiver;
     const d = { disk: this.#disk, clock: this.#clock };
     let segment = damaged;
+    let end = offset;
+    let tornAt: number | undefined;
     let count = 0;
     for await (const record of scanWal(d, this.#folder, { fromIndex: damaged.index })) {
       if (record.segment === damaged.name && record.offset < offset) continue;
@@ -268,13 +195,14 @@ export class LogReader {
         segment = parseSegmentName(record.segment)!;
         await this.#begin(segment);
       }
-      const isTorn = record.kind === "damage" && record.verdict === "torn";
-      this.#offset = isTorn ? record.offset : record.offset + record.size;
-      if (!isTorn) this.#passOn(record);
+      if (record.kind === "damage" && record.verdict === "torn") tornAt ??= record.offset;
+      else this.#passOn(record);
+      end = tornAt ?? record.offset + record.size; // the next start continues where the torn end begins
       const progress = { bytesRead: this.#bytesBefore + record.offset, bytesTotal: this.#bytesTotal };
       if (++count % RECORDS_PER_PAUSE === 0 && !(await receiver.onPause(progress))) return undefined;
     }
-    this.#crc = undefined; // the next record begins a new chain
+    // Without the checksum before it, a torn record would pass for a complete one.
+    if (segment !== damaged || end !== offset) this.#records.moveTo(end, undefined);
     return segment;
   }
 
@@ -299,7 +227,7 @@ export class LogReader {
     }
   }
 
-  /** Reads what is appended. A record that is not complete yet is read again later. */
+  /** Reads what is appended. A record that is not complete yet is read again later, and so is the last save if the server has replaced it. */
   async #follow(last: SegmentName): Promise<void> {
     let segment = last;
     for (;;) {
@@ -320,7 +248,6 @@ export class LogReader {
         continue;
       }
       segment = next;
-      this.#offset = 0;
       await this.#begin(segment);
     }
   }

@@ -1,0 +1,28 @@
+/** A receiver that notes each record as a word, for comparison. */
+import { IgnoringReceiver, type LogDamage } from "../follow/log-reader.js";
+import type { EntryFields } from "../log-rules.js";
+
+export class NotedRecords extends IgnoringReceiver {
+  readonly #notes: string[] = [];
+
+  /** What was received since the last call: `INDEX/TERM` for an entry, `commit:N`, `snapshot:N`, `damage:OFFSET`. */
+  take(): string {
+    return this.#notes.splice(0).join(" ");
+  }
+
+  override onEntry({ index, term }: EntryFields): void {
+    this.#notes.push(`${index}/${term}`);
+  }
+
+  override onCommit(index: number): void {
+    this.#notes.push(`commit:${index}`);
+  }
+
+  override onSnapshot(index: number): void {
+    this.#notes.push(`snapshot:${index}`);
+  }
+
+  override onDamage({ offset }: LogDamage): void {
+    this.#notes.push(`damage:${offset}`);
+  }
+}

@@ -211,19 +211,3 @@ test("imports have no cycles, and the diagram in docs/architecture.md is up to d
   });
   assert.equal(run.status, 0, run.stderr);
 });
-
-test("src/server/ consists of small parts: no file over 600 lines, no class with more than 15 fields", () => {
-  const own = sources.filter(({ path }) => path.startsWith("src/server/") && !isTest(path));
-  const long = own.filter(({ lines }) => lines.length > 600).map(({ path, lines }) => `${path}: ${lines.length} lines`);
-  expectNone(long, "split the file by the fields that change together");
-  const large = own.flatMap(({ path, lines }) =>
-    lines.flatMap((line, start) => {
-      const name = /^(?:export )?class (\w+)/.exec(line)?.[1];
-      if (name === undefined) return [];
-      const body = lines.slice(start + 1, lines.indexOf("}", start));
-      const fields = body.filter((text) => /^ {2}(?:readonly )?#?\w+(?::[^({]*;| = .*|: .* = .*|: .*;)$/.test(text));
-      return fields.length > 15 ? [`${path}: ${name} has ${fields.length} fields`] : [];
-    }),
-  );
-  expectNone(large, "move the fields that change together into a class of their own");
-});

@@ -223,7 +223,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "db-older-than-snapshot",
     what: "a snapshot is taken without a commit of db before it",
-    changes: [change("src/server/snapshots/snapshotter.js", "await backend().commitNow();", "")],
+    changes: [change("src/server/snapshots/snapshotter.js", "await current.tables.backend.commitNow();", "")],
   },
   // ---- db ----
   {
@@ -366,7 +366,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/keys/linearizable-reads.js",
-        "current?.index === undefined || this.#dependencies.appliedIndex() < current.index",
+        "current?.index === undefined || this.#dependencies.current.appliedIndex < current.index",
         "current?.index === undefined",
       ),
     ],
@@ -469,13 +469,13 @@ export const CANARIES: readonly Canary[] = [
     what: "every member expires leases, not only the one that receives renewals",
     changes: [
       change(
-        "src/server/parts.js",
+        "src/server/cluster/leader-changes.js",
         "leaseKeeper.onLeadership(leadership.isLeader);",
         "leaseKeeper.onLeadership(leadership.hasLeader);",
       ),
       change(
         "src/server/leases/lease-keeper.js",
-        "await this.#d.confirmLeadership();\n                this.#confirmedAt = asked;",
+        "await this.#d.consensus.confirmLeadership();\n                this.#confirmedAt = asked;",
         "this.#confirmedAt = asked;",
       ),
     ],
@@ -528,9 +528,9 @@ export const CANARIES: readonly Canary[] = [
     what: "the leader removes expired leases only from its own state",
     changes: [
       change(
-        "src/server/parts.js",
-        "void (await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth)))",
-        "void current.tables.leases.revoke(ID, current.tables.store)",
+        "src/server/leases/lease-consensus.js",
+        "await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth));",
+        "current.tables.leases.revoke(ID, current.tables.store);",
       ),
     ],
   },

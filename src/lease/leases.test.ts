@@ -18,7 +18,6 @@ const byId = (a: bigint, b: bigint): number => (a < b ? -1 : 1);
 class LeasesFixture {
   readonly stored = new Map<string, Uint8Array>();
   now = 12_345;
-  readonly revoked: bigint[] = [];
   leases: Leases;
   readonly table: BucketTable = {
     get: (_, key) => this.stored.get(latin1FromBytes(key)),
@@ -36,7 +35,6 @@ class LeasesFixture {
       minimumSeconds: 2,
       keepsCheckpoints: true,
       now: () => this.now,
-      onRevoked: (id) => void this.revoked.push(id),
     });
   }
 
@@ -100,7 +98,6 @@ test("a key is attached to one lease; revoking a lease deletes its keys in order
   p.leases.detach(bytes("d"));
   p.leases.detach(bytes("never there"));
   assert.deepEqual(p.revoke(1n), ["a", "b"]);
-  assert.deepEqual(p.revoked, [1n]);
   assert.equal(p.leases.hasAttachedKeys, true);
   assert.throws(() => p.revoke(1n), { code: "LEASE_NOT_FOUND" });
   assert.deepEqual(p.revoke(2n), ["c"]);

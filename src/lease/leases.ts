@@ -41,8 +41,6 @@ export interface LeasesOptions {
   readonly keepsCheckpoints: boolean;
   /** The clock's time in milliseconds, for leases that are granted while this member is the leader. */
   readonly now: () => number;
-  /** Called after a lease was removed. */
-  readonly onRevoked?: (id: bigint) => void;
 }
 
 export interface LeaseTimes {
@@ -168,7 +166,6 @@ export class Leases implements LeaseAttacher {
     this.#expiry.revoked(row);
     this.#rows.remove(row);
     this.#table.delete(LEASE_BUCKET, leaseKey(id));
-    this.#options.onRevoked?.(id);
   }
 
   /** Stores the remaining time of a lease, which a later primary will use. Ignores a missing lease. */

@@ -79,7 +79,6 @@ export class StateMachine {
     membership.recover(readMembership(backend));
     membership.recoverDowngrade(backend);
     const events = {
-      onOutcome: (_: unknown, outcome: Outcome): void => void (this.#outcome = outcome),
       changeConfiguration: (change: ConfChange): ConfState => configurationAfter(this.#applier.confState, change),
       dropConfiguration: ignore,
       onMembershipChanged: ignore,
@@ -87,6 +86,7 @@ export class StateMachine {
       onTermBegun: ignore,
       onQuotaExceeded: ignore,
       onLeaseGranted: ignore,
+      onLeaseRevoked: ignore,
       onRemoved: ignore,
     };
     this.#applier = new Applier(
@@ -98,7 +98,7 @@ export class StateMachine {
         applied: new AppliedRequests(noMetrics),
         membership,
         table: backend,
-        dbBytes: () => backend.sizeBytes,
+        outcomes: { onOutcome: (_, outcome) => void (this.#outcome = outcome) },
         log: silentLog,
       },
       events,
@@ -140,7 +140,7 @@ export class StateMachine {
         ...(memory === undefined ? {} : { allocate: memory.allocate }),
       };
       const counts = new OperationCounts();
-      const tables = await openTables(d, options, backend, NO_TOKENS, ignore, ignore, ignore, counts);
+      const tables = await openTables(d, options, backend, NO_TOKENS, ignore, ignore, counts);
       return new StateMachine(clock, tables, memory);
     } catch (error) {
       await backend.close().catch(ignore); // the first failure is the one to report

@@ -1,6 +1,12 @@
 /** Whether a member is running, stopping or has failed. */
 import { RequestError } from "./errors.js";
 
+/** The member, as seen by its parts. */
+export interface FailureHandler {
+  /** The disk failed or an invariant was violated: the member stops, and nothing is acknowledged after this. */
+  fail(error: unknown): void;
+}
+
 export class Lifecycle {
   #state: "running" | "stopping" | "failed" = "running";
   #failure: unknown;

@@ -66,7 +66,7 @@ import { MemberError, RequestError } from "./errors.js";
 import { FormerNames } from "./former-names.js";
 import { noMetrics, type Metrics } from "./metrics.js";
 import type { MemberOptions } from "./options.js";
-import { connectParts, type MemberParts } from "./parts.js";
+import { connectParts, type MemberParts, type PartsDependencies } from "./parts.js";
 import type { PeerTransport, PeerVersions } from "../membership/peer-transport.js";
 import type { EtcdVersion } from "../versions/index.js";
 import { type MemberState, stateMetrics } from "./maintenance/state-metrics.js";
@@ -75,6 +75,7 @@ import { adviseDoctor } from "./start/refusal.js";
 import { recordCompaction, storageTimings } from "./start/storage-timings.js";
 import { openTables, type Tables } from "./tables/tables.js";
 import type { WatchStream, WatchStreamOptions, WatchStreamReceiver } from "./watches/watch-contract.js";
+import type { FailureHandler } from "./lifecycle.js";
 
 export interface MemberDependencies {
   readonly platform: Platform;
@@ -110,16 +111,11 @@ export interface MemberObservation {
   readonly abstains: boolean;
 }
 
-interface MemberContext {
-  readonly platform: Platform;
-  readonly metrics: Metrics;
-  readonly credentials: Credentials;
-  readonly options: MemberOptions;
+interface MemberContext extends Omit<PartsDependencies, "tables" | "member"> {
   readonly hooks: MemberHooks;
-  readonly booted: Booted;
 }
 
-export class Member extends FormerNames implements MemberService {
+export class Member extends FormerNames implements MemberService, FailureHandler {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly name: string;
@@ -143,8 +139,7 @@ export class Member extends FormerNames implements MemberService {
   static async start(dependencies: MemberDependencies, options: MemberOptions, hooks: MemberHooks): Promise<Member> {
     const { metrics = noMetrics, platform, peers: transport } = dependencies;
     const credentials = dependencies.credentials ?? withoutPasswords(platform);
-    let fail: (error: unknown) => void = hooks.onFailure;
-    let onLeaseRevoked: (id: bigint) => void = () => undefined;
+    let fail = hooks.onFailure; // until there is a member
     let opened: Tables | undefined;
     const bootHooks: BootHooks = {
       onBackendFailure: (error) => fail(error),
@@ -155,7 +150,6 @@ export class Member extends FormerNames implements MemberService {
           backend,
           credentials.tokens,
           ({ revisions }) => hooks.onBootProgress?.({ phase: "keys", done: revisions, total: undefined }),
-          (id) => onLeaseRevoked(id),
           (compaction) => recordCompaction(platform.clock, metrics, compaction),
           new OperationCounts(),
         );
@@ -176,21 +170,8 @@ export class Member extends FormerNames implements MemberService {
     }
     const tables = opened;
     invariant(tables !== undefined, "boot opens the tables");
-    const parts = connectParts({
-      platform,
-      metrics,
-      transport,
-      credentials,
-      options,
-      booted,
-      bootHooks,
-      tables,
-      onFailure: (error) => fail(error),
-      onPublished: () => member.#onStarted?.(),
-    });
-    const member = new Member({ platform, metrics, credentials, options, hooks, booted }, parts);
-    fail = (error) => member.#fail(error);
-    onLeaseRevoked = parts.onLeaseRevoked;
+    const member = new Member({ platform, metrics, transport, credentials, options, hooks, booted, bootHooks }, tables);
+    fail = (error) => member.fail(error);
     try {
       await member.#begin();
     } catch (error) {
@@ -200,9 +181,10 @@ export class Member extends FormerNames implements MemberService {
     return member;
   }
 
-  private constructor(context: MemberContext, parts: MemberParts) {
+  private constructor(context: MemberContext, tables: Tables) {
     super();
     const { booted, options } = context;
+    const parts = connectParts({ ...context, tables, member: this });
     this.#context = context;
     this.#parts = parts;
     this.memberId = booted.memberId;
@@ -245,7 +227,7 @@ export class Member extends FormerNames implements MemberService {
     const started = new Promise<void>((resolve) => (this.#onStarted = resolve));
     ticks.maybeCampaignAlone();
     loop.schedule();
-    publication.begin();
+    publication.begin(() => this.#onStarted?.());
     await started;
     if (lifecycle.hasFailed) throw lifecycle.failure;
   }
@@ -254,14 +236,8 @@ export class Member extends FormerNames implements MemberService {
     const { platform, options } = this.#context;
     const { current, leadership, requests } = this.#parts;
     if (options.autoCompaction === undefined) return undefined;
-    const dependencies = {
-      clock: platform.clock,
-      log: platform.log,
-      revision: () => current.tables.store.revision,
-      isLeader: () => leadership.isLeader,
-      compact: (revision: number) => requests.request({ compaction: { revision, physical: false } }),
-    };
-    return new AutoCompactor(dependencies, options.autoCompaction);
+    const { clock, log } = platform;
+    return new AutoCompactor({ clock, log, current, leadership, requests }, options.autoCompaction);
   }
 
   #tick(): void {
@@ -274,7 +250,7 @@ export class Member extends FormerNames implements MemberService {
     this.#context.credentials.tokens.onTick();
     loop.schedule();
     if (!ticks.mustStop()) return;
-    this.#fail(new MemberError("MEMBER_REMOVED", "the member has been permanently removed from the cluster"));
+    this.fail(new MemberError("MEMBER_REMOVED", "the member has been permanently removed from the cluster"));
   }
 
   /** Compares the keys with those of the other members, if this member is the leader. */
@@ -553,7 +529,7 @@ export class Member extends FormerNames implements MemberService {
     this.access.close();
   }
 
-  #fail(error: unknown): void {
+  fail(error: unknown): void {
     const { lifecycle, current, loop } = this.#parts;
     if (!lifecycle.fail(error)) return;
     this.#context.platform.log.error("the member has failed and stops; no further request is acknowledged", {

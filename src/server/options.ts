@@ -24,9 +24,13 @@ import {
 } from "../base/limits.js";
 import { LEARNERS_MAX } from "../membership/membership.js";
 import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../versions/index.js";
-import type { AutoCompaction } from "./keys/auto-compaction.js";
 import { MemberError } from "./errors.js";
 import { differingUrls, haveSameUrls, type Resolved } from "../membership/peer-addresses.js";
+
+/** How much history the leader keeps when it compacts by itself. */
+export type AutoCompaction =
+  | { readonly mode: "periodic"; readonly retentionMs: number }
+  | { readonly mode: "revision"; readonly retentionRevisions: number };
 
 /** The options of a member, most of which are flags of etcd. Times are in milliseconds, sizes in bytes. */
 export interface MemberOptions {

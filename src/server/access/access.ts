@@ -5,17 +5,20 @@
  * entry's index, and the call waits until that entry is applied, as in etcd, but only up to a timeout.
  */
 import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
-import type { LeaseKeys, Tokens } from "../../auth/index.js";
+import type { Tokens } from "../../auth/index.js";
+import { EMPTY_BYTES } from "../../base/bytes.js";
+import { bytesFromLatin1 } from "../../base/text.js";
 import type { Clock, Log } from "../../platform/index.js";
-import type { AnswerBehaviour } from "../../versions/index.js";
 import type { AccessChecks, CallContext } from "../contract.js";
+import type { KeySpan } from "../../mvcc/index.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { WatchPermissions } from "../watches/watch-streams.js";
 
 export interface AccessDependencies {
-  /** The current tables; a snapshot from the leader replaces them. */
-  readonly tables: () => { readonly auth: AuthTables; readonly leases: LeaseKeys };
+  readonly current: CurrentTables;
   readonly tokens: Tokens;
-  readonly appliedIndex: () => number;
-  readonly answers: () => AnswerBehaviour;
+  readonly own: OwnVersion;
   readonly clock: Pick<Clock, "after">;
   readonly log: Log;
 }
@@ -40,7 +43,7 @@ interface Waiting {
   readonly resume: () => void;
 }
 
-export class Access implements AccessChecks {
+export class Access implements AccessChecks, WatchPermissions {
   readonly #d: AccessDependencies;
   readonly #options: AccessOptions;
   readonly #waiting = new Set<Waiting>();
@@ -56,11 +59,11 @@ export class Access implements AccessChecks {
    * @throws AuthError `AUTH_TOKEN_INVALID`
    */
   callerOf(context: CallContext | undefined): Caller | Promise<Caller> {
-    const { auth } = this.#d.tables();
+    const { auth } = this.#d.current.tables;
     if (!auth.isEnabled || context === undefined) return ANONYMOUS;
     const { token: sent } = context;
     if (sent === undefined) return this.#certificateCaller(context, auth);
-    const answers = this.#d.answers();
+    const { answers } = this.#d.own;
     const token =
       answers.acceptsBearerPrefix && sent.startsWith(BEARER_PREFIX) ? sent.slice(BEARER_PREFIX.length) : sent;
     const bearer = this.#d.tokens.find(token, answers.checksTokenIssueTime);
@@ -71,7 +74,7 @@ export class Access implements AccessChecks {
   }
 
   usesCommonNames(): boolean {
-    return this.#options.clientCertAuth && this.#d.tables().auth.isEnabled;
+    return this.#options.clientCertAuth && this.#d.current.tables.auth.isEnabled;
   }
 
   #certificateCaller({ commonName }: CallContext, { revision }: AuthTables): Caller {
@@ -81,12 +84,12 @@ export class Access implements AccessChecks {
 
   #callerOfBearer(bearer: Bearer | undefined): Caller {
     if (bearer === undefined) throw this.#invalidToken();
-    return { username: bearer.username, revision: bearer.revision ?? this.#d.tables().auth.revision };
+    return { username: bearer.username, revision: bearer.revision ?? this.#d.current.tables.auth.revision };
   }
 
   #callerAfterEntry(token: string, context: CallContext): Promise<Caller> {
     const index = this.#d.tokens.indexOf(token);
-    if (index <= this.#d.appliedIndex() || this.#waiting.size >= WAITING_MAX) throw this.#invalidToken();
+    if (index <= this.#d.current.appliedIndex || this.#waiting.size >= WAITING_MAX) throw this.#invalidToken();
     return this.#applied(index, context).then(async () => this.#callerOfBearer(await this.#d.tokens.find(token)));
   }
 
@@ -116,7 +119,7 @@ export class Access implements AccessChecks {
   /** Resumes the calls whose token's entry has been applied. */
   onApplied(): void {
     if (this.#waiting.size === 0) return;
-    const applied = this.#d.appliedIndex();
+    const applied = this.#d.current.appliedIndex;
     for (const waiting of this.#waiting) if (waiting.index <= applied) waiting.resume();
   }
 
@@ -128,40 +131,46 @@ export class Access implements AccessChecks {
   // ---- permission checks -------------------------------------------------------------------------------------------
 
   async requireUser(context: CallContext | undefined): Promise<void> {
-    if (!this.#d.tables().auth.isEnabled) return;
+    if (!this.#d.current.tables.auth.isEnabled) return;
     assertKnownUser(await this.callerOf(context));
   }
 
   async requireAdmin(context: CallContext | undefined): Promise<void> {
-    if (!this.#d.tables().auth.isEnabled) return;
+    if (!this.#d.current.tables.auth.isEnabled) return;
     const caller = await this.callerOf(context);
-    this.#d.tables().auth.assertAdmin(caller);
+    this.#d.current.tables.auth.assertAdmin(caller);
   }
 
   async requireRead(context: CallContext | undefined, key: Uint8Array, rangeEnd: Uint8Array): Promise<void> {
     await this.mustRead(context, key, rangeEnd);
   }
 
+  mayWatch({ key, end }: KeySpan, context: CallContext): void | Promise<void> {
+    const rangeEnd = end === undefined ? EMPTY_BYTES : end === "" ? FROM_KEY_ON : bytesFromLatin1(end);
+    return this.mustRead(context, bytesFromLatin1(key), rangeEnd);
+  }
+
   /** `requireRead` without a promise if the caller is known at once. */
   mustRead(context: CallContext | undefined, key: Uint8Array, rangeEnd: Uint8Array): void | Promise<void> {
-    if (!this.#d.tables().auth.isEnabled) return;
+    if (!this.#d.current.tables.auth.isEnabled) return;
     // For watches, an empty key means the smallest one.
     const first = key.length === 0 ? SMALLEST_KEY : key;
-    const check = (caller: Caller): void => this.#d.tables().auth.assertPermission("read", caller, first, rangeEnd);
+    const check = (caller: Caller): void =>
+      this.#d.current.tables.auth.assertPermission("read", caller, first, rangeEnd);
     const caller = this.callerOf(context);
     if (caller instanceof Promise) return caller.then(check);
     check(caller);
   }
 
   async requireLeaseWrite(context: CallContext | undefined, lease: bigint): Promise<void> {
-    if (!this.#d.tables().auth.isEnabled) return;
+    if (!this.#d.current.tables.auth.isEnabled) return;
     const caller = await this.callerOf(context);
     assertKnownUser(caller);
     this.#checks().leaseWrite(caller, lease);
   }
 
   async requireLeaseRead(context: CallContext | undefined, leases: Iterable<bigint>): Promise<void> {
-    if (!this.#d.tables().auth.isEnabled) return;
+    if (!this.#d.current.tables.auth.isEnabled) return;
     const caller = await this.callerOf(context);
     assertKnownUser(caller);
     const checks = this.#checks();
@@ -169,12 +178,14 @@ export class Access implements AccessChecks {
   }
 
   #checks(): RequestChecks {
-    const { auth, leases } = this.#d.tables();
+    const { auth, leases } = this.#d.current.tables;
     return new RequestChecks(auth, leases);
   }
 }
 
 const SMALLEST_KEY = Uint8Array.of(0);
+/** The range end that means "all keys >= key". */
+const FROM_KEY_ON = Uint8Array.of(0);
 
 function assertKnownUser({ revision }: Caller): void {
   if (revision === 0) throw new AuthError("AUTH_USER_EMPTY", "authentication is enabled, and the call has no token");

@@ -3,7 +3,7 @@
  * loop, and not when entries are applied, which every member must do identically.
  */
 import { base64FromBytes } from "../../proto/base64.js";
-import { AuthError, type AuthTables, type Caller, type Credentials, ROOT } from "../../auth/index.js";
+import { AuthError, type Caller, type Credentials, ROOT } from "../../auth/index.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../platform/index.js";
 import { type Permission, Permission_Type } from "../../proto/generated/authpb/auth.js";
@@ -16,11 +16,14 @@ import type {
 } from "../../proto/generated/etcdserverpb/auth.js";
 import type { ResponseHeader } from "../../proto/generated/etcdserverpb/header.js";
 import type { InternalRaftRequest } from "../../proto/generated/etcdserverpb/raft_internal.js";
-import type { AnswerBehaviour } from "../../versions/index.js";
 import type { Access } from "./access.js";
 import type { AuthCalls, AuthRequestKind, AuthRequests, CallContext } from "../contract.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { KeyReads } from "../keys/key-reads.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
 
-/** The answer to an applied request. The caller completes the header. */
+/** The answer to an applied request. */
 interface Answered {
   header: ResponseHeader | undefined;
 }
@@ -33,13 +36,12 @@ const ROOT_PERMISSION: Permission = {
 };
 
 export interface AuthCallsDependencies {
-  readonly tables: () => AuthTables;
+  readonly current: CurrentTables;
   readonly credentials: Credentials;
   readonly access: Access;
-  readonly answers: () => AnswerBehaviour;
-  readonly linearizableRead: () => Promise<void>;
-  /** Proposes a request and returns its answer. */
-  readonly request: (fields: Partial<InternalRaftRequest>, caller?: Caller) => Promise<Answered>;
+  readonly own: OwnVersion;
+  readonly reads: KeyReads;
+  readonly requests: LoggedRequests;
   readonly log: Log;
 }
 
@@ -52,13 +54,13 @@ export class LoggedAuthCalls implements AuthCalls {
 
   /** If users changed while the password was being checked, the result is stale, and the check is repeated, as in etcd. */
   async authenticate({ name, password }: AuthenticateRequest): Promise<AuthenticateResponse> {
-    await this.#d.linearizableRead();
+    await this.#d.reads.linearizable();
     const { tokens } = this.#d.credentials;
     for (;;) {
       const revision = await this.#checkPassword(name, password);
       const authenticate = { name, password: "", simpleToken: tokens.newPrefix() };
-      const answer = (await this.#d.request({ authenticate })) as AuthenticateResponse;
-      if (revision === this.#d.tables().revision) {
+      const answer = (await this.#request({ authenticate })) as AuthenticateResponse;
+      if (revision === this.#d.current.tables.auth.revision) {
         return { header: answer.header, token: await tokens.issue(answer.token, name, revision) };
       }
       this.#d.log.info("revision when password checked became stale; retrying");
@@ -67,7 +69,7 @@ export class LoggedAuthCalls implements AuthCalls {
 
   /** @returns the auth revision at which the password was correct */
   async #checkPassword(name: string, password: string): Promise<number> {
-    const tables = this.#d.tables();
+    const tables = this.#d.current.tables.auth;
     const { revision } = tables;
     try {
       if (!tables.isEnabled) throw new AuthError("AUTH_NOT_ENABLED", "authentication is disabled");
@@ -93,9 +95,16 @@ export class LoggedAuthCalls implements AuthCalls {
   ): Promise<AuthRequests[Kind]["response"]> {
     const caller = await this.#d.access.callerOf(context);
     const logged = await this.#withHash(kind, request, caller);
-    const response = await this.#d.request({ [kind]: logged }, caller);
+    const response = await this.#request({ [kind]: logged }, caller);
     const isOfRoot = kind === "authRoleGet" && (request as AuthRoleGetRequest).role === ROOT;
-    return isOfRoot && this.#d.answers().showsRootPermission ? { ...response, perm: [ROOT_PERMISSION] } : response;
+    return isOfRoot && this.#d.own.answers.showsRootPermission ? { ...response, perm: [ROOT_PERMISSION] } : response;
+  }
+
+  /** Proposes a request and returns its answer. */
+  async #request(fields: Partial<InternalRaftRequest>, caller?: Caller): Promise<Answered> {
+    const { requests } = this.#d;
+    const { response } = await requests.request(fields, caller);
+    return requests.withHeader(response as Answered);
   }
 
   /** The request to propose, with a hash instead of the password. */
@@ -116,7 +125,7 @@ export class LoggedAuthCalls implements AuthCalls {
 
   /** The password's hash in base64. Checks for admin permission first, so that other users cannot cause this expensive work. */
   async #hash(password: string, caller: Caller): Promise<string> {
-    this.#d.tables().assertAdmin(caller);
+    this.#d.current.tables.auth.assertAdmin(caller);
     return base64FromBytes(await this.#d.credentials.hasher.hash(password));
   }
 }

@@ -44,6 +44,7 @@ import {
 } from "./reconfiguration.js";
 import type { RequestIds } from "../log/request-ids.js";
 import type { Handover } from "../stalls/handover.js";
+import type { ReadyLoop } from "../log/ready-loop.js";
 
 export interface ClusterRequestsDependencies {
   readonly local: LocalIdentity;
@@ -63,8 +64,7 @@ export interface ClusterRequestsDependencies {
   readonly requests: LoggedRequests;
   readonly proposals: Proposals;
   readonly ids: RequestIds;
-  /** Call after passing anything to raft. */
-  readonly schedule: () => void;
+  readonly loop: ReadyLoop;
 }
 
 export class ClusterRequests {
@@ -72,17 +72,6 @@ export class ClusterRequests {
 
   constructor(d: ClusterRequestsDependencies) {
     this.#d = d;
-  }
-
-  /** The input of the reconfiguration checks. */
-  view(): ClusterView {
-    const { local, membership, clock, links } = this.#d;
-    return {
-      localId: local.memberId,
-      members: membership.members(),
-      now: clock.now(),
-      activeSince: (id) => links.activeSince(id),
-    };
   }
 
   // ---- members --------------------------------------------------------------------------------------------------------
@@ -190,7 +179,7 @@ export class ClusterRequests {
     const { lifecycle, options, log, local } = this.#d;
     lifecycle.assertRunning();
     if (!options.strictReconfigCheck) return;
-    const refusal = refusalOf(this.view());
+    const refusal = refusalOf(this.#d.links.view());
     if (refusal === undefined) return;
     log.warn(`rejecting member ${what} request`, {
       "local-member-id": memberIdText(local.memberId),
@@ -229,7 +218,7 @@ export class ClusterRequests {
     try {
       // The others may be stopping, too: whoever has disconnected will not take over.
       for (let attempts = this.#d.membership.members().length; attempts > 0; attempts--) {
-        const view = this.view();
+        const view = this.#d.links.view();
         const sound = view.members.filter(({ id }) => !this.#d.handover.hasStalled(id));
         const target = longestConnected({ ...view, members: sound }) ?? longestConnected(view);
         if (target === undefined) return;
@@ -245,7 +234,7 @@ export class ClusterRequests {
    * @returns false if it became impossible
    */
   async #transferLeader(target: bigint, isPossible = (): boolean => true): Promise<boolean> {
-    const { clock, log, options, leadership, lifecycle, node, schedule } = this.#d;
+    const { clock, log, options, leadership, lifecycle, node, loop } = this.#d;
     const fields = {
       "current-leader-member-id": memberIdText(leadership.leader),
       "transferee-member-id": memberIdText(target),
@@ -253,7 +242,7 @@ export class ClusterRequests {
     log.info("leadership transfer starting", fields);
     const began = clock.now();
     node.transferLeader(target);
-    schedule();
+    loop.schedule();
     while (leadership.leader !== target) {
       if (lifecycle.hasFailed) throw new RequestError("SERVER_STOPPED", "the member has failed");
       if (clock.now() - began > requestTimeoutMs(options)) {

@@ -10,6 +10,8 @@ import {
   keepsClusterVersion,
   nextClusterVersion,
 } from "./cluster-version.js";
+import type { RawNode } from "../../raft/index.js";
+import { SERVERS } from "../../versions/index.js";
 
 test("the cluster version is the lowest minor version, and undecided while a member does not answer", () => {
   assert.equal(decideClusterVersion(["3.5.30", "3.5.16"]), "3.5.0");
@@ -80,15 +82,22 @@ test("a new leader proposes no version before it has applied the entries of earl
       transport: undefined,
       clock,
       log: silentLog,
-      isLeader: () => true,
-      term: () => 3,
-      members: () => [{ id: 1n, name: "a", peerUrls: [], clientUrls: [], isLearner: false }],
-      serverVersion: () => "3.6.14",
+      node: { basicStatus: () => ({ term: 3 }) as ReturnType<RawNode["basicStatus"]> },
+      membership: {
+        members: () => [{ id: 1n, name: "a", peerUrls: [], clientUrls: [], isLearner: false }],
+        get clusterVersion() {
+          return proposed.at(-1);
+        },
+        downgrade: NONE,
+      },
+      leadership: { isLeader: true },
+      own: { behaviour: SERVERS["3.6"] },
       isVersionChosen: false,
-      clusterVersion: () => proposed.at(-1),
-      downgrade: () => NONE,
-      propose: (version) => Promise.resolve(proposed.push(version)),
-      endDowngrade: () => Promise.resolve(),
+      requests: {
+        proposeMembershipUpdate: (update) =>
+          Promise.resolve(proposed.push(update.kind === "version" ? update.version : update.kind)),
+      },
+      cluster: { endDowngrade: () => Promise.resolve() },
     },
     0,
   );

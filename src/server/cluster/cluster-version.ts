@@ -11,7 +11,7 @@
  */
 import { describeError } from "../../base/errors.js";
 import type { Downgrade } from "../../membership/downgrade.js";
-import type { Member } from "../../membership/member.js";
+import type { Membership } from "../../membership/membership.js";
 import {
   clusterBehaviour,
   isDecidedVersion,
@@ -22,6 +22,11 @@ import {
 } from "../../versions/index.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
 import type { LocalIdentity, PeerTransport } from "../../membership/peer-transport.js";
+import type { RawNode } from "../../raft/index.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
+import type { ClusterRequests } from "./cluster-requests.js";
+import type { Leadership } from "./leadership.js";
+import type { OwnVersion } from "./own-version.js";
 
 /** Interval between checks of the members' versions (etcd's value). */
 const CHECK_INTERVAL_MS = 4_000;
@@ -31,19 +36,14 @@ export interface ClusterVersionDependencies {
   readonly transport: PeerTransport | undefined;
   readonly clock: Clock;
   readonly log: Log;
-  readonly isLeader: () => boolean;
-  readonly term: () => number;
-  readonly members: () => readonly Member[];
-  /** This member's version, such as `3.5.30`. */
-  readonly serverVersion: () => string;
-  /** Whether `--emulate` has chosen that version. */
+  readonly node: Pick<RawNode, "basicStatus">;
+  readonly membership: Pick<Membership, "members" | "clusterVersion" | "downgrade">;
+  readonly leadership: Pick<Leadership, "isLeader">;
+  readonly own: Pick<OwnVersion, "behaviour">;
+  /** Whether `--emulate` has chosen this member's version. */
   readonly isVersionChosen: boolean;
-  readonly clusterVersion: () => string | undefined;
-  readonly downgrade: () => Downgrade;
-  /** Proposes a version such as `3.5.0`; resolves when it is applied. */
-  readonly propose: (version: string) => Promise<unknown>;
-  /** @param returnTo the version from before a downgrade that is canceled; none if it is complete */
-  readonly endDowngrade: (returnTo?: string) => Promise<unknown>;
+  readonly requests: Pick<LoggedRequests, "proposeMembershipUpdate">;
+  readonly cluster: Pick<ClusterRequests, "endDowngrade">;
 }
 
 export class ClusterVersionMonitor {
@@ -84,7 +84,7 @@ export class ClusterVersionMonitor {
 
   /** A new leader waits until it has applied its log, which may have a cluster version that it does not know yet. */
   #isLeader(): boolean {
-    return !this.#stopped && this.#d.isLeader() && this.#d.term() === this.#appliedTerm;
+    return !this.#stopped && this.#d.leadership.isLeader && this.#d.node.basicStatus().term === this.#appliedTerm;
   }
 
   #warn(text: string, error: unknown): void {
@@ -94,13 +94,13 @@ export class ClusterVersionMonitor {
   async #check(): Promise<void> {
     for (;;) {
       // Asked again after each change, because members without --emulate follow the cluster version.
-      const current = this.#d.clusterVersion();
+      const current = this.#d.membership.clusterVersion;
       if (keepsClusterVersion(current, this.#d.isVersionChosen)) return;
       const decided = decideClusterVersion(await this.#memberVersions());
       if (!this.#isLeader()) return;
-      if (current !== this.#d.clusterVersion()) continue;
-      const downgrade = this.#d.downgrade();
-      const next = nextClusterVersion(current, decided, downgrade, this.#d.serverVersion());
+      if (current !== this.#d.membership.clusterVersion) continue;
+      const downgrade = this.#d.membership.downgrade;
+      const next = nextClusterVersion(current, decided, downgrade, this.#d.own.behaviour.release);
       if (next === undefined) return;
       this.#d.log.info(
         current === undefined
@@ -111,32 +111,33 @@ export class ClusterVersionMonitor {
           [current === undefined ? "cluster-version" : "to"]: minorVersion(next),
         },
       );
-      await this.#d.propose(next);
+      await this.#d.requests.proposeMembershipUpdate({ kind: "version", version: next });
       this.#d.log.info("cluster version is updated", { "cluster-version": minorVersion(next) });
       // A cancellation that came just before this entry had no version to undo.
-      const wasCanceled = downgrade.enabled && next === downgrade.targetVersion && !this.#d.downgrade().enabled;
-      if (wasCanceled) await this.#d.endDowngrade(current);
+      const wasCanceled =
+        downgrade.enabled && next === downgrade.targetVersion && !this.#d.membership.downgrade.enabled;
+      if (wasCanceled) await this.#d.cluster.endDowngrade(current);
     }
   }
 
   #checkDowngrade(): void {
-    if (!this.#isLeader() || !this.#d.downgrade().enabled) return;
+    if (!this.#isLeader() || !this.#d.membership.downgrade.enabled) return;
     this.#endDowngrade().catch((error: unknown) => this.#warn("failed to cancel downgrade", error));
   }
 
   async #endDowngrade(): Promise<void> {
     const versions = await this.#memberVersions();
-    const downgrade = this.#d.downgrade();
-    if (!this.#isLeader() || !isDowngraded(downgrade, this.#d.clusterVersion(), versions)) return;
+    const downgrade = this.#d.membership.downgrade;
+    if (!this.#isLeader() || !isDowngraded(downgrade, this.#d.membership.clusterVersion, versions)) return;
     this.#d.log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
-    await this.#d.endDowngrade();
+    await this.#d.cluster.endDowngrade();
   }
 
   #memberVersions(): Promise<(string | undefined)[]> {
-    const { transport, local, members, serverVersion } = this.#d;
+    const { transport, local, membership, own } = this.#d;
     return Promise.all(
-      members().map(async ({ id, peerUrls }) => {
-        if (id === local.memberId) return serverVersion();
+      membership.members().map(async ({ id, peerUrls }) => {
+        if (id === local.memberId) return own.behaviour.release;
         return (await transport?.fetchVersions(peerUrls, local).catch(() => undefined))?.server;
       }),
     );

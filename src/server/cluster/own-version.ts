@@ -11,11 +11,13 @@ import type { Membership } from "../../membership/membership.js";
 import type { PeerVersions } from "../../membership/peer-transport.js";
 import { alignStorageVersion, readClusterVersion, storageVersionIn } from "../../membership/storage-version.js";
 import {
+  ANSWERS,
   clusterVersionFor,
   isDecidedVersion,
   nextVersion,
   SERVERS,
   serverVersionOf,
+  type AnswerBehaviour,
   type EtcdVersion,
   type ServerBehaviour,
 } from "../../versions/index.js";
@@ -53,6 +55,11 @@ export class OwnVersion {
 
   get behaviour(): ServerBehaviour {
     return SERVERS[this.version];
+  }
+
+  /** How this version answers where versions differ. */
+  get answers(): AnswerBehaviour {
+    return ANSWERS[this.version];
   }
 
   /** Call when `db` gets this cluster version. */

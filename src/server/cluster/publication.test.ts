@@ -4,27 +4,26 @@ import { SimClock } from "../../../sim/index.js";
 import { silentLog } from "../../platform/index.js";
 import { Publication } from "./publication.js";
 
+const local = { memberId: 1n, clusterId: 2n };
+const options = { name: "a", advertiseClientUrls: [], heartbeatMs: 100, electionMs: 1_000 };
+
 test("after a received snapshot, a member publishes its attributes again at once, and reports it once", async () => {
   const proposals: { resolve: () => void; reject: (error: Error) => void }[] = [];
   let published = 0;
-  const publication = new Publication(
-    {
-      clock: new SimClock(),
-      log: silentLog,
-      memberId: 1n,
-      clusterId: 2n,
-      attributes: { name: "a", clientUrls: [] },
-      propose: () => new Promise<void>((resolve, reject) => proposals.push({ resolve, reject })),
-      isRunning: () => true,
-      isFollowing: () => true,
-      electionMs: 1_000,
-      onPublished: () => published++,
+  const publication = new Publication({
+    clock: new SimClock(),
+    log: silentLog,
+    local,
+    options,
+    requests: {
+      proposeMembershipUpdate: () => new Promise<void>((resolve, reject) => proposals.push({ resolve, reject })),
     },
-    100,
-  );
+    lifecycle: { isRunning: true },
+    leadership: { hasLeader: true, isLeader: false },
+  });
   const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-  publication.begin();
+  publication.begin(() => published++);
   assert.equal(proposals.length, 1);
   publication.onSnapshotInstalled();
   assert.equal(proposals.length, 2, "the outcome of the first proposal will not be reported");
@@ -41,26 +40,20 @@ test("after a received snapshot, a member publishes its attributes again at once
 test("a proposal that a known leader does not commit is repeated long before it times out, at growing intervals", async () => {
   const clock = new SimClock();
   const proposals: (() => void)[] = [];
-  let isFollowing = false;
-  const publication = new Publication(
-    {
-      clock,
-      log: silentLog,
-      memberId: 1n,
-      clusterId: 2n,
-      attributes: { name: "a", clientUrls: [] },
-      propose: () => new Promise<void>((resolve) => proposals.push(resolve)),
-      isRunning: () => true,
-      isFollowing: () => isFollowing,
-      electionMs: 1_000,
-      onPublished: () => undefined,
-    },
-    100,
-  );
-  publication.begin();
+  const leadership = { hasLeader: false, isLeader: false };
+  const publication = new Publication({
+    clock,
+    log: silentLog,
+    local,
+    options,
+    requests: { proposeMembershipUpdate: () => new Promise<void>((resolve) => proposals.push(resolve)) },
+    lifecycle: { isRunning: true },
+    leadership,
+  });
+  publication.begin(() => undefined);
   await clock.run(3_000);
   assert.equal(proposals.length, 1, "without a leader it has not been sent");
-  isFollowing = true;
+  leadership.hasLeader = true;
   await clock.run(2_000);
   assert.equal(proposals.length, 2);
   await clock.run(6_000);

@@ -3,39 +3,39 @@
  * up with the cluster.
  */
 import { describeError } from "../../base/errors.js";
-import { memberIdText, type MemberAttributes } from "../../membership/member.js";
+import { memberIdText } from "../../membership/member.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
+import type { LocalIdentity } from "../../membership/peer-transport.js";
+import type { Lifecycle } from "../lifecycle.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
+import type { MemberOptions } from "../options.js";
+import type { Leadership } from "./leadership.js";
 
 export interface PublicationDependencies {
   readonly clock: Clock;
   readonly log: Log;
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  readonly attributes: MemberAttributes;
-  /** Proposes the attributes; resolves when they are applied on this member. */
-  readonly propose: () => Promise<unknown>;
-  readonly isRunning: () => boolean;
-  /** Whether another member is known to lead, so that proposals are sent over the network. */
-  readonly isFollowing: () => boolean;
-  readonly electionMs: number;
-  readonly onPublished: () => void;
+  readonly local: LocalIdentity;
+  readonly options: Pick<MemberOptions, "name" | "advertiseClientUrls" | "heartbeatMs" | "electionMs">;
+  readonly lifecycle: Pick<Lifecycle, "isRunning">;
+  readonly leadership: Pick<Leadership, "hasLeader" | "isLeader">;
+  readonly requests: Pick<LoggedRequests, "proposeMembershipUpdate">;
 }
 
 export class Publication {
   readonly #d: PublicationDependencies;
-  /** Pause before a failed attempt is retried. */
-  readonly #retryMs: number;
   #attempts = 0;
   #isPublished = false;
   #lossCheck: Timer | undefined;
+  #onPublished: (() => void) | undefined;
 
-  constructor(d: PublicationDependencies, retryMs: number) {
+  constructor(d: PublicationDependencies) {
     this.#d = d;
-    this.#retryMs = retryMs;
   }
 
-  begin(): void {
-    this.#checkForLoss(this.#d.electionMs, false);
+  /** @param onPublished called once, when the entry is applied on this member */
+  begin(onPublished: () => void): void {
+    this.#onPublished = onPublished;
+    this.#checkForLoss(this.#d.options.electionMs, false);
     void this.#attempt();
   }
 
@@ -45,8 +45,9 @@ export class Publication {
    */
   #checkForLoss(intervalMs: number, wasFollowing: boolean): void {
     this.#lossCheck = this.#d.clock.after(intervalMs, () => {
-      if (!this.#d.isRunning()) return;
-      const isFollowing = this.#d.isFollowing();
+      const { lifecycle, leadership } = this.#d;
+      if (!lifecycle.isRunning) return;
+      const isFollowing = leadership.hasLeader && !leadership.isLeader; // only then are proposals sent over the network
       const isOverdue = wasFollowing && isFollowing;
       this.#checkForLoss(isOverdue ? 2 * intervalMs : intervalMs, isFollowing);
       if (isOverdue) void this.#attempt();
@@ -62,16 +63,18 @@ export class Publication {
   }
 
   async #attempt(): Promise<void> {
-    const { clock, log, memberId, clusterId, attributes, propose, isRunning, onPublished } = this.#d;
+    const { clock, log, options, lifecycle, requests } = this.#d;
+    const { memberId, clusterId } = this.#d.local;
+    const attributes = { name: options.name, clientUrls: options.advertiseClientUrls };
     const attempt = ++this.#attempts;
     try {
-      await propose();
+      await requests.proposeMembershipUpdate({ kind: "attributes", memberId, attributes });
     } catch (error) {
-      if (!isRunning()) this.#lossCheck?.cancel();
-      if (!isRunning() || this.#isPublished || attempt !== this.#attempts) return;
+      if (!lifecycle.isRunning) this.#lossCheck?.cancel();
+      if (!lifecycle.isRunning || this.#isPublished || attempt !== this.#attempts) return;
       log.warn("failed to publish local member to cluster through raft", { error: describeError(error) });
-      clock.after(this.#retryMs, () => {
-        if (isRunning() && attempt === this.#attempts) void this.#attempt();
+      clock.after(options.heartbeatMs, () => {
+        if (lifecycle.isRunning && attempt === this.#attempts) void this.#attempt();
       });
       return;
     }
@@ -83,6 +86,6 @@ export class Publication {
       "local-member-attributes": attributes,
       "cluster-id": memberIdText(clusterId),
     });
-    onPublished();
+    this.#onPublished?.();
   }
 }

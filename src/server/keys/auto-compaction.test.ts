@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { recordingLog, SimClock } from "../../../sim/index.js";
 import { MvccError } from "../../mvcc/errors.js";
-import { type AutoCompaction, AutoCompactor } from "./auto-compaction.js";
+import { AutoCompactor } from "./auto-compaction.js";
 import { RequestError } from "../errors.js";
+import type { AutoCompaction } from "../options.js";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -21,15 +22,23 @@ class Fixture {
   readonly #compactor: AutoCompactor;
 
   constructor(policy: AutoCompaction, unit = MINUTE) {
+    const { clock } = this;
+    const store = {
+      get revision() {
+        return 1 + Math.floor(clock.now() / unit);
+      },
+    };
     this.#compactor = new AutoCompactor(
       {
         clock: this.clock,
         log: this.log,
-        revision: () => 1 + Math.floor(this.clock.now() / unit),
-        isLeader: () => this.isLeader,
-        compact: (revision) => {
-          this.compactions.push([this.clock.now() / unit, revision]);
-          return this.answer();
+        current: { tables: { store } },
+        leadership: this,
+        requests: {
+          request: async ({ compaction }) => {
+            this.compactions.push([clock.now() / unit, compaction!.revision]);
+            return { kind: "answer", response: await this.answer() };
+          },
         },
       },
       policy,

@@ -16,10 +16,10 @@
 import { CodedError, describeError } from "../../base/errors.js";
 import { formatDuration } from "../../base/go-duration.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
-
-export type AutoCompaction =
-  | { readonly mode: "periodic"; readonly retentionMs: number }
-  | { readonly mode: "revision"; readonly retentionRevisions: number };
+import type { Store } from "../../mvcc/index.js";
+import type { Leadership } from "../cluster/leadership.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
+import type { AutoCompaction } from "../options.js";
 
 /** Maximum interval between periodic compactions, for any retention (etcd's value). */
 const PERIOD_MS_MAX = 3_600_000;
@@ -119,10 +119,9 @@ class RevisionSchedule implements CompactionSchedule {
 export interface AutoCompactorDependencies {
   readonly clock: Clock;
   readonly log: Log;
-  readonly revision: () => number;
-  readonly isLeader: () => boolean;
-  /** Proposes a compaction; resolves when it is applied. */
-  readonly compact: (revision: number) => Promise<unknown>;
+  readonly current: { readonly tables: { readonly store: Pick<Store, "revision"> } };
+  readonly leadership: Pick<Leadership, "isLeader">;
+  readonly requests: Pick<LoggedRequests, "request">;
 }
 
 /** Runs the checks of the schedule while the member is running. */
@@ -136,7 +135,7 @@ export class AutoCompactor {
   constructor(d: AutoCompactorDependencies, policy: AutoCompaction) {
     this.#d = d;
     this.#policy = policy;
-    this.#schedule = scheduleOf(policy, { now: d.clock.now(), revision: d.revision() });
+    this.#schedule = scheduleOf(policy, { now: d.clock.now(), revision: d.current.tables.store.revision });
     this.#wait();
   }
 
@@ -150,11 +149,15 @@ export class AutoCompactor {
   }
 
   async #check(): Promise<void> {
-    const { clock, revision, isLeader } = this.#d;
-    const at = this.#schedule.check({ now: clock.now(), revision: revision(), isLeader: isLeader() });
+    const { clock, current, leadership } = this.#d;
+    const at = this.#schedule.check({
+      now: clock.now(),
+      revision: current.tables.store.revision,
+      isLeader: leadership.isLeader,
+    });
     if (at !== undefined) await this.#compact(at);
     if (this.#stopped) return;
-    this.#schedule.sample(revision());
+    this.#schedule.sample(current.tables.store.revision);
     this.#wait();
   }
 
@@ -165,7 +168,7 @@ export class AutoCompactor {
     log.info(`starting auto ${mode} compaction`, fields);
     const began = clock.now();
     try {
-      await this.#d.compact(revision);
+      await this.#d.requests.request({ compaction: { revision, physical: false } });
     } catch (error) {
       if (!isCompacted(error)) {
         if (this.#stopped) return;

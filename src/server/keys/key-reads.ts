@@ -14,7 +14,6 @@ import {
 import type { Clock } from "../../platform/clock.js";
 import type { GetRequest, SimpleRangeRequest } from "../../proto/fast/get.js";
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../proto/generated/etcdserverpb/kv.js";
-import type { AnswerBehaviour } from "../../versions/index.js";
 import type { Access } from "../access/access.js";
 import type { CallContext, EncodedRangeResponse, EncodedTxnResponse, Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -29,6 +28,7 @@ import { SampledTimer } from "../sampled-timer.js";
 import type { SlowRequests } from "./slow-requests.js";
 import type { DiskStall } from "../stalls/disk-stall.js";
 import type { Tables } from "../tables/tables.js";
+import type { OwnVersion } from "../cluster/own-version.js";
 
 const ALL_KEYS = { key: "\0", end: "" };
 
@@ -37,12 +37,12 @@ export interface KeyReadsDependencies {
   readonly lifecycle: Lifecycle;
   readonly current: CurrentTables;
   readonly access: Access;
-  readonly reads: LinearizableReads;
+  readonly confirmations: LinearizableReads;
   readonly stall: DiskStall;
   readonly slow: SlowRequests;
   readonly times: RequestTimes;
   readonly requests: LoggedRequests;
-  readonly answers: () => AnswerBehaviour;
+  readonly own: OwnVersion;
 }
 
 export class KeyReads {
@@ -57,14 +57,14 @@ export class KeyReads {
   /** Resolves when this member has applied everything that was committed when it was called. */
   async linearizable(): Promise<void> {
     this.#d.lifecycle.assertRunning();
-    await this.#d.reads.wait();
+    await this.#d.confirmations.wait();
   }
 
   async probe(read: "linearizable" | "serializable"): Promise<void> {
-    const { lifecycle, reads, stall, current, times } = this.#d;
+    const { lifecycle, confirmations, stall, current, times } = this.#d;
     await times.whileReading("Range", async () => {
       lifecycle.assertRunning();
-      if (read === "linearizable") await stall.unlessStalled(() => reads.wait());
+      if (read === "linearizable") await stall.unlessStalled(() => confirmations.wait());
       await current.read(({ store }) => times.whileRanging(() => void store.range(ALL_KEYS, { limit: 1 })));
     });
   }
@@ -91,11 +91,11 @@ export class KeyReads {
   }
 
   async *rangeStream(request: RangeRequest, context?: CallContext): AsyncGenerator<RangeResponse> {
-    const { lifecycle, reads, current, clock, requests, times, answers } = this.#d;
+    const { lifecycle, confirmations, current, clock, requests, times, own } = this.#d;
     lifecycle.assertRunning();
-    if (!request.serializable) await reads.wait();
+    if (!request.serializable) await confirmations.wait();
     const caller = await this.#mustRead(context, (checks, caller) => checks.range(caller, request));
-    const pieces = rangePieces(rangeReadOf(request, answers()), (piece) => {
+    const pieces = rangePieces(rangeReadOf(request, own.answers), (piece) => {
       lifecycle.assertRunning();
       const uncounted = !piece.countOnly;
       return current.read(({ store }) =>
@@ -114,13 +114,13 @@ export class KeyReads {
   }
 
   readTxn(request: TxnRequest, context?: CallContext): Promise<EncodedTxnResponse> {
-    const { slow, clock, requests, times, answers } = this.#d;
+    const { slow, clock, requests, times, own } = this.#d;
     const read = async (): Promise<EncodedTxnResponse> => {
       const { succeeded, revision, ranges } = await this.#readInTurns(
         isSerializableTxn(request),
         context,
         (checks, caller) => checks.txn(caller, request),
-        (store) => readTxnInSlices(store, request, clock, answers()),
+        (store) => readTxnInSlices(store, request, clock, own.answers),
       );
       return { header: { ...requests.header(), revision }, succeeded, ranges: ranges.map(rangeResponseInTxn) };
     };
@@ -132,12 +132,12 @@ export class KeyReads {
     context: CallContext | undefined,
     read: (store: Store, request: RangeRequest) => Answer | Promise<Answer>,
   ): Promise<Answer> {
-    const { times, answers } = this.#d;
+    const { times, own } = this.#d;
     const check = (checks: RequestChecks, caller: Caller): void => {
       checks.range(caller, request);
     };
     const timed = (store: Store): Promise<Answer> =>
-      times.whileRanging(() => read(store, rangeReadOf(request, answers())));
+      times.whileRanging(() => read(store, rangeReadOf(request, own.answers)));
     return times.whileReading("Range", () => this.#readInTurns(request.serializable, context, check, timed));
   }
 
@@ -147,9 +147,9 @@ export class KeyReads {
     check: (checks: RequestChecks, caller: Caller) => void,
     read: (store: Store) => Answer | Promise<Answer>,
   ): Promise<Answer> {
-    const { lifecycle, reads, current } = this.#d;
+    const { lifecycle, confirmations, current } = this.#d;
     lifecycle.assertRunning();
-    if (!serializable) await reads.wait();
+    if (!serializable) await confirmations.wait();
     const caller = await this.#mustRead(context, check);
     const answer = await current.read(({ store }) => read(store));
     this.#assertCurrent(caller);
@@ -187,15 +187,15 @@ export class KeyReads {
 
   getWithCallback(request: GetRequest, receiver: Receiver<Uint8Array | undefined>, context?: CallContext): void {
     const { bytes, keyStart, keyEnd } = request;
-    const { reads, slow, times } = this.#d;
+    const { confirmations, slow, times } = this.#d;
     this.#readFor(request.serializable, receiver, context, ({ store, auth }, caller) => {
       auth.assertKeyReadPermission(caller, bytes, keyStart, keyEnd);
       this.#timer.begin();
       const pair = store.find(bytes, keyStart, keyEnd);
-      times.onPlainRange(this.#timer.end(), reads.waitedMs);
-      if (reads.waitedMs > slow.thresholdMs) {
+      times.onPlainRange(this.#timer.end(), confirmations.waitedMs);
+      if (confirmations.waitedMs > slow.thresholdMs) {
         const shown = (): Partial<RangeRequest> => ({ key: bytes.slice(keyStart, keyEnd) });
-        slow.onPlainRange(shown, pair === undefined ? 0 : 1, reads.waitedMs);
+        slow.onPlainRange(shown, pair === undefined ? 0 : 1, confirmations.waitedMs);
       }
       return pair;
     });
@@ -208,20 +208,20 @@ export class KeyReads {
   ): void {
     const { key, rangeEnd, limit } = request;
     const span = { key, end: rangeEnd === "\0" ? "" : rangeEnd };
-    const { clock, reads, slow, times } = this.#d;
+    const { clock, confirmations, slow, times } = this.#d;
     this.#readFor(request.serializable, receiver, context, ({ store, auth }, caller) => {
       auth.assertRangeReadPermission(caller, key, rangeEnd);
       const began = clock.now();
       const found = store.pairs(span, limit);
       if (found === undefined) return found;
-      times.onPlainRange(clock.now() - began, reads.waitedMs);
-      if (reads.waitedMs > slow.thresholdMs) {
+      times.onPlainRange(clock.now() - began, confirmations.waitedMs);
+      if (confirmations.waitedMs > slow.thresholdMs) {
         const shown = (): Partial<RangeRequest> => ({
           key: bytesFromLatin1(key),
           rangeEnd: bytesFromLatin1(rangeEnd),
           limit,
         });
-        slow.onPlainRange(shown, found.pairs.length, reads.waitedMs);
+        slow.onPlainRange(shown, found.pairs.length, confirmations.waitedMs);
       }
       return found;
     });
@@ -234,12 +234,12 @@ export class KeyReads {
     context: CallContext | undefined,
     read: (tables: Tables, caller: Caller) => Result,
   ): void {
-    const { lifecycle, current, reads } = this.#d;
+    const { lifecycle, current, confirmations } = this.#d;
     lifecycle.assertRunning();
     if (current.readsAllowed !== undefined) settleReceiver(receiver, this.#readLater(serializable, context, read));
     else if (serializable) this.#readNow(read, receiver, context);
     else {
-      reads.waitWithCallback({
+      confirmations.waitWithCallback({
         resolve: () => {
           if (current.readsAllowed === undefined) this.#readNow(read, receiver, context);
           else settleReceiver(receiver, this.#readLater(true, context, read));
@@ -278,8 +278,8 @@ export class KeyReads {
     context: CallContext | undefined,
     read: (tables: Tables, caller: Caller) => Result,
   ): Promise<Result> {
-    const { reads, access, current } = this.#d;
-    if (!serializable) await reads.wait();
+    const { confirmations, access, current } = this.#d;
+    if (!serializable) await confirmations.wait();
     const caller = await access.callerOf(context);
     return current.read((tables) => read(tables, caller));
   }

@@ -23,6 +23,7 @@ import type { LoggedRequests } from "../log/logged-requests.js";
 import type { Answer } from "../log/proposals.js";
 import { costOfPut, costOfTxn } from "../tables/quota.js";
 import { settleReceiver } from "./receivers.js";
+import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 
 export interface KeyWritesDependencies {
   readonly current: CurrentTables;
@@ -30,8 +31,7 @@ export interface KeyWritesDependencies {
   readonly access: Access;
   readonly requests: LoggedRequests;
   readonly reads: KeyReads;
-  /** Raises the NOSPACE alarm, and rejects. */
-  readonly refuseForQuota: () => Promise<never>;
+  readonly maintenance: MaintenanceRequests;
 }
 
 export class KeyWrites {
@@ -48,12 +48,12 @@ export class KeyWrites {
   putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
     const { current, requests, access } = this.#d;
     if (!current.fitsQuota(costOfPut(request))) {
-      this.#d.refuseForQuota().catch((error: unknown) => receiver.reject(error));
+      this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
       return;
     }
     requests.assertAccepting();
     const caller = access.callerOf(context);
-    const write = new Write(this.#onPut, receiver);
+    const write = new Write(requests, receiver);
     if (!isPlain(caller)) {
       settleReceiver(write, requests.requestBy(caller, { put: request }));
       return;
@@ -70,7 +70,7 @@ export class KeyWrites {
   async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
     const { reads, current, requests } = this.#d;
     if (isReadOnlyTxn(request)) return reads.txn(request, context);
-    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) await this.#d.refuseForQuota();
+    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) await this.#d.maintenance.refuseForQuota();
     const { response } = await requests.requestOf({ txn: request }, context);
     return requests.withHeader(response as TxnResponse);
   }
@@ -87,12 +87,12 @@ export class KeyWrites {
       return;
     }
     if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) {
-      this.#d.refuseForQuota().catch((error: unknown) => receiver.reject(error));
+      this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
       return;
     }
     requests.assertAccepting();
     const caller = access.callerOf(context);
-    const write = new Write(this.#onTxn, receiver);
+    const write = new Write(requests, receiver);
     if (!isPlain(caller)) {
       settleReceiver(write, requests.requestBy(caller, { txn: request }));
       return;
@@ -110,10 +110,6 @@ export class KeyWrites {
     }
     return { header: requests.header() };
   }
-
-  readonly #onPut = (response: PutResponse): PutResponse => this.#d.requests.withHeader(response);
-
-  readonly #onTxn = (response: TxnResponse): TxnResponse => this.#d.requests.withHeader(response);
 }
 
 /** Whether the fast codecs can encode the caller: it is known at once, and is either `ANONYMOUS` or a user with a plain name. */
@@ -126,18 +122,17 @@ function signatureOf(caller: Caller): Caller | undefined {
 }
 
 /** A pending write. One object needs less memory than the closures of a promise, all of which would live until the log is durable. */
-class Write<Response> implements Receiver<Answer> {
-  readonly #complete: (response: Response) => Response;
+class Write<Response extends PutResponse | TxnResponse> implements Receiver<Answer> {
+  readonly #requests: LoggedRequests;
   readonly #receiver: Receiver<Response>;
 
-  /** @param complete completes the answer's header */
-  constructor(complete: (response: Response) => Response, receiver: Receiver<Response>) {
-    this.#complete = complete;
+  constructor(requests: LoggedRequests, receiver: Receiver<Response>) {
+    this.#requests = requests;
     this.#receiver = receiver;
   }
 
   resolve({ response }: Answer): void {
-    this.#receiver.resolve(this.#complete(response as Response));
+    this.#receiver.resolve(this.#requests.withHeader(response as Response));
   }
 
   reject(error: unknown): void {

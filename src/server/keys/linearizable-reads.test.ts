@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { RequestError } from "../errors.js";
 import { LinearizableReads } from "./linearizable-reads.js";
+import { noMetrics } from "../metrics.js";
+import { settle } from "../../../sim/index.js";
 
 /** Simulates raft: each read index request is answered when the test calls `confirm`. */
 function fixture(): {
@@ -22,13 +24,13 @@ function fixture(): {
   let readMs = 0;
   const reads = new LinearizableReads(
     {
-      request: (context) => void requested.push(context),
-      nextContext: () => Uint8Array.of(++contexts),
-      now: () => now,
-      later: (run) => void turns.push(run),
-      appliedIndex: () => 1,
-      onLateAnswer: () => results.push("late"),
-      onFailed: () => results.push("failed"),
+      node: { readIndex: (context) => void requested.push(context) },
+      loop: { schedule: () => undefined },
+      ids: { next: () => ({ high: 0, low: ++contexts }) },
+      current: { appliedIndex: 1 },
+      clock: { now: () => now, yield: () => new Promise((resolve) => turns.push(resolve)) },
+      metrics: { ...noMetrics, count: (name) => void results.push(name) },
+      member: { fail: assert.ifError },
     },
     100,
   );
@@ -46,6 +48,13 @@ function fixture(): {
     reads.waitWithCallback({ resolve, reject: () => results.push(`${name} rejected`) });
   };
   return { reads, results, confirm, read, turns, setReadMs: (ms) => (readMs = ms) };
+}
+
+async function runAll(turns: (() => void)[]): Promise<void> {
+  while (turns.length > 0) {
+    turns.shift()!();
+    await settle();
+  }
 }
 
 test("reads that arrive during a confirmation share the next one", () => {
@@ -67,7 +76,7 @@ test("reads started by the callbacks of other reads are all answered", () => {
   assert.equal(reads.hasPending, false);
 });
 
-test("long reads run in slices and in order, followed by reads that are confirmed meanwhile", () => {
+test("long reads run in slices and in order, followed by reads that are confirmed meanwhile", async () => {
   const { reads, results, confirm, read, turns, setReadMs } = fixture();
   read("before");
   const names = Array.from({ length: 20 }, (_, i) => `long ${i}`);
@@ -80,12 +89,12 @@ test("long reads run in slices and in order, followed by reads that are confirme
   confirm();
   assert.equal(results.includes("after"), false);
   assert.equal(reads.hasPending, true);
-  while (turns.length > 0) turns.shift()!();
+  await runAll(turns);
   assert.deepEqual(results, ["before", ...names, "after"]);
   assert.equal(reads.hasPending, false);
 });
 
-test("pending reads are rejected when the member stops", () => {
+test("pending reads are rejected when the member stops", async () => {
   const { reads, results, confirm, read, turns, setReadMs } = fixture();
   read("before");
   for (let i = 0; i < 20; i++) read(`long ${i}`);
@@ -95,6 +104,6 @@ test("pending reads are rejected when the member stops", () => {
   const done = results.length;
   reads.close(new RequestError("SERVER_STOPPED", "the member is stopping"));
   assert.equal(results.filter((word) => word.endsWith("rejected")).length, 21 - done);
-  while (turns.length > 0) turns.shift()!();
+  await runAll(turns);
   assert.equal(results.length, 21);
 });

@@ -8,9 +8,15 @@
  * writes that wait for their sync, and watchers. A read that runs later still sees everything it must.
  */
 import { equalBytes } from "../../base/bytes.js";
-import type { ReadState } from "../../raft/index.js";
+import type { RawNode, ReadState } from "../../raft/index.js";
 import type { Receiver } from "../contract.js";
 import { RequestError } from "../errors.js";
+import type { Clock } from "../../platform/clock.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { FailureHandler } from "../lifecycle.js";
+import type { Metrics } from "../metrics.js";
+import type { ReadyScheduler } from "../log/ready-scheduler.js";
+import { idBytes, type RequestIds } from "../log/request-ids.js";
 
 /** Time after which an unanswered read index request is repeated (etcd's 500 ms). */
 export const READ_RETRY_MS = 500;
@@ -40,15 +46,14 @@ interface Batch {
 }
 
 export interface ReadsDependencies {
-  /** Requests a read index from raft. The answer arrives through `onReadStates`. */
-  request(context: Uint8Array): void;
-  nextContext(): Uint8Array;
-  now(): number;
-  /** Calls back in a later turn of the event loop. */
-  later(run: () => void): void;
-  appliedIndex(): number;
-  onLateAnswer(): void;
-  onFailed(): void;
+  /** Answers read index requests through `onReadStates`. */
+  readonly node: Pick<RawNode, "readIndex">;
+  readonly loop: ReadyScheduler;
+  readonly ids: Pick<RequestIds, "next">;
+  readonly current: Pick<CurrentTables, "appliedIndex">;
+  readonly clock: Pick<Clock, "now" | "yield">;
+  readonly metrics: Metrics;
+  readonly member: FailureHandler;
 }
 
 export class LinearizableReads {
@@ -88,7 +93,7 @@ export class LinearizableReads {
       receiver.reject(this.#closed);
       return;
     }
-    if (this.#next.length === 0) this.#nextSince = this.#dependencies.now();
+    if (this.#next.length === 0) this.#nextSince = this.#dependencies.clock.now();
     this.#next.push(receiver);
     this.#begin();
   }
@@ -96,7 +101,7 @@ export class LinearizableReads {
   #begin(): void {
     // The callback of a read may have started another read, whose confirmation is already running.
     if (this.#current !== undefined || this.#next.length === 0) return;
-    const now = this.#dependencies.now();
+    const now = this.#dependencies.clock.now();
     this.#current = {
       waiting: this.#next,
       since: this.#nextSince,
@@ -110,17 +115,18 @@ export class LinearizableReads {
   }
 
   #request(confirmation: Confirmation): void {
-    const context = this.#dependencies.nextContext();
+    const context = idBytes(this.#dependencies.ids.next());
     confirmation.contexts.push(context);
-    confirmation.retryAt = this.#dependencies.now() + READ_RETRY_MS;
-    this.#dependencies.request(context);
+    confirmation.retryAt = this.#dependencies.clock.now() + READ_RETRY_MS;
+    this.#dependencies.node.readIndex(context);
+    this.#dependencies.loop.schedule();
   }
 
   onReadStates(states: readonly ReadState[]): void {
     for (const state of states) {
       const current = this.#current;
       if (current === undefined || !current.contexts.some((context) => equalBytes(context, state.context))) {
-        this.#dependencies.onLateAnswer();
+        this.#dependencies.metrics.count("etcd_server_slow_read_indexes_total");
         continue;
       }
       current.index ??= state.index;
@@ -131,7 +137,7 @@ export class LinearizableReads {
   /** Entries were applied, so the current reads may be ready. */
   onApplied(): void {
     const current = this.#current;
-    if (current?.index === undefined || this.#dependencies.appliedIndex() < current.index) return;
+    if (current?.index === undefined || this.#dependencies.current.appliedIndex < current.index) return;
     this.#current = undefined;
     this.#due.push({ waiting: current.waiting, since: current.since, done: 0 });
     if (!this.#isRunning) this.#run();
@@ -141,15 +147,15 @@ export class LinearizableReads {
   /** Runs the confirmed reads, in several turns if necessary. */
   #run(): void {
     this.#isRunning = true;
-    const began = this.#dependencies.now();
+    const began = this.#dependencies.clock.now();
     for (let batch = this.#due[0]; batch !== undefined; batch = this.#due[0]) {
       this.#waitedMs = began - batch.since;
       // The callback of a read may start others, whose batch is added after this one.
       while (batch.done < batch.waiting.length) {
         batch.waiting[batch.done++]!.resolve();
-        if (batch.done % READS_PER_CHECK === 0 && this.#dependencies.now() - began >= SLICE_MS) {
+        if (batch.done % READS_PER_CHECK === 0 && this.#dependencies.clock.now() - began >= SLICE_MS) {
           this.#waitedMs = 0;
-          this.#dependencies.later(() => this.#run());
+          this.#runLater();
           return;
         }
       }
@@ -157,6 +163,14 @@ export class LinearizableReads {
     }
     this.#waitedMs = 0;
     this.#isRunning = false;
+  }
+
+  #runLater(): void {
+    const { clock, member } = this.#dependencies;
+    clock
+      .yield()
+      .then(() => this.#run())
+      .catch((error: unknown) => member.fail(error));
   }
 
   onLeaderChanged(): void {
@@ -182,7 +196,7 @@ export class LinearizableReads {
   onTick(isStalled = false): void {
     const current = this.#current;
     if (current === undefined) return;
-    const now = this.#dependencies.now();
+    const now = this.#dependencies.clock.now();
     if (current.index !== undefined) {
       if (!isStalled || now < current.deadline) return;
       this.#reject(current, new RequestError("SERVER_TIMEOUT", `entry ${current.index} waits for a stalled disk`));
@@ -195,7 +209,7 @@ export class LinearizableReads {
 
   #reject(current: Confirmation, error: RequestError): void {
     this.#current = undefined;
-    this.#dependencies.onFailed();
+    this.#dependencies.metrics.count("etcd_server_read_indexes_failed_total");
     for (const read of current.waiting) read.reject(error);
     this.#begin();
   }

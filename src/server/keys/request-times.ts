@@ -1,14 +1,14 @@
 /** The durations of requests for the metrics: `etcd_server_range_duration_seconds` and `etcd_server_request_duration_seconds`. */
 import { CodedError } from "../../base/errors.js";
 import type { Clock } from "../../platform/clock.js";
-import type { AnswerBehaviour } from "../../versions/index.js";
 import type { Receiver } from "../contract.js";
 import type { Metrics, Observations } from "../metrics.js";
+import type { OwnVersion } from "../cluster/own-version.js";
 
 export interface RequestTimesDependencies {
   readonly clock: Pick<Clock, "now">;
   readonly metrics: Metrics;
-  readonly answers: () => AnswerBehaviour;
+  readonly own: OwnVersion;
 }
 
 export class RequestTimes {
@@ -24,7 +24,7 @@ export class RequestTimes {
   /** A range of the fast path was read. @param waitedMs time for the confirmation of a linearizable read */
   onPlainRange(readMs: number, waitedMs: number): void {
     this.#onRange(true, readMs);
-    if (this.#d.answers().timesRequests) this.#onRequest("Range", true, waitedMs + readMs);
+    if (this.#d.own.answers.timesRequests) this.#onRequest("Range", true, waitedMs + readMs);
   }
 
   /** Times the reading of a range from the store. */
@@ -34,7 +34,7 @@ export class RequestTimes {
 
   /** Times a request without a log entry. @param type etcd's name for it */
   whileReading<Answer>(type: string, read: () => Promise<Answer>): Promise<Answer> {
-    if (!this.#d.answers().timesRequests) return read();
+    if (!this.#d.own.answers.timesRequests) return read();
     return this.#timed(read, (success, tookMs) => this.#onRequest(type, success, tookMs));
   }
 
@@ -44,13 +44,15 @@ export class RequestTimes {
    * @returns the receiver to use instead
    */
   proposing<Answer>(type: string, receiver: Receiver<Answer>): Receiver<Answer> {
-    const { clock, answers } = this.#d;
-    if (!answers().timesRequests) return receiver;
-    return new TimedProposal(receiver, type, clock.now(), this.#onProposalEnded);
+    const { clock, own } = this.#d;
+    if (!own.answers.timesRequests) return receiver;
+    return new TimedProposal(receiver, type, clock.now(), this);
   }
 
-  readonly #onProposalEnded: ProposalEnded = (type, success, began) =>
+  /** Called by the receiver that `proposing` returns. */
+  onProposalEnded(type: string, success: boolean, began: number): void {
     this.#onRequest(type, success, this.#d.clock.now() - began);
+  }
 
   async #timed<Answer>(
     work: () => Answer | Promise<Answer>,
@@ -85,29 +87,27 @@ export class RequestTimes {
   }
 }
 
-type ProposalEnded = (type: string, success: boolean, began: number) => void;
-
 /** One object needs less memory than closures, which would live until the log is durable. */
 class TimedProposal<Answer> implements Receiver<Answer> {
   readonly #receiver: Receiver<Answer>;
   readonly #type: string;
   readonly #began: number;
-  readonly #onEnded: ProposalEnded;
+  readonly #times: RequestTimes;
 
-  constructor(receiver: Receiver<Answer>, type: string, began: number, onEnded: ProposalEnded) {
+  constructor(receiver: Receiver<Answer>, type: string, began: number, times: RequestTimes) {
     this.#receiver = receiver;
     this.#type = type;
     this.#began = began;
-    this.#onEnded = onEnded;
+    this.#times = times;
   }
 
   resolve(answer: Answer): void {
-    this.#onEnded(this.#type, true, this.#began);
+    this.#times.onProposalEnded(this.#type, true, this.#began);
     this.#receiver.resolve(answer);
   }
 
   reject(error: unknown): void {
-    this.#onEnded(this.#type, wasApplied(error), this.#began);
+    this.#times.onProposalEnded(this.#type, wasApplied(error), this.#began);
     this.#receiver.reject(error);
   }
 }

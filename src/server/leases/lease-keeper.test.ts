@@ -27,26 +27,27 @@ class Fixture {
       minimumSeconds: 2,
       keepsCheckpoints: false,
       now: () => this.clock.now(),
-      onRevoked: (id) => this.keeper.onRevoked(id),
     });
     this.keeper = new LeaseKeeper(
       {
         clock: this.clock,
         log: this.log,
         metrics: noMetrics,
-        leases: () => this.leases,
-        confirmLeadership: () => {
-          this.confirmations++;
-          return this.confirm();
-        },
-        revoke: (id) =>
-          new Promise((resolve, reject) => {
-            this.proposed.push({ id, settle: (error) => (error === undefined ? resolve() : reject(error)) });
-          }),
-        checkpoint: async (checkpoints) => {
-          await Promise.resolve();
-          this.checkpoints.push(...checkpoints);
-          for (const { ID, remainingTTL } of checkpoints) this.leases.checkpoint(ID, remainingTTL);
+        current: { tables: { leases: this.leases } },
+        consensus: {
+          confirmLeadership: () => {
+            this.confirmations++;
+            return this.confirm();
+          },
+          revoke: (id) =>
+            new Promise((resolve, reject) => {
+              this.proposed.push({ id, settle: (error) => (error === undefined ? resolve() : reject(error)) });
+            }),
+          checkpoint: async (checkpoints) => {
+            await Promise.resolve();
+            this.checkpoints.push(...checkpoints);
+            for (const { ID, remainingTTL } of checkpoints) this.leases.checkpoint(ID, remainingTTL);
+          },
         },
       },
       {
@@ -69,6 +70,7 @@ class Fixture {
     const applied = this.proposed.splice(0);
     for (const { id, settle: done } of applied) {
       this.leases.revoke(id, { write: () => ({ deleteRange: () => 0, end: () => 0 }) } as never);
+      this.keeper.onRevoked(id);
       done();
     }
     await settle();

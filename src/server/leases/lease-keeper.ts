@@ -15,10 +15,13 @@ import { leaseText } from "../../base/lease-text.js";
 import { LEASE_CHECKPOINTS_PER_ENTRY, REVOCATIONS_IN_FLIGHT_MAX, SLICE_MS_MAX } from "../../base/limits.js";
 import { LeaseError, type Leases } from "../../lease/leases.js";
 import type { Clock, Log, Timer } from "../../platform/index.js";
-import type { LeaseCheckpoint } from "../../proto/generated/etcdserverpb/lease.js";
 import type { Receiver } from "../contract.js";
 import { RequestError } from "../errors.js";
 import type { Metrics } from "../metrics.js";
+import type { Tables } from "../tables/tables.js";
+import type { LeaseConsensus } from "./lease-consensus.js";
+import { MISSED_TICKS_MAX } from "../cluster/stale-leader-detector.js";
+import type { MemberOptions } from "../options.js";
 
 /** Interval between checks for expired leases. */
 const CHECK_INTERVAL_MS = 200;
@@ -29,14 +32,8 @@ export interface LeaseKeeperDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** The leases of the current tables. */
-  readonly leases: () => Leases;
-  /** Resolves when a majority has confirmed this member's leadership, and all entries committed by then are applied. */
-  readonly confirmLeadership: () => Promise<void>;
-  /** Proposes a revocation; resolves when it is applied. */
-  readonly revoke: (id: bigint) => Promise<void>;
-  /** Proposes to store the remaining TTL of leases; resolves when it is applied. */
-  readonly checkpoint: (checkpoints: readonly LeaseCheckpoint[]) => Promise<void>;
+  readonly current: { readonly tables: Pick<Tables, "leases"> };
+  readonly consensus: Pick<LeaseConsensus, "confirmLeadership" | "revoke" | "checkpoint">;
 }
 
 export interface LeaseKeeperOptions {
@@ -50,6 +47,17 @@ export interface LeaseKeeperOptions {
   readonly checkpoints: boolean;
   /** Interval between checkpoints. Only leases with a longer TTL are included. */
   readonly checkpointMs: number;
+}
+
+/** The keeper's options for a member with these. */
+export function leaseKeeperOptions(options: MemberOptions): LeaseKeeperOptions {
+  return {
+    extendMs: options.electionMs,
+    pauseAfterMs: options.leasesPauseInStalls ? MISSED_TICKS_MAX * options.heartbeatMs : undefined,
+    revocationsPerSecond: options.leaseRevocationsPerSecond,
+    checkpoints: options.leaseCheckpoint,
+    checkpointMs: options.leaseCheckpointMs,
+  };
 }
 
 export class LeaseKeeper {
@@ -76,12 +84,17 @@ export class LeaseKeeper {
     this.#options = options;
   }
 
+  /** A snapshot from the leader replaces them. */
+  get #leases(): Leases {
+    return this.#d.current.tables.leases;
+  }
+
   /** This member has become the leader, or has lost leadership. */
   onLeadership(isLeader: boolean): void {
     if (isLeader === this.#isPrimary) return;
     this.#isPrimary = isLeader;
     this.#due = [];
-    const leases = this.#d.leases();
+    const leases = this.#leases;
     if (!isLeader) {
       this.#stopTimer();
       leases.demote();
@@ -96,7 +109,7 @@ export class LeaseKeeper {
 
   onTick(isStalled: boolean): void {
     const { pauseAfterMs } = this.#options;
-    if (pauseAfterMs !== undefined) this.#d.leases().clock.runFor(isStalled ? 0 : pauseAfterMs);
+    if (pauseAfterMs !== undefined) this.#leases.clock.runFor(isStalled ? 0 : pauseAfterMs);
     for (const id of this.#held.keys()) this.#extend(id);
   }
 
@@ -114,13 +127,13 @@ export class LeaseKeeper {
   }
 
   #extend(id: bigint): void {
-    const leases = this.#d.leases();
+    const leases = this.#leases;
     if (leases.isPrimary && (leases.timeToLive(id)?.leftMs ?? 0) > 0) leases.renew(id);
   }
 
   /** Whether `renewWithCallback` answers before it returns. */
   renewsAtOnce(id: bigint): boolean {
-    const leases = this.#d.leases();
+    const leases = this.#leases;
     const hasExpired = (leases.timeToLive(id)?.leftMs ?? Infinity) <= 0;
     return this.#isPrimary && !hasExpired && !(this.#options.checkpoints && leases.isReducedByCheckpoint(id));
   }
@@ -138,7 +151,7 @@ export class LeaseKeeper {
    * known to be committed are applied.
    */
   renewWithCallback(id: bigint, receiver: Receiver<number>): void {
-    const leases = this.#d.leases();
+    const leases = this.#leases;
     const time = this.#isPrimary ? leases.timeToLive(id) : undefined;
     if (!this.#isPrimary) receiver.reject(notPrimary());
     else if (time === undefined) receiver.reject(new LeaseError("LEASE_NOT_FOUND", `no lease ${id}`));
@@ -177,7 +190,7 @@ export class LeaseKeeper {
 
   /** Resets the remaining TTL that a checkpoint has stored, through the log. That costs at most two entries per checkpoint. */
   #renewShortened(id: bigint, receiver: Receiver<number>): void {
-    this.#d.checkpoint([{ ID: id, remainingTTL: 0 }]).then(
+    this.#d.consensus.checkpoint([{ ID: id, remainingTTL: 0 }]).then(
       () => this.renewWithCallback(id, receiver),
       (error: unknown) => receiver.reject(error),
     );
@@ -191,7 +204,7 @@ export class LeaseKeeper {
       do more = leases.promoteSlice();
       while (more && clock.now() - began < SLICE_MS_MAX / 2);
       if (more) await clock.yield();
-      if (!this.#isPrimary || leases !== this.#d.leases()) return;
+      if (!this.#isPrimary || leases !== this.#leases) return;
     }
   }
 
@@ -205,7 +218,7 @@ export class LeaseKeeper {
       this.#loadExpired();
       if (this.#due.length > 0) {
         const asked = this.#d.clock.now();
-        await this.#d.confirmLeadership();
+        await this.#d.consensus.confirmLeadership();
         this.#confirmedAt = asked;
         this.#proposeRevocations();
       }
@@ -225,11 +238,11 @@ export class LeaseKeeper {
     const { clock } = this.#d;
     if (clock.now() < this.#checkpointAt) return;
     this.#checkpointAt = clock.now() + this.#options.checkpointMs;
-    await this.#d.confirmLeadership();
-    const leases = this.#d.leases();
+    await this.#d.consensus.confirmLeadership();
+    const leases = this.#leases;
     for (let from: number | undefined = 0; from !== undefined && this.#isPrimary;) {
       const slice = leases.nextCheckpoints(from, LEASE_CHECKPOINTS_PER_ENTRY, this.#options.checkpointMs / 1000);
-      if (slice.checkpoints.length > 0) await this.#d.checkpoint(slice.checkpoints);
+      if (slice.checkpoints.length > 0) await this.#d.consensus.checkpoint(slice.checkpoints);
       else await clock.yield();
       from = slice.next;
     }
@@ -237,7 +250,7 @@ export class LeaseKeeper {
 
   #loadExpired(): void {
     if (!this.#isPrimary || this.#due.length > 0) return;
-    this.#due = this.#d.leases().expired(REVOCATIONS_IN_FLIGHT_MAX);
+    this.#due = this.#leases.expired(REVOCATIONS_IN_FLIGHT_MAX);
   }
 
   #proposeRevocations(): void {
@@ -254,7 +267,7 @@ export class LeaseKeeper {
 
   async #revoke(id: bigint): Promise<void> {
     try {
-      await this.#d.revoke(id);
+      await this.#d.consensus.revoke(id);
       this.#d.metrics.count("etcd_debugging_server_lease_expired_total");
     } catch (error) {
       // A client has revoked it meanwhile, or it will be found again.

@@ -18,7 +18,7 @@ import type { Access } from "../access/access.js";
 import type { CallContext, LeaseList, Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import { RequestError } from "../errors.js";
-import { assertAuthRevision, type KeyReads } from "../keys/key-reads.js";
+import { assertAuthRevision } from "../keys/key-reads.js";
 import type { Leadership } from "../cluster/leadership.js";
 import type { LeaseKeeper } from "./lease-keeper.js";
 import type { Lifecycle } from "../lifecycle.js";
@@ -28,6 +28,8 @@ import type { LocalIdentity, PeerTransport } from "../../membership/peer-transpo
 import { COST_OF_LEASE } from "../tables/quota.js";
 import { settleReceiver } from "../keys/receivers.js";
 import type { RequestIds } from "../log/request-ids.js";
+import type { LeaseConsensus } from "./lease-consensus.js";
+import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 
 /** Pause before a leader that did not answer is called again (etcd's 50 ms). */
 const LEADER_RETRY_MS = 50;
@@ -45,12 +47,11 @@ export interface LeaseRequestsDependencies {
   readonly leadership: Leadership;
   readonly current: CurrentTables;
   readonly access: Access;
-  readonly reads: KeyReads;
   readonly requests: LoggedRequests;
   readonly ids: RequestIds;
-  readonly keeper: () => LeaseKeeper;
-  /** Raises the NOSPACE alarm, and rejects. */
-  readonly refuseForQuota: () => Promise<never>;
+  readonly keeper: LeaseKeeper;
+  readonly consensus: LeaseConsensus;
+  readonly maintenance: MaintenanceRequests;
 }
 
 export class LeaseRequests {
@@ -62,7 +63,7 @@ export class LeaseRequests {
 
   async leaseGrant(request: LeaseGrantRequest, context?: CallContext): Promise<LeaseGrantResponse> {
     const { current, access, requests } = this.#d;
-    if (!current.fitsQuota(COST_OF_LEASE)) await this.#d.refuseForQuota();
+    if (!current.fitsQuota(COST_OF_LEASE)) await this.#d.maintenance.refuseForQuota();
     await access.requireUser(context);
     const ID = request.ID === 0n ? this.#newId() : request.ID;
     const { response } = await requests.requestOf({ leaseGrant: { ...request, ID } }, context);
@@ -87,8 +88,8 @@ export class LeaseRequests {
   leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
     const { lifecycle, current, keeper } = this.#d;
     lifecycle.assertRunning();
-    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && keeper().renewsAtOnce(id);
-    if (isQuick) keeper().renewWithCallback(id, receiver);
+    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && keeper.renewsAtOnce(id);
+    if (isQuick) keeper.renewWithCallback(id, receiver);
     else settleReceiver(receiver, this.#keepAlive(id, context));
   }
 
@@ -128,17 +129,17 @@ export class LeaseRequests {
   /** A renewal counts from its arrival: the answer may have to wait for a slow disk. */
   renewAsLeader(id: bigint): Promise<number> {
     const { keeper, leadership } = this.#d;
-    return keeper().whileHolding(id, async () => {
-      if (!this.#canAnswerFromMemory()) await this.confirmLeadership();
+    return keeper.whileHolding(id, async () => {
+      if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
       return leadership.unlessChanged(
-        new Promise<number>((resolve, reject) => keeper().renewWithCallback(id, { resolve, reject })),
+        new Promise<number>((resolve, reject) => keeper.renewWithCallback(id, { resolve, reject })),
       );
     });
   }
 
   async timeToLiveAsLeader({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
     const { current, clock } = this.#d;
-    if (!this.#canAnswerFromMemory()) await this.confirmLeadership();
+    if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
     await current.readsAllowed;
     const { leases } = current.tables;
     const time = leases.timeToLive(ID);
@@ -157,14 +158,6 @@ export class LeaseRequests {
     const { leadership, current, node } = this.#d;
     const { term, commit } = node.basicStatus();
     return leadership.isCertain && current.appliedTerm === term && current.appliedIndex >= commit;
-  }
-
-  /** Rejects as soon as this member is not the leader: with a stalled disk it may never apply what the read waits for. */
-  async confirmLeadership(): Promise<void> {
-    const { reads, leadership } = this.#d;
-    if (leadership.isLeader) await leadership.unlessChanged(reads.linearizable());
-    if (!leadership.isLeader) throw new RequestError("SERVER_NOT_PRIMARY", "this member is not the leader");
-    leadership.onConfirmed();
   }
 
   /**

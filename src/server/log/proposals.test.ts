@@ -5,6 +5,7 @@ import { ConfChangeType } from "../../proto/raft.js";
 import { RaftError } from "../../raft/index.js";
 import { RequestError } from "../errors.js";
 import { Proposals } from "./proposals.js";
+import { noMetrics } from "../metrics.js";
 
 const TIMEOUT_MS = 100;
 
@@ -23,22 +24,19 @@ function fixture(): {
     }
     given.push(what);
   };
-  const proposals = new Proposals(
-    {
-      node: {
-        proposeBatch: (datas) => {
-          if (datas.length > 0) accept(datas.map((data) => `${data[0]}`).join(" "));
-        },
-        proposeConfChange: () => accept("change"),
+  const proposals = new Proposals({
+    node: {
+      proposeBatch: (datas) => {
+        if (datas.length > 0) accept(datas.map((data) => `${data[0]}`).join(" "));
       },
-      hasLeader: () => state.hasLeader,
-      now: () => state.now,
-      schedule: () => state.scheduled++,
-      timeoutError: () => new RequestError("SERVER_TIMEOUT", "too late"),
-      onFailed: () => undefined,
+      proposeConfChange: () => accept("change"),
     },
-    TIMEOUT_MS,
-  );
+    leadership: state,
+    clock: { now: () => state.now },
+    metrics: noMetrics,
+    loop: { schedule: () => state.scheduled++ },
+    timeouts: { ms: TIMEOUT_MS, error: () => new RequestError("SERVER_TIMEOUT", "too late") },
+  });
   return { proposals, given, state };
 }
 

@@ -9,23 +9,27 @@ import { MESSAGE_ENTRY_BYTES_MAX } from "../../base/limits.js";
 import type { ConfChange } from "../../proto/raft.js";
 import { requestIdOf, type RequestId } from "../../proto/request-id.js";
 import { RaftError, type RawNode } from "../../raft/index.js";
-import type { Outcome } from "../tables/outcome.js";
+import type { Outcome, OutcomeReceiver } from "../tables/outcome.js";
 import type { Receiver } from "../contract.js";
 import type { RequestError } from "../errors.js";
 import { type Wait, Waiters } from "./waiters.js";
+import type { Clock } from "../../platform/clock.js";
+import type { Leadership } from "../cluster/leadership.js";
+import type { Metrics } from "../metrics.js";
+import type { ReadyScheduler } from "./ready-scheduler.js";
+import type { RequestTimeouts } from "./request-timeouts.js";
 
 export type Answer = Outcome & { readonly kind: "answer" };
 
 export interface ProposalsDependencies {
   readonly node: Pick<RawNode, "proposeBatch" | "proposeConfChange">;
-  readonly now: () => number;
+  readonly clock: Pick<Clock, "now">;
+  readonly metrics: Metrics;
   /** Without a leader raft drops every proposal, and logs a message each time. */
-  readonly hasLeader: () => boolean;
-  /** Requests a call of `flush` at the end of this turn. */
-  readonly schedule: () => void;
-  /** Creates the timeout error for a caller that has waited since this time. */
-  readonly timeoutError: (since: number) => RequestError;
-  readonly onFailed: (count: number) => void;
+  readonly leadership: Pick<Leadership, "hasLeader">;
+  /** Calls `flush` at the end of the turn. */
+  readonly loop: ReadyScheduler;
+  readonly timeouts: Pick<RequestTimeouts, "ms" | "error">;
 }
 
 /** The data of an entry, or a configuration change, with its caller. */
@@ -39,7 +43,7 @@ interface Proposal {
  */
 type Batch = { readonly count: number } & ({ readonly datas: Uint8Array[] } | { readonly change: ConfChange });
 
-export class Proposals {
+export class Proposals implements OutcomeReceiver {
   readonly #d: ProposalsDependencies;
   readonly #waiters: Waiters<Answer>;
   /** Proposals that raft has not accepted yet, oldest first. */
@@ -47,9 +51,9 @@ export class Proposals {
   /** raft has dropped the oldest one, and nothing has happened since that makes a retry worthwhile. */
   #isBlocked = false;
 
-  constructor(d: ProposalsDependencies, timeoutMs: number) {
+  constructor(d: ProposalsDependencies) {
     this.#d = d;
-    this.#waiters = new Waiters(timeoutMs, d.timeoutError);
+    this.#waiters = new Waiters(d.timeouts);
   }
 
   /** Number of waiting callers. */
@@ -72,15 +76,15 @@ export class Proposals {
   }
 
   #add(id: RequestId, what: Uint8Array | ConfChange, receiver: Receiver<Answer>): void {
-    const wait = this.#waiters.wait(id, this.#d.now(), receiver);
+    const wait = this.#waiters.wait(id, this.#d.clock.now(), receiver);
     if (wait === undefined) return;
     this.#pending.push({ wait, what });
-    this.#d.schedule();
+    this.#d.loop.schedule();
   }
 
   /** Passes the pending proposals to raft, in order, until it drops one. */
   flush(): void {
-    if (!this.#d.hasLeader()) this.#isBlocked = true;
+    if (!this.#d.leadership.hasLeader) this.#isBlocked = true;
     let accepted = 0;
     while (accepted < this.#pending.length && !this.#isBlocked) {
       const batch = this.#nextBatch(accepted);
@@ -93,7 +97,7 @@ export class Proposals {
   /** Retries dropped proposals, after a leader was elected or some time has passed. */
   retry(): void {
     this.#isBlocked = false;
-    if (this.#pending.length > 0) this.#d.schedule();
+    if (this.#pending.length > 0) this.#d.loop.schedule();
   }
 
   /** The next batch, starting at `from`: as many proposals as fit into one message. Expired ones are skipped. */
@@ -133,8 +137,8 @@ export class Proposals {
 
   /** Rejects expired callers, and retries the other proposals. */
   onTick(): void {
-    const expired = this.#waiters.expire(this.#d.now());
-    if (expired > 0) this.#d.onFailed(expired);
+    const expired = this.#waiters.expire(this.#d.clock.now());
+    if (expired > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", expired);
     this.retry();
   }
 

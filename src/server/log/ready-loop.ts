@@ -9,7 +9,7 @@
  * Batching: everything received during one turn of the event loop is put into one Ready, and the WAL writer collects everything that arrives
  * during a write into the next one. Nothing waits for a timer.
  */
-import { SLICE_MS_MAX } from "../../base/limits.js";
+import { LOOP_WRITE_ENTRIES_MAX, SLICE_MS_MAX } from "../../base/limits.js";
 import type { Clock } from "../../platform/clock.js";
 import {
   equalHardStates,
@@ -26,13 +26,26 @@ import {
   RaftError,
   type MemoryStorage,
   type RawNode,
-  type ReadState,
-  type SoftState,
 } from "../../raft/index.js";
 import type { SnapshotStore } from "../../snap/index.js";
 import type { WalWriter } from "../../wal/index.js";
-import type { Peers } from "../../membership/peer-transport.js";
 import { logReceivedSnapshot } from "./received-snapshot.js";
+import type { Access } from "../access/access.js";
+import type { LeaderChanges } from "../cluster/leader-changes.js";
+import type { Ticks } from "../cluster/ticks.js";
+import type { LinearizableReads } from "../keys/linearizable-reads.js";
+import type { SlowRequests } from "../keys/slow-requests.js";
+import type { FailureHandler } from "../lifecycle.js";
+import type { MemberOptions } from "../options.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
+import type { SnapshotInstaller } from "../snapshots/snapshot-installer.js";
+import type { Snapshotter } from "../snapshots/snapshotter.js";
+import type { AppliedRequests } from "../tables/applied-requests.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { Proposals } from "./proposals.js";
+import type { ReadyScheduler } from "./ready-scheduler.js";
+import type { RequestIds } from "./request-ids.js";
 
 /** Entries applied between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 64;
@@ -44,39 +57,32 @@ export interface ReadyLoopDependencies {
   readonly storage: MemoryStorage;
   readonly wal: WalWriter;
   readonly snapshots: SnapshotStore;
-  readonly peers: Pick<Peers, "send">;
+  readonly links: PeerLinks;
   readonly clock: Clock;
-  /** Whether the save of this many entries is all that pending requests wait for. */
-  readonly isAlone: (entryCount: number) => boolean;
+  readonly options: Pick<MemberOptions, "syncOnLoop">;
+  readonly member: FailureHandler;
 }
 
-export interface ReadyLoopEvents {
-  /** Called at the end of a turn: passes the requests collected in it to raft. */
-  flushProposals(): void;
-  onSoftState(state: SoftState): void;
-  onReadStates(states: readonly ReadState[]): void;
-  onHardState(state: HardState): void;
-  /** Applies an entry. Returns a promise for an entry that affects very many keys and takes several turns. */
-  apply(entry: Entry): Promise<void> | undefined;
-  /** Undefined if the state machine accepts more entries now; otherwise resolves when it may do so. */
-  pauseBeforeApply(): Promise<void> | undefined;
-  /** The entries in `[from, to)` were applied, in `tookMs` in total. */
-  onAppliedBatch(entries: readonly Entry[], from: number, to: number, tookMs: number): void;
-  /** All entries of a batch have been applied. */
-  onApplied(): void;
-  /** Sends a snapshot, including the database, to a follower that needs entries which the log no longer has. */
-  sendSnapshot(message: Message): void;
-  /** Resolves when no local snapshot is in progress, because a received one is about to replace the log. */
-  beforeSnapshot(): Promise<void>;
-  /** Replaces the state machine with a received snapshot. Its part of the log is durable, and nothing is being applied. */
-  installSnapshot(snapshot: Snapshot): Promise<void>;
-  /** The disk failed or an invariant was violated: the member must stop. Nothing is acknowledged after this. */
-  onFailure(error: unknown): void;
+/** The parts that the loop drives. Some of them schedule it, so they are created later. */
+export interface DrivenParts {
+  readonly ids: RequestIds;
+  readonly proposals: Proposals;
+  readonly confirmations: LinearizableReads;
+  readonly leaderChanges: LeaderChanges;
+  readonly current: CurrentTables;
+  readonly access: Access;
+  readonly ticks: Ticks;
+  readonly appliedRequests: AppliedRequests;
+  readonly slow: SlowRequests;
+  readonly snapshotter: Snapshotter;
+  readonly exchange: SnapshotExchange;
+  readonly installer: SnapshotInstaller;
 }
 
-export class ReadyLoop {
+export class ReadyLoop implements ReadyScheduler {
   readonly #dependencies: ReadyLoopDependencies;
-  readonly #events: ReadyLoopEvents;
+  /** Set by `connect`. */
+  #parts!: DrivenParts;
   readonly #applyQueue: Message[] = [];
   /** Set while a received snapshot is being saved and installed. Later writes depend on it, so they wait. */
   #installing: Promise<void> | undefined;
@@ -87,9 +93,13 @@ export class ReadyLoop {
   #writes = 0;
   #idle: (() => void)[] = [];
 
-  constructor(dependencies: ReadyLoopDependencies, events: ReadyLoopEvents) {
+  constructor(dependencies: ReadyLoopDependencies) {
     this.#dependencies = dependencies;
-    this.#events = events;
+  }
+
+  /** Completes the construction. Call it once, before any other use. */
+  connect(parts: DrivenParts): void {
+    this.#parts = parts;
   }
 
   /**
@@ -116,26 +126,29 @@ export class ReadyLoop {
   }
 
   #carryOut(): void {
-    const { node } = this.#dependencies;
-    if (!this.#stopped) this.#events.flushProposals();
+    const { node, links } = this.#dependencies;
+    const { ids, proposals, leaderChanges, confirmations, exchange } = this.#parts;
+    ids.endTurn();
+    proposals.flush(); // the requests of this turn, as one proposal
     while (!this.#stopped && node.hasReady()) {
       const ready = node.ready();
-      if (ready.softState !== undefined) this.#events.onSoftState(ready.softState);
-      if (ready.readStates.length > 0) this.#events.onReadStates(ready.readStates);
+      if (ready.softState !== undefined) leaderChanges.onLeader(ready.softState.leader);
+      if (ready.readStates.length > 0) confirmations.onReadStates(ready.readStates);
       const forOthers = ready.messages.filter(({ to }) => to !== LOCAL_APPEND_THREAD && to !== LOCAL_APPLY_THREAD);
       const outgoing = forOthers.filter(({ type }) => type !== MessageType.snapshot);
-      if (outgoing.length > 0) this.#dependencies.peers.send(outgoing); // first, so that all members write to disk in parallel
+      if (outgoing.length > 0) links.send(outgoing); // first, so that all members write to disk in parallel
       for (const message of ready.messages) {
         if (message.to === LOCAL_APPEND_THREAD) this.#startPersisting(message, forOthers.length === 0);
         else if (message.to === LOCAL_APPLY_THREAD) this.#applyQueue.push(message);
-        else if (message.type === MessageType.snapshot) this.#events.sendSnapshot(message);
+        else if (message.type === MessageType.snapshot) void exchange.send(message);
       }
     }
     this.#applySlice();
   }
 
   #startPersisting(message: Message, mayBeAlone: boolean): void {
-    const alone = mayBeAlone && this.#applyQueue.length === 0 && this.#dependencies.isAlone(message.entries.length);
+    const alone =
+      mayBeAlone && this.#dependencies.options.syncOnLoop && this.#isOnlyPendingWork(message.entries.length);
     this.#writes++;
     const { snapshot } = message;
     const before = this.#installing;
@@ -154,6 +167,13 @@ export class ReadyLoop {
         this.#writeEnded();
       },
     );
+  }
+
+  /** Whether the save of this many entries is all that pending requests wait for. Then it may block the event loop, which saves a thread switch. */
+  #isOnlyPendingWork(entryCount: number): boolean {
+    const { proposals, confirmations } = this.#parts;
+    if (this.#applyQueue.length > 0 || confirmations.hasPending) return false;
+    return entryCount <= LOOP_WRITE_ENTRIES_MAX && proposals.size <= entryCount;
   }
 
   #waitFor(written: Promise<void>): void {
@@ -182,7 +202,7 @@ export class ReadyLoop {
     this.#guard(() => {
       if (hardState !== undefined) {
         storage.setHardState(hardState);
-        this.#events.onHardState(hardState);
+        this.#parts.current.onCommitted(hardState.commit);
       }
       storage.append(message.entries); // before the responses, on which the core drops its copy
       this.#deliver(message.responses);
@@ -199,7 +219,7 @@ export class ReadyLoop {
     const { metadata } = snapshot;
     const hardState = hardStateOf(message);
     await before; //                                              earlier writes first
-    await this.#events.beforeSnapshot();
+    await this.#parts.snapshotter.idle(); //                      a local snapshot needs the log that is about to be replaced
     if (this.#stopped) return;
     await snapshots.save(snapshot); //                            the file, before the record that refers to it
     await wal.sync(); //                                          earlier saves complete, so `storage` has the log's hard state
@@ -210,13 +230,13 @@ export class ReadyLoop {
     storage.applySnapshot(snapshot);
     if (hardState !== undefined) {
       storage.setHardState(hardState);
-      this.#events.onHardState(hardState);
+      this.#parts.current.onCommitted(hardState.commit);
     }
     storage.append(message.entries);
     wal.releaseTo(metadata.index); //                             only now may older segments be deleted
     await this.#allApplied(); //                                  entries handed out before are older than the snapshot
     if (this.#stopped) return;
-    await this.#events.installSnapshot(snapshot);
+    await this.#parts.installer.install(snapshot);
     if (this.#stopped) return;
     this.#guard(() => this.#deliver(message.responses)); //       acknowledges the snapshot to the leader
   }
@@ -227,13 +247,13 @@ export class ReadyLoop {
   }
 
   #deliver(responses: readonly Message[]): void {
-    const { memberId, peers } = this.#dependencies;
+    const { memberId, links } = this.#dependencies;
     const outgoing: Message[] = [];
     for (const response of responses) {
       if (response.to === memberId) this.#stepOwn(response);
       else outgoing.push(response);
     }
-    if (outgoing.length > 0) peers.send(outgoing);
+    if (outgoing.length > 0) links.send(outgoing);
     this.schedule();
   }
 
@@ -253,11 +273,12 @@ export class ReadyLoop {
   #applySlice(): void {
     if (this.#applying) return;
     const { clock } = this.#dependencies;
+    const { current } = this.#parts;
     let now = clock.now();
     const until = now + SLICE_MS_MAX / 2; // reading requests takes the other half of a turn
     for (let message = this.#applyQueue[0]; message !== undefined; message = this.#applyQueue[0]) {
       while (this.#applyFrom < message.entries.length) {
-        const pause = this.#events.pauseBeforeApply() ?? (now >= until ? clock.yield() : undefined);
+        const pause = current.tables.backend.whenWritable() ?? (now >= until ? clock.yield() : undefined);
         if (pause !== undefined) {
           this.#continueAfter(pause);
           return;
@@ -267,25 +288,41 @@ export class ReadyLoop {
         const began = now;
         for (let position = from; position < to; position++) {
           if (this.#stopped) return;
-          const longEntry = this.#events.apply(message.entries[position]!);
+          const longEntry = current.apply(message.entries[position]!);
           if (longEntry === undefined) continue;
-          if (position > from) this.#events.onAppliedBatch(message.entries, from, position, clock.now() - began);
+          if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
           this.#applyFrom = position + 1;
           this.#continueAfter(this.#finishLongEntry(longEntry, message.entries, position));
           return;
         }
         this.#applyFrom = to;
         now = clock.now();
-        this.#events.onAppliedBatch(message.entries, from, to, now - began);
+        this.#recordTime(message.entries, from, to, now - began);
       }
       this.#applyFrom = 0;
       this.#applyQueue.shift();
       this.#deliver(message.responses);
-      this.#events.onApplied();
+      this.#onApplied();
     }
     const waiting = this.#applied;
     this.#applied = [];
     for (const resolve of waiting) resolve();
+  }
+
+  /** All entries of a message have been applied. */
+  #onApplied(): void {
+    const { current, ticks, confirmations, access, snapshotter } = this.#parts;
+    current.onCommitted(current.appliedIndex);
+    if (ticks.maybeCampaignAlone()) this.schedule(); // an entry may have made this member the only voter
+    confirmations.onApplied(); //                       reads that waited for these entries
+    access.onApplied(); //                              calls whose tokens these entries created
+    snapshotter.maybeSnapshot();
+  }
+
+  /** The entries in `[from, to)` were applied, in `tookMs` in total. */
+  #recordTime(entries: readonly Entry[], from: number, to: number, tookMs: number): void {
+    this.#parts.appliedRequests.onTime(tookMs);
+    this.#parts.slow.onApplied(entries, from, to, tookMs);
   }
 
   /** Number of applied entries of the first queued message. */
@@ -302,7 +339,7 @@ export class ReadyLoop {
     } finally {
       this.#longEntry = undefined;
     }
-    this.#events.onAppliedBatch(entries, position, position + 1, clock.now() - began);
+    this.#recordTime(entries, position, position + 1, clock.now() - began);
   }
 
   #continueAfter(pause: Promise<void>): void {
@@ -329,7 +366,7 @@ export class ReadyLoop {
   #fail(error: unknown): void {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#events.onFailure(error);
+    this.#dependencies.member.fail(error);
   }
 }
 

@@ -12,7 +12,7 @@ const NOON = Date.UTC(2026, 0, 2, 12);
 /** IDs of a member whose clock the test sets. */
 function idsAt(start: number, entries: readonly Entry[] = []): { ids: RequestIds; clock: { now: number } } {
   const clock = { now: start };
-  return { ids: new RequestIds(MEMBER, () => clock.now, entries), clock };
+  return { ids: new RequestIds(MEMBER, { wallNow: () => clock.now }, entries), clock };
 }
 
 function msOf(id: RequestId): bigint {
@@ -53,7 +53,7 @@ test("IDs increase when the clock is set back, across restarts, and when the tim
 
   const restarted = idsAt(NOON - 7_200_000, [entryWith(next, 7), entryWith(last, 8)]).ids;
   assert.equal(bigintOf(restarted.next()), bigintOf(next) + 1n);
-  const other = new RequestIds(MEMBER + 1n, () => NOON - 7_200_000, [entryWith(next, 7)]);
+  const other = new RequestIds(MEMBER + 1n, { wallNow: () => NOON - 7_200_000 }, [entryWith(next, 7)]);
   assert.equal(msOf(other.next()), BigInt(NOON - 7_200_000) % 2n ** 40n, "another member's entries do not count");
 
   const end = 2 ** 41 - 1;

@@ -11,6 +11,7 @@
 import { requestIdInEntry } from "../../proto/entry-parts.js";
 import type { Entry } from "../../proto/raft.js";
 import type { RequestId } from "../../proto/request-id.js";
+import type { Clock } from "../../platform/clock.js";
 
 const COUNTER_VALUES = 256;
 /** Number of values without the member's part. They begin again every 35 years. */
@@ -19,19 +20,16 @@ const CYCLE = 2 ** 48;
 export class RequestIds {
   /** The upper half of `high`. */
   readonly #prefix: number;
-  readonly #wallNow: () => number;
+  readonly #clock: Pick<Clock, "wallNow">;
   #last: number;
   /** The clock was read for an ID of this turn. */
   #isTimeSet = false;
 
-  /**
-   * @param wallNow returns milliseconds since 1970
-   * @param entries the log at startup
-   */
-  constructor(memberId: bigint, wallNow: () => number, entries: readonly Entry[] = []) {
+  /** @param entries the log at startup */
+  constructor(memberId: bigint, clock: Pick<Clock, "wallNow">, entries: readonly Entry[] = []) {
     this.#prefix = Number(BigInt.asUintN(16, memberId)) << 16;
-    this.#wallNow = wallNow;
-    this.#last = countAt(wallNow()) - 1;
+    this.#clock = clock;
+    this.#last = countAt(clock.wallNow()) - 1;
     for (const { data } of entries) {
       const id = requestIdInEntry(data);
       if (id === undefined || (id.high & 0xffff_0000) !== this.#prefix) continue;
@@ -45,7 +43,7 @@ export class RequestIds {
     if (count === CYCLE) count = 0;
     if (!this.#isTimeSet) {
       this.#isTimeSet = true;
-      const now = countAt(this.#wallNow());
+      const now = countAt(this.#clock.wallNow());
       if (isAfter(now, count)) count = now;
     }
     return this.#use(count);

@@ -6,6 +6,7 @@ import type { RequestId } from "../../proto/request-id.js";
 import type { Receiver } from "../contract.js";
 import { NumberTable } from "../../base/number-table.js";
 import type { RequestError } from "../errors.js";
+import type { RequestTimeouts } from "./request-timeouts.js";
 
 /** A caller's registration. */
 export interface Wait {
@@ -27,18 +28,15 @@ class Waiting<Answer> implements Wait {
 }
 
 export class Waiters<Answer> {
-  readonly #timeoutMs: number;
-  readonly #onTimeout: (since: number) => RequestError;
+  readonly #timeouts: Pick<RequestTimeouts, "ms" | "error">;
   /** Keys are the lower halves of the IDs. */
   readonly #waiting = new NumberTable<Waiting<Answer>>();
   /** No caller has waited since before this time. */
   #oldestSince = Infinity;
   #closed: RequestError | undefined;
 
-  /** @param onTimeout creates the error for a caller that has waited since that time */
-  constructor(timeoutMs: number, onTimeout: (since: number) => RequestError) {
-    this.#timeoutMs = timeoutMs;
-    this.#onTimeout = onTimeout;
+  constructor(timeouts: Pick<RequestTimeouts, "ms" | "error">) {
+    this.#timeouts = timeouts;
   }
 
   get size(): number {
@@ -53,7 +51,7 @@ export class Waiters<Answer> {
     }
     // Pending IDs of one member differ in their lower halves, unless the clock has jumped by a multiple of 4.7 hours in the meantime.
     if (this.#waiting.get(id.low) !== undefined) {
-      receiver.reject(this.#onTimeout(now));
+      receiver.reject(this.#timeouts.error(now));
       return undefined;
     }
     const waiting = new Waiting(id, now, receiver);
@@ -81,16 +79,16 @@ export class Waiters<Answer> {
 
   /** Rejects the callers whose timeout has passed; returns their number. */
   expire(now: number): number {
-    if (this.#oldestSince + this.#timeoutMs > now) return 0;
+    if (this.#oldestSince + this.#timeouts.ms > now) return 0;
     this.#oldestSince = Infinity; // a rejected caller may immediately make a new request
     let expired = 0;
     for (const waiting of this.#inOrder()) {
       if (waiting.isSettled) continue; // by the callback of an earlier one
-      if (waiting.since + this.#timeoutMs > now) {
+      if (waiting.since + this.#timeouts.ms > now) {
         this.#oldestSince = Math.min(this.#oldestSince, waiting.since);
         break;
       }
-      this.refuse(waiting.id, this.#onTimeout(waiting.since));
+      this.refuse(waiting.id, this.#timeouts.error(waiting.since));
       expired++;
     }
     return expired;

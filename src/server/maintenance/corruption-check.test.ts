@@ -75,14 +75,16 @@ function fixture(
     local,
     transport,
     log: silentLog,
-    members: () => [member(1n), member(2n)],
-    hashKv: () => Promise.resolve(answer(own[Math.min(requested++, own.length - 1)])),
-    compactionHashes: () => compacted,
-    linearizableRead: () => Promise.resolve(),
-    behaviour: () => SERVERS["3.5"],
-    raiseAlarm: () => {
-      alarms++;
-      return Promise.resolve();
+    membership: { members: () => [member(1n), member(2n)] },
+    own: { behaviour: SERVERS["3.5"] },
+    current: { tables: { store: { compactionHashes: compacted } } },
+    reads: { linearizable: () => Promise.resolve() },
+    maintenance: {
+      hashKv: () => Promise.resolve(answer(own[Math.min(requested++, own.length - 1)])),
+      raiseCorrupt: () => {
+        alarms++;
+        return Promise.resolve();
+      },
     },
   });
   return { check, alarms: () => alarms, requested: requestedRevisions };
@@ -173,14 +175,16 @@ async function alarmsOf(
       fetchHashKv: (urls) => Promise.resolve(answerOf(members.findIndex(({ peerUrls }) => peerUrls === urls))),
     },
     log: silentLog,
-    members: () => members,
-    hashKv: () => Promise.resolve(answerOf(0)!),
-    compactionHashes: () => [compaction(10, 3, answerOf(0)!.hash)],
-    linearizableRead: () => Promise.resolve(),
-    behaviour: () => SERVERS[version],
-    raiseAlarm: (id) => {
-      alarms.push(id);
-      return Promise.resolve();
+    membership: { members: () => members },
+    own: { behaviour: SERVERS[version] },
+    current: { tables: { store: { compactionHashes: [compaction(10, 3, answerOf(0)!.hash)] } } },
+    reads: { linearizable: () => Promise.resolve() },
+    maintenance: {
+      hashKv: () => Promise.resolve(answerOf(0)!),
+      raiseCorrupt: (id) => {
+        alarms.push(id);
+        return Promise.resolve();
+      },
     },
   });
   await check[kind]();

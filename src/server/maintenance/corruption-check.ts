@@ -7,13 +7,16 @@
  * Hashes can only be compared at the same revision and after the same compaction; all others are ignored.
  */
 import { CodedError, describeError } from "../../base/errors.js";
-import { memberIdText, type Member } from "../../membership/member.js";
-import type { StoredHash } from "../../mvcc/index.js";
+import { memberIdText } from "../../membership/member.js";
+import type { Store, StoredHash } from "../../mvcc/index.js";
 import type { Log } from "../../platform/index.js";
 import type { HashKVResponse } from "../../proto/generated/etcdserverpb/maintenance.js";
 import { MemberError } from "../errors.js";
 import type { LocalIdentity, PeerTransport } from "../../membership/peer-transport.js";
-import type { ServerBehaviour } from "../../versions/index.js";
+import type { Membership } from "../../membership/membership.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { KeyReads } from "../keys/key-reads.js";
+import type { MaintenanceRequests } from "./maintenance-requests.js";
 
 /** The member ID of an alarm that concerns the whole cluster. */
 const WHOLE_CLUSTER = 0n;
@@ -22,14 +25,11 @@ export interface CorruptionCheckDependencies {
   readonly local: LocalIdentity;
   readonly transport: PeerTransport | undefined;
   readonly log: Log;
-  readonly members: () => readonly Member[];
-  /** Hash of this member's keys; revision 0 means the current one. */
-  readonly hashKv: (revision: number) => Promise<HashKVResponse>;
-  /** Hashes of this member's last compactions. */
-  readonly compactionHashes: () => readonly StoredHash[];
-  readonly linearizableRead: () => Promise<void>;
-  readonly behaviour: () => Pick<ServerBehaviour, "namesCorruptMembers">;
-  readonly raiseAlarm: (memberId: bigint) => Promise<void>;
+  readonly membership: Pick<Membership, "members">;
+  readonly own: Pick<OwnVersion, "behaviour">;
+  readonly current: { readonly tables: { readonly store: Pick<Store, "compactionHashes"> } };
+  readonly reads: Pick<KeyReads, "linearizable">;
+  readonly maintenance: Pick<MaintenanceRequests, "hashKv" | "raiseCorrupt">;
 }
 
 interface PeerHash {
@@ -58,13 +58,13 @@ export class CorruptionCheck {
     const { local, log } = this.#d;
     log.info("starting initial corruption check", { "local-member-id": memberIdText(local.memberId) });
     // The hash reads all of `db`, which is in vain if there is no other one to compare it with.
-    if (this.#d.members().some(({ id }) => id !== local.memberId)) await this.#compareAtStart();
+    if (this.#d.membership.members().some(({ id }) => id !== local.memberId)) await this.#compareAtStart();
     log.info("initial corruption checking passed; no corruption", { "local-member-id": memberIdText(local.memberId) });
   }
 
   async #compareAtStart(): Promise<void> {
     const { local } = this.#d;
-    const own = await this.#d.hashKv(0);
+    const own = await this.#d.maintenance.hashKv({ revision: 0 });
     const differing = (await this.#peerHashes(own.hashRevision)).filter(({ answer }) => differs(own, answer));
     if (differing.length === 0) return;
     throw new MemberError(
@@ -88,10 +88,10 @@ export class CorruptionCheck {
 
   async #check(): Promise<void> {
     const { log, local } = this.#d;
-    const before = await this.#d.hashKv(0);
+    const before = await this.#d.maintenance.hashKv({ revision: 0 });
     const peers = await this.#peerHashes(before.hashRevision);
-    await this.#d.linearizableRead(); // from here on no member can be ahead of this one
-    const after = await this.#d.hashKv(0);
+    await this.#d.reads.linearizable(); // from here on no member can be ahead of this one
+    const after = await this.#d.maintenance.hashKv({ revision: 0 });
     const findings = peers.flatMap(({ id, answer }) =>
       findingsOf(before, after, answer).map((found) => ({ id, found })),
     );
@@ -108,8 +108,8 @@ export class CorruptionCheck {
 
   /** @param suspects empty if it is unknown which members are wrong */
   async #raiseAlarms(suspects: readonly bigint[]): Promise<void> {
-    const areNamed = suspects.length > 0 && this.#d.behaviour().namesCorruptMembers;
-    await Promise.all((areNamed ? suspects : [WHOLE_CLUSTER]).map((id) => this.#d.raiseAlarm(id)));
+    const areNamed = suspects.length > 0 && this.#d.own.behaviour.namesCorruptMembers;
+    await Promise.all((areNamed ? suspects : [WHOLE_CLUSTER]).map((id) => this.#d.maintenance.raiseCorrupt(id)));
   }
 
   /**
@@ -129,7 +129,9 @@ export class CorruptionCheck {
   async #checkCompactions(): Promise<void> {
     const { log, local } = this.#d;
     log.info("starting compact hash check", { "local-member-id": memberIdText(local.memberId) });
-    const unchecked = this.#d.compactionHashes().filter(({ revision }) => revision > this.#checkedRevision);
+    const unchecked = this.#d.current.tables.store.compactionHashes.filter(
+      ({ revision }) => revision > this.#checkedRevision,
+    );
     let looked = 0;
     for (const own of unchecked.toReversed()) {
       looked++;
@@ -144,7 +146,7 @@ export class CorruptionCheck {
 
   async #compareCompaction({ revision, compactRevision, hash }: StoredHash): Promise<CompactionVerdict> {
     const { log, local } = this.#d;
-    const others = this.#d.members().filter(({ id }) => id !== local.memberId).length;
+    const others = this.#d.membership.members().filter(({ id }) => id !== local.memberId).length;
     if (others === 0) return { kind: "unknown" };
     const comparable = (await this.#peerHashes(revision)).filter(
       ({ answer }) => answer.compactRevision === compactRevision,
@@ -182,7 +184,7 @@ export class CorruptionCheck {
   async #peerHashes(revision: number): Promise<PeerHash[]> {
     const { transport, local, log } = this.#d;
     if (transport === undefined) return [];
-    const others = this.#d.members().filter(({ id }) => id !== local.memberId);
+    const others = this.#d.membership.members().filter(({ id }) => id !== local.memberId);
     const hashes = others.map(async ({ id, peerUrls }): Promise<PeerHash[]> => {
       try {
         const answer = await transport.fetchHashKv(peerUrls, revision, local);

@@ -15,7 +15,6 @@ import {
   type HashResponse,
   type StatusResponse,
 } from "../../proto/generated/etcdserverpb/maintenance.js";
-import { ANSWERS } from "../../versions/index.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { DatabaseStream } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -88,7 +87,7 @@ export class MaintenanceRequests {
   status(): StatusResponse {
     const { current, leadership, membership, options, requests, local } = this.#d;
     const { backend, alarms } = current.tables;
-    const end = ANSWERS[this.#d.own.version].alarmEndsWithSpace ? " " : "";
+    const end = this.#d.own.answers.alarmEndsWithSpace ? " " : "";
     const errors = alarms.list().map((alarm) => describeAlarm(alarm) + end);
     if (!leadership.hasLeader) errors.unshift("etcdserver: no leader");
     if (this.#d.stall.isStalled) errors.push("walnut: the disk is stalled");

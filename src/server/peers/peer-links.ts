@@ -9,6 +9,8 @@ import { withDiskWait } from "../stalls/handover.js";
 import { RepeatedAppends } from "./repeated-appends.js";
 import type { Abstention } from "../start/damaged-end.js";
 import type { LocalIdentity, PeerTransport, PeerReceiver, Peers } from "../../membership/peer-transport.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { ClusterView } from "../cluster/reconfiguration.js";
 
 /** For a single-member cluster that no other member joins. */
 const NO_PEERS: Peers = {
@@ -26,8 +28,9 @@ export interface PeerLinksDependencies {
   readonly clock: Clock;
   readonly membership: Membership;
   readonly abstention: Abstention;
-  /** Whether the members are still those from before `--force-new-cluster`. They could report this one as removed. */
-  readonly isFormerCluster: () => boolean;
+  readonly current: Pick<CurrentTables, "appliedIndex">;
+  /** Until this entry is applied, the members are those from before `--force-new-cluster`. They could report this one as removed. */
+  readonly aloneAt: number;
   readonly stall: Pick<DiskStall, "recentWaitMs">;
 }
 
@@ -77,6 +80,17 @@ export class PeerLinks {
     return this.#peers.activeSince(id);
   }
 
+  /** The members and their connections at this moment. */
+  view(): ClusterView {
+    const { local, membership, clock } = this.#d;
+    return {
+      localId: local.memberId,
+      members: membership.members(),
+      now: clock.now(),
+      activeSince: (id) => this.activeSince(id),
+    };
+  }
+
   /** Updates the connections to the current and the removed members of the cluster. */
   sync(): void {
     const { members, removed } = this.#d.membership.state();
@@ -96,7 +110,8 @@ export class PeerLinks {
   }
 
   #addPeer({ id, peerUrls }: ClusterMember): void {
-    if (id !== this.#d.local.memberId && !this.#d.isFormerCluster()) this.#peers.add(id, peerUrls);
+    const { local, current, aloneAt } = this.#d;
+    if (id !== local.memberId && current.appliedIndex >= aloneAt) this.#peers.add(id, peerUrls);
   }
 
   async stop(): Promise<void> {

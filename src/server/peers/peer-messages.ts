@@ -11,13 +11,14 @@ import { MemberError } from "../errors.js";
 import { invalidProposalReason } from "../log/forwarded-proposals.js";
 import type { Leadership } from "../cluster/leadership.js";
 import type { LeaseRequests } from "../leases/lease-requests.js";
-import type { Lifecycle } from "../lifecycle.js";
+import type { FailureHandler, Lifecycle } from "../lifecycle.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 import type { PeerLinks } from "./peer-links.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { PeerReceiver, PeerVersions } from "../../membership/peer-transport.js";
 import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
 import type { Handover } from "../stalls/handover.js";
+import type { ReadyLoop } from "../log/ready-loop.js";
 
 export interface PeerMessagesDependencies {
   readonly dataDir: string;
@@ -35,9 +36,8 @@ export interface PeerMessagesDependencies {
   readonly leases: LeaseRequests;
   readonly cluster: ClusterRequests;
   readonly maintenance: MaintenanceRequests;
-  /** Call after passing anything to raft. */
-  readonly schedule: () => void;
-  readonly onFailure: (error: unknown) => void;
+  readonly loop: ReadyLoop;
+  readonly member: FailureHandler;
 }
 
 export class PeerMessages implements PeerReceiver {
@@ -89,7 +89,7 @@ export class PeerMessages implements PeerReceiver {
   }
 
   onRemoved(): void {
-    this.#d.onFailure(
+    this.#d.member.fail(
       new MemberError(
         "MEMBER_REMOVED",
         "the member has been permanently removed from the cluster, as reported by another member: " +
@@ -132,18 +132,18 @@ export class PeerMessages implements PeerReceiver {
 
   /** Invalid messages from other members are dropped. Only one error stops this member: proof that its own log has lost entries. */
   #callRaft(call: () => void): void {
-    const { lifecycle, log, schedule, onFailure } = this.#d;
+    const { lifecycle, log, loop, member } = this.#d;
     if (!lifecycle.isRunning) return;
     try {
       call();
     } catch (error) {
       if (!(error instanceof RaftError) || error.code === "RAFT_LOG_LOST") {
-        onFailure(error);
+        member.fail(error);
         return;
       }
       if (error.code !== "RAFT_PROPOSAL_DROPPED") log.warn("dropped a raft message", { error: error.message });
       return;
     }
-    schedule();
+    loop.schedule();
   }
 }

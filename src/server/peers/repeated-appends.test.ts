@@ -23,7 +23,8 @@ test("a large append is not repeated for each of many heartbeats; all other mess
     clock,
     membership: new Membership({ clusterId: 1n, localId: 1n }, silentLog),
     abstention: { isActive: false } as Abstention,
-    isFormerCluster: () => false,
+    current: { appliedIndex: 0 },
+    aloneAt: 0,
     stall: { recentWaitMs: 0 },
   });
   links.connect({} as PeerReceiver, []);

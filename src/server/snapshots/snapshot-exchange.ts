@@ -8,15 +8,16 @@
  */
 import { describeError, invariant } from "../../base/errors.js";
 import { memberIdText } from "../../membership/member.js";
-import type { MembershipState } from "../../membership/membership.js";
-import type { Backend, BackendSnapshot } from "../../mvcc/index.js";
+import type { Membership } from "../../membership/membership.js";
+import type { BackendSnapshot } from "../../mvcc/index.js";
 import type { Platform, Timer } from "../../platform/index.js";
-import type { ConfState, Message, Snapshot } from "../../proto/raft.js";
+import type { Message, Snapshot } from "../../proto/raft.js";
 import type { SnapshotStore } from "../../snap/index.js";
 import type { DatabaseStream } from "../contract.js";
-import type { Peers } from "../../membership/peer-transport.js";
 import { checkReceivedDatabase } from "./received-database.js";
 import type { SnapshotData } from "./snapshot-data.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { CurrentTables } from "../tables/current-tables.js";
 
 /** How long entries stay in memory after a snapshot was sent: its receiver needs them once it has loaded the snapshot (etcd's value). */
 const HOLD_AFTER_SENT_MS = 30_000;
@@ -25,16 +26,9 @@ export interface SnapshotExchangeDependencies {
   readonly platform: Platform;
   readonly snapshots: SnapshotStore;
   readonly data: SnapshotData;
-  readonly backend: () => Backend;
-  readonly applied: () => {
-    readonly index: number;
-    readonly term: number;
-    readonly confState: ConfState;
-    readonly state: MembershipState;
-  };
-  /** Writes the consistent index into the open transaction of `db`. */
-  readonly saveProgress: () => void;
-  readonly peers: () => Peers;
+  readonly membership: Membership;
+  readonly current: CurrentTables;
+  readonly links: PeerLinks;
 }
 
 export class SnapshotExchange {
@@ -53,13 +47,14 @@ export class SnapshotExchange {
 
   /** Sends the current state instead of the snapshot that raft selected. `onSnapshotSent` reports the result. */
   async send(message: Message): Promise<void> {
+    const { current, membership, data, links } = this.#d;
     this.#sending++;
     let snapshot: Snapshot | undefined;
     try {
-      const database = await this.#d.backend().snapshot(() => {
-        const { index, term, confState, state } = this.#d.applied();
-        this.#d.saveProgress();
-        snapshot = { data: this.#d.data.encode(state), metadata: { index, term, confState } };
+      const database = await current.tables.backend.snapshot(() => {
+        const { appliedIndex: index, appliedTerm: term, confState } = current;
+        current.saveProgress();
+        snapshot = { data: data.encode(membership.state()), metadata: { index, term, confState } };
       });
       invariant(snapshot !== undefined, "a snapshot of db is prepared before it is created");
       this.#d.platform.log.info("sending database snapshot", {
@@ -67,7 +62,7 @@ export class SnapshotExchange {
         "remote-peer-id": memberIdText(message.to),
         bytes: database.sizeBytes,
       });
-      this.#d.peers().sendSnapshot({ ...message, snapshot }, streamOf(database));
+      links.peers.sendSnapshot({ ...message, snapshot }, streamOf(database));
     } catch (error) {
       this.#d.platform.log.warn("failed to send a database snapshot", {
         "remote-peer-id": memberIdText(message.to),

@@ -5,44 +5,32 @@
  * log; then old segments are released. A crash after any step leaves a directory that opens, because a `.snap` file without a record in the log is
  * never loaded.
  */
-import type { Backend } from "../../mvcc/index.js";
-import type { MembershipState } from "../../membership/membership.js";
+import type { Membership } from "../../membership/membership.js";
 import type { Log } from "../../platform/log.js";
-import type { ConfState } from "../../proto/raft.js";
 import type { MemoryStorage } from "../../raft/index.js";
 import type { SnapshotStore } from "../../snap/index.js";
 import type { WalWriter } from "../../wal/index.js";
 import type { MemberOptions } from "../options.js";
 import type { SnapshotData } from "./snapshot-data.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { SnapshotExchange } from "./snapshot-exchange.js";
+import type { FailureHandler, Lifecycle } from "../lifecycle.js";
+import { clusterBehaviour, isOlderVersion } from "../../versions/index.js";
+import type { Booted } from "../start/boot.js";
 
 export interface SnapshotterDependencies {
-  /** The current `db`; a received snapshot replaces it. */
-  readonly backend: () => Backend;
   readonly snapshots: SnapshotStore;
   readonly wal: WalWriter;
   readonly storage: MemoryStorage;
   readonly data: SnapshotData;
   readonly log: Log;
-  /** Applied entries between two snapshots. */
-  readonly snapshotCount: () => number;
-  /** What is logged when a snapshot is durable. */
-  readonly savedMessage: () => string;
-  /**
-   * Whether entries before a snapshot may be dropped from memory. False while a snapshot is being sent, because its receiver needs the entries after
-   * it.
-   */
-  readonly mayCompact: () => boolean;
-  /** Called when a snapshot was demanded while another one was running, which may not contain the change it was demanded for. */
-  readonly onRequestedAgain: () => void;
-}
-
-/** The state after the last entry of a batch. */
-export interface AppliedState {
-  readonly index: number;
-  readonly confState: ConfState;
-  readonly state: () => MembershipState;
-  /** Writes the consistent index into the open transaction of `db`. */
-  readonly saveProgress: () => void;
+  readonly membership: Membership;
+  readonly own: OwnVersion;
+  readonly lifecycle: Lifecycle;
+  readonly current: CurrentTables;
+  readonly exchange: SnapshotExchange;
+  readonly member: FailureHandler;
 }
 
 export class Snapshotter {
@@ -51,62 +39,69 @@ export class Snapshotter {
   /** Index of the newest snapshot, finished or in progress. */
   #index: number;
   #running: Promise<void> | undefined;
-  #isRequested = false;
-  /** No other member may be sent the entries up to this index. */
-  #privateUpTo = 0;
+  /** A snapshot is taken at the next opportunity, even if few entries were applied since the last one. */
+  #isRequested: boolean;
+  /** No other member may be sent the entries up to this index: a snapshot is taken as soon as it is applied, and they are dropped. */
+  readonly #privateUpTo: number;
   #purging: Promise<void> | undefined;
 
-  constructor(dependencies: SnapshotterDependencies, options: MemberOptions, index: number) {
+  constructor(
+    dependencies: SnapshotterDependencies,
+    options: MemberOptions,
+    start: Pick<Booted, "snapshot" | "lacksSnapshotFile" | "forcedAt">,
+  ) {
     this.#dependencies = dependencies;
     this.#options = options;
-    this.#index = index;
+    this.#index = start.snapshot?.metadata.index ?? 0;
+    this.#isRequested = start.lacksSnapshotFile;
+    this.#privateUpTo = start.forcedAt;
   }
 
-  /** Forces a snapshot at the next opportunity, even if few entries were applied since the last one. */
-  requestSnapshot(): void {
-    this.#isRequested = true;
+  /** etcd stops when it replays certain entries of another version. A snapshot lets it start after them. */
+  onClusterVersion(before: string, version: string): void {
+    const isUpgrade = isOlderVersion(before, version) && clusterBehaviour(version).snapshotsAtUpgrade;
+    if (isUpgrade || isOlderVersion(version, before)) this.#isRequested = true;
   }
 
-  /** Takes a snapshot as soon as this entry is applied, and then keeps no entry up to it for followers. */
-  dropEntriesUpTo(index: number): void {
-    this.#privateUpTo = index;
-  }
-
-  /** Starts a snapshot if enough entries were applied since the last one. A failure stops the member. */
-  maybeSnapshot(applied: AppliedState, onFailure: (error: unknown) => void): void {
-    const snapshotCount = this.#dependencies.snapshotCount();
-    const isDue = applied.index - this.#index > snapshotCount;
-    const mustDrop = this.#index < this.#privateUpTo && this.#privateUpTo <= applied.index;
-    const isRequested = mustDrop || (this.#isRequested && applied.index > this.#index);
+  /** Starts a snapshot if one was requested, or enough entries were applied since the last one. A failure stops the member. */
+  maybeSnapshot(): void {
+    const { lifecycle, current, own, member } = this.#dependencies;
+    if (lifecycle.hasFailed || current.readsAllowed !== undefined) return; // the tables may be half changed
+    const { appliedIndex } = current;
+    const snapshotCount = this.#options.snapshotCount ?? own.behaviour.snapshotCount;
+    const isDue = appliedIndex - this.#index > snapshotCount;
+    const mustDrop = this.#index < this.#privateUpTo && this.#privateUpTo <= appliedIndex;
+    const isRequested = mustDrop || (this.#isRequested && appliedIndex > this.#index);
     if (mustDrop) this.#isRequested = true; // so that it follows a running one
     if (this.#running !== undefined || !(isDue || isRequested)) return;
     this.#isRequested = false;
     this.#dependencies.log.info("triggering snapshot", {
-      "local-member-applied-index": applied.index,
+      "local-member-applied-index": appliedIndex,
       "local-member-snapshot-index": this.#index,
       "local-member-snapshot-count": snapshotCount,
     });
-    this.#index = applied.index;
-    this.#running = this.#snapshot(applied)
-      .catch(onFailure)
+    this.#index = appliedIndex;
+    this.#running = this.#snapshot()
+      .catch((error: unknown) => member.fail(error))
       .finally(() => {
         this.#running = undefined;
-        if (this.#isRequested) this.#dependencies.onRequestedAgain();
+        if (this.#isRequested) this.maybeSnapshot(); // this one may lack the change for which another was requested
       });
   }
 
-  async #snapshot({ index, confState, state, saveProgress }: AppliedState): Promise<void> {
-    const { backend, snapshots, wal, storage, log } = this.#dependencies;
-    const data = this.#dependencies.data.encode(state());
-    saveProgress(); // needed if the last entries changed nothing, so that no commit is pending
-    await backend().commitNow(); // db first: entries before a snapshot are deleted because db has their effects
+  async #snapshot(): Promise<void> {
+    const { current, membership, own, exchange, snapshots, wal, storage, log } = this.#dependencies;
+    const { appliedIndex: index, confState } = current;
+    const data = this.#dependencies.data.encode(membership.state());
+    current.saveProgress(); // needed if the last entries changed nothing, so that no commit is pending
+    await current.tables.backend.commitNow(); // db first: entries before a snapshot are deleted because db has their effects
     const snapshot = storage.createSnapshot(index, confState, data);
     await snapshots.save(snapshot); // then the file ...
     const { term } = snapshot.metadata;
     await wal.saveSnapshot({ index, term, confState }); // ... then the record that makes it valid
     wal.releaseTo(index); // only now may older segments be deleted
-    log.info(this.#dependencies.savedMessage(), { "snapshot-index": index });
-    if (!this.#dependencies.mayCompact()) return;
+    log.info(own.behaviour.snapshotSavedMessage, { "snapshot-index": index });
+    if (exchange.isSending) return; // its receiver needs the entries after the snapshot that is being sent
     // Entries that slow followers may still need stay in memory.
     const compactTo = Math.max(1, index - this.#options.catchUpEntries, Math.min(index, this.#privateUpTo));
     if (compactTo >= storage.firstIndex()) {

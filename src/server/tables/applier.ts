@@ -59,14 +59,14 @@ import {
   type Entry,
 } from "../../proto/raft.js";
 import type { V2Request } from "../../proto/v2-request.js";
-import type { AnswerBehaviour } from "../../versions/index.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
-import type { Outcome } from "./outcome.js";
+import type { Outcome, OutcomeReceiver } from "./outcome.js";
 import { ATTRIBUTES_PATH } from "../../membership/logged-members.js";
 import { META_BUCKET, META_KEYS, type Progress } from "../../data-directory/index.js";
 import { type AuthApplier, callerOf } from "./auth-applier.js";
 import { MemberError, RequestError } from "../errors.js";
 import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota } from "./quota.js";
+import type { OwnVersion } from "../cluster/own-version.js";
 
 const CLUSTER_VERSION_PATH = "/0/version";
 
@@ -78,16 +78,15 @@ export interface ApplierDependencies {
   readonly applied: AppliedRequests;
   readonly membership: Membership;
   /** The buckets of `db`, in the open transaction. */
-  readonly table: BucketTable;
-  readonly dbBytes: () => number;
-  /** By the server version; default: 3.5. They never change the tables, so members may differ in them. */
-  readonly answers?: () => AnswerBehaviour;
+  readonly table: BucketTable & { readonly sizeBytes: number };
+  readonly outcomes: OutcomeReceiver;
+  /** Decides the answers; default: those of 3.5. They never change the tables, so members may differ in them. */
+  readonly own?: Pick<OwnVersion, "answers">;
   readonly log: Log;
 }
 
+/** The effects of entries outside the tables: `EntryEffects` on a running member. */
 export interface ApplierEvents {
-  /** Reports the outcome of the request with this ID, for its caller if it is on this member. */
-  onOutcome(id: RequestId, outcome: Outcome): void;
   /** Passes a valid change to raft; returns the new configuration. */
   changeConfiguration(change: ConfChange): ConfState;
   /** Passes a rejected change to raft without effect, so that raft accepts the next one. */
@@ -100,6 +99,7 @@ export interface ApplierEvents {
   /** An applied request put `db` over its quota. */
   onQuotaExceeded(): void;
   onLeaseGranted(seconds: number): void;
+  onLeaseRevoked(id: bigint): void;
   /** This member was removed from the cluster and must stop. */
   onRemoved(): void;
 }
@@ -217,7 +217,7 @@ export class Applier {
     if (refusal !== undefined) {
       log.error("Validation on configuration change failed", { shouldApplyV3: fresh, error: refusal.message });
       this.#events.dropConfiguration();
-      this.#events.onOutcome(requestIdOf(change.id), { kind: "refused", error: refusal });
+      this.#dependencies.outcomes.onOutcome(requestIdOf(change.id), { kind: "refused", error: refusal });
       return;
     }
     const isOverridden = entry.index < this.#forcedAt;
@@ -232,7 +232,7 @@ export class Applier {
     membership.apply(change, table);
     if (table !== undefined) membership.removeUnknownMembers(table);
     this.#events.onMembershipChanged(change);
-    this.#events.onOutcome(requestIdOf(change.id), { kind: "answer", response: membership.members() });
+    this.#dependencies.outcomes.onOutcome(requestIdOf(change.id), { kind: "answer", response: membership.members() });
     const isOwnRemoval = change.type === ConfChangeType.removeNode && change.nodeId === membership.localId;
     if (isOwnRemoval && !isOverridden) this.#events.onRemoved();
   }
@@ -254,7 +254,7 @@ export class Applier {
     if (put !== undefined) {
       const outcome = this.#applyPut(put.put, put.caller ?? ANONYMOUS);
       applied.onApplied("Put", outcome);
-      this.#events.onOutcome(put.id, outcome);
+      this.#dependencies.outcomes.onOutcome(put.id, outcome);
       return undefined;
     }
     const txn = fresh ? decodeTxnEntry(entry.data) : undefined;
@@ -264,7 +264,7 @@ export class Applier {
       }
       const outcome = this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS);
       applied.onApplied("Txn", outcome);
-      this.#events.onOutcome(txn.id, outcome);
+      this.#dependencies.outcomes.onOutcome(txn.id, outcome);
       return undefined;
     }
     const decoded = decodeRaftRequest(entry.data);
@@ -272,7 +272,7 @@ export class Applier {
       this.#applyV2(decoded.request, fresh, entry);
       applied.onAppliedV2(decoded.request.method);
       const id = decoded.id === 0n ? decoded.request.id : decoded.id;
-      this.#events.onOutcome(requestIdOf(id), { kind: "answer", response: undefined });
+      this.#dependencies.outcomes.onOutcome(requestIdOf(id), { kind: "answer", response: undefined });
       return undefined;
     }
     const request = decoded.request;
@@ -282,7 +282,7 @@ export class Applier {
     const isOfMembers = this.#applyMembershipRequest(request, fresh);
     const outcome = isOfMembers || !fresh ? undefined : this.#applyRequest(request, entry);
     if (outcome === undefined) applied.onApplied(isOfMembers ? operationOf(request) : undefined, undefined);
-    if (outcome !== undefined) this.#events.onOutcome(id, outcome);
+    if (outcome !== undefined) this.#dependencies.outcomes.onOutcome(id, outcome);
     return undefined;
   }
 
@@ -297,7 +297,7 @@ export class Applier {
       outcome = refusalOrThrow(error);
     }
     this.#dependencies.applied.onApplied(operation, outcome);
-    this.#events.onOutcome(id, outcome);
+    this.#dependencies.outcomes.onOutcome(id, outcome);
   }
 
   /** The steps of a request that affects more keys than one turn may change; undefined for any other. */
@@ -313,9 +313,11 @@ export class Applier {
     }
     if (txn !== undefined && isLongTxn(store, txn, this.#keysPerTurnMax)) return () => this.#longTxn(txn, caller);
     if (leaseRevoke !== undefined && leases.hasMoreKeysThan(leaseRevoke.ID, this.#keysPerTurnMax)) {
+      const events = this.#events;
       return function* (): Steps<Outcome> {
         if (auth.checks !== undefined) yield* auth.checks.leaseWriteInSteps(caller, leaseRevoke.ID);
         yield* leases.revokeInSteps(leaseRevoke.ID, store);
+        events.onLeaseRevoked(leaseRevoke.ID);
         return { kind: "answer", response: { header: headerOf(store.revision) } };
       };
     }
@@ -326,7 +328,7 @@ export class Applier {
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
     this.#dependencies.auth.checks?.txn(caller, txn);
     return this.#unlessOverQuota(
-      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.answers?.()),
+      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.own?.answers),
       fits,
     );
   }
@@ -384,15 +386,15 @@ export class Applier {
     } else {
       return false;
     }
-    this.#events.onOutcome(requestIdOf(id), { kind: "answer", response: undefined });
+    this.#dependencies.outcomes.onOutcome(requestIdOf(id), { kind: "answer", response: undefined });
     return true;
   }
 
   #applyRequest(request: InternalRaftRequest, entry: Entry): Outcome {
-    const { auth, applied, answers } = this.#dependencies;
+    const { auth, applied, own } = this.#dependencies;
     let outcome: Outcome;
     try {
-      const isPublic = request.authStatus !== undefined && answers?.().authStatusCaller === "anyone";
+      const isPublic = request.authStatus !== undefined && own?.answers.authStatusCaller === "anyone";
       if (!isPublic) auth.checkAdmin(request, callerOf(request));
     } catch (error) {
       return refusalOrThrow(error); // not counted as applied, as in etcd
@@ -433,7 +435,7 @@ export class Applier {
   #mustApplyTxn(txn: TxnRequest, caller: Caller): Outcome {
     const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
     this.#dependencies.auth.checks?.txn(caller, txn);
-    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.answers?.()), fits);
+    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.own?.answers), fits);
   }
 
   #assertNotCorrupt(): void {
@@ -480,6 +482,7 @@ export class Applier {
     }
     if (request.leaseRevoke !== undefined) {
       leases.revoke(request.leaseRevoke.ID, store);
+      this.#events.onLeaseRevoked(request.leaseRevoke.ID);
       return { kind: "answer", response: { header: headerOf(store.revision) } };
     }
     if (request.leaseCheckpoint !== undefined) {
@@ -499,7 +502,7 @@ export class Applier {
     if (cost > 0 && this.#dependencies.alarms.has(AlarmType.NOSPACE)) {
       throw new RequestError("SERVER_NO_SPACE", "the NOSPACE alarm is active: compact, defragment, then disarm it");
     }
-    return fitsQuota(cost, this.#dependencies.dbBytes(), this.#quotaBytes);
+    return fitsQuota(cost, this.#dependencies.table.sizeBytes, this.#quotaBytes);
   }
 
   #unlessOverQuota(response: unknown, fits: boolean): Outcome {

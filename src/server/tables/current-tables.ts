@@ -8,7 +8,6 @@ import type { Steps } from "../../base/steps.js";
 import { PausingClock, type Platform } from "../../platform/index.js";
 import { runInSlices } from "../../platform/slices.js";
 import { EMPTY_CONF_STATE, type ConfState, type Entry, type Snapshot } from "../../proto/raft.js";
-import type { AnswerBehaviour } from "../../versions/index.js";
 import type { AppliedRequests } from "./applied-requests.js";
 import { Applier, type ApplierEvents } from "./applier.js";
 import { loadProgress, type Progress } from "../../data-directory/index.js";
@@ -24,6 +23,8 @@ import { ReadGate } from "./read-gate.js";
 import { recordCompaction } from "../start/storage-timings.js";
 import { openTables, type Tables } from "./tables.js";
 import type { WatchStreams } from "../watches/watch-streams.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { OutcomeReceiver } from "./outcome.js";
 
 export interface CurrentTablesDependencies {
   readonly platform: Platform;
@@ -34,12 +35,14 @@ export interface CurrentTablesDependencies {
   readonly credentials: Credentials;
   readonly lifecycle: Lifecycle;
   readonly appliedRequests: AppliedRequests;
-  readonly applierEvents: ApplierEvents;
-  readonly answers: () => AnswerBehaviour;
-  readonly watches: () => Pick<WatchStreams, "attach" | "detach">;
-  readonly onLeaseRevoked: (id: bigint) => void;
-  /** Called with the `db` of a received snapshot, before it is used. */
-  readonly onDatabase: (backend: Tables["backend"]) => void;
+  readonly own: OwnVersion;
+}
+
+/** The parts that are told of changes of the tables. They read the tables, so they are created later. */
+export interface TablesObservers {
+  readonly outcomes: OutcomeReceiver;
+  readonly effects: ApplierEvents;
+  readonly watches: Pick<WatchStreams, "attach" | "detach">;
 }
 
 export class CurrentTables {
@@ -48,7 +51,9 @@ export class CurrentTables {
   /** Undefined if there is no quota. */
   readonly quotaBytes: number | undefined;
   #tables: Tables;
-  #applier: Applier;
+  /** Both are set by `connect`. */
+  #observers!: TablesObservers;
+  #applier!: Applier;
   /** The clock of new tables that are opened while the old ones still serve; it adds pauses. */
   #pausingClock: PausingClock | undefined;
   #commitIndex: number;
@@ -56,11 +61,17 @@ export class CurrentTables {
   constructor(d: CurrentTablesDependencies, tables: Tables) {
     this.#d = d;
     this.quotaBytes = effectiveQuota(d.options);
-    const { snapshot, progress } = d.booted;
-    const { index, term, confState } = snapshot?.metadata ?? { index: 0, term: 0, confState: EMPTY_CONF_STATE };
-    this.#commitIndex = index;
+    this.#commitIndex = d.booted.snapshot?.metadata.index ?? 0;
     this.#tables = tables;
-    this.#applier = this.#makeApplier(tables, { index, term, confState, progress });
+  }
+
+  /** Completes the construction. Call it once, before any other use. */
+  connect(observers: TablesObservers): void {
+    const { snapshot, progress } = this.#d.booted;
+    const { index, term, confState } = snapshot?.metadata ?? { index: 0, term: 0, confState: EMPTY_CONF_STATE };
+    this.#observers = observers;
+    this.#applier = this.#makeApplier(this.#tables, { index, term, confState, progress });
+    observers.watches.attach(this.#tables.store);
   }
 
   /** The current tables. Read this property again after each `await`. */
@@ -156,7 +167,8 @@ export class CurrentTables {
   }
 
   async #replace(snapshot: Snapshot): Promise<void> {
-    const { platform, options, booted, bootHooks, credentials, lifecycle, metrics, watches, onLeaseRevoked } = this.#d;
+    const { platform, options, booted, bootHooks, credentials, lifecycle, metrics, own } = this.#d;
+    const { watches } = this.#observers;
     const { snapshots, layout, snapshotData, membership } = booted;
     const { index } = snapshot.metadata;
     const received = await snapshots.findDatabase(index);
@@ -166,7 +178,7 @@ export class CurrentTables {
         `${snapshots.databasePath(index)}, the database of snapshot ${index}, is missing`,
       );
     }
-    watches().detach();
+    watches.detach();
     await this.#tables.store.close();
     await this.#tables.backend.closeAfterReads();
     await adoptDatabase(platform.disk, layout, received);
@@ -192,15 +204,14 @@ export class CurrentTables {
         backend,
         credentials.tokens,
         () => undefined,
-        onLeaseRevoked,
         (compaction) => recordCompaction(platform.clock, metrics, compaction),
         this.#tables.store.counts,
       );
       clock.endPauses(); // the tables keep using this clock
       this.#tables = tables;
-      this.#d.onDatabase(backend);
+      own.onDatabase(backend);
       this.#applier = this.#makeApplier(tables, { ...snapshot.metadata, progress });
-      watches().attach(tables.store);
+      watches.attach(tables.store);
     } catch (error) {
       await backend.close().catch(() => undefined); // the first failure is the one to report
       throw error;
@@ -216,7 +227,7 @@ export class CurrentTables {
       readonly progress: Progress;
     },
   ): Applier {
-    const { platform, options, booted, credentials, appliedRequests, applierEvents } = this.#d;
+    const { platform, options, booted, credentials, appliedRequests, own } = this.#d;
     const applier = new Applier(
       {
         store,
@@ -226,11 +237,11 @@ export class CurrentTables {
         applied: appliedRequests,
         membership: booted.membership,
         table: backend,
-        dbBytes: () => backend.sizeBytes,
-        answers: this.#d.answers,
+        outcomes: this.#observers.outcomes,
+        own,
         log: platform.log,
       },
-      applierEvents,
+      this.#observers.effects,
       start,
       { quotaBytes: this.quotaBytes, keysPerTurnMax: options.appliedKeysPerTurnMax, forcedAt: booted.forcedAt },
     );

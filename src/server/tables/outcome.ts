@@ -1,5 +1,6 @@
 /** The result of applying a request, as reported to its caller. */
 import type { CodedError } from "../../base/errors.js";
+import type { RequestId } from "../../proto/request-id.js";
 
 /** The result of a request. */
 export type Outcome =
@@ -10,3 +11,9 @@ export type Outcome =
       readonly finished?: Promise<void>;
     }
   | { readonly kind: "refused"; readonly error: CodedError<string> };
+
+/** Receives the outcomes from the applier: `Proposals` on a running member. */
+export interface OutcomeReceiver {
+  /** Reports the outcome of the request with this ID, for its caller if it is on this member. */
+  onOutcome(id: RequestId, outcome: Outcome): void;
+}

@@ -54,7 +54,6 @@ export async function openTables(
   backend: Backend,
   tokens: Tokens,
   onProgress: (progress: RestoreProgress) => void,
-  onLeaseRevoked: (id: bigint) => void,
   onCompacted: (compaction: FinishedCompaction) => void,
   counts: OperationCounts,
 ): Promise<Tables> {
@@ -66,7 +65,6 @@ export async function openTables(
       return options.leaseCheckpointPersist || clusterBehaviour(readClusterVersion(backend)).storesLeaseCheckpoints;
     },
     now: () => platform.clock.now(),
-    onRevoked: onLeaseRevoked,
   });
   await visitInSlices(platform.clock, backend.reader(LEASE_BUCKET), undefined, undefined, (_, stored) =>
     leases.restore(stored),

@@ -78,8 +78,8 @@ async function fixture(
     progressMs: 60_000,
     leaderLoss: new LeaderLoss({ clock, electionMs: 1000, hasLeader: () => state.hasLeader }),
     stall: { onFallenBehind: () => () => undefined },
-    mayWatch: () => undefined,
-    onFailure: (error) => failures.push(error),
+    access: { mayWatch: () => undefined },
+    member: { fail: (error) => failures.push(error) },
     ...options,
   });
   streams.attach(s.store);
@@ -115,8 +115,10 @@ test("watcher IDs are assigned from 0 or chosen by the client, and are free agai
 
 test("invalid watch requests are rejected with their first error, and the stream stays open", async (t) => {
   const { stream, received, s } = await fixture(t, {
-    mayWatch: ({ key }) => {
-      if (key === "secret") throw new RequestError("SERVER_NOT_SUPPORTED", "no");
+    access: {
+      mayWatch: ({ key }) => {
+        if (key === "secret") throw new RequestError("SERVER_NOT_SUPPORTED", "no");
+      },
     },
   });
   stream.create(creation({ span: { key: "b", end: "a" } }));
@@ -303,7 +305,7 @@ test("a watcher that resumes after a restart misses no events", async () => {
 });
 
 test("a client with many requests that wait for a permission check is paused, not ended", async (t) => {
-  const { streams } = await fixture(t, { mayWatch: () => Promise.resolve() });
+  const { streams } = await fixture(t, { access: { mayWatch: () => Promise.resolve() } });
   let isPaused = false;
   const received = Object.assign(new RecordingReceiver(), { onBacklog: (isFull: boolean) => void (isPaused = isFull) });
   const stream = streams.open(received, { requiresLeader: false }, {});

@@ -39,6 +39,7 @@ import type {
   WatchStreamOptions,
   WatchStreamReceiver,
 } from "./watch-contract.js";
+import type { FailureHandler } from "../lifecycle.js";
 
 /** Reasons to reject a watcher. */
 export class WatchError extends CodedError<"WATCH_RANGE_EMPTY" | "WATCH_ID_TAKEN"> {
@@ -52,6 +53,12 @@ const PAUSE_PER_MS = 1;
 /** Progress notifications are delayed by up to a tenth of the interval, so that not all streams send them at the same time. */
 const JITTER = 0.1;
 
+/** Decides who may watch which keys: `Access`. */
+export interface WatchPermissions {
+  /** Throws or rejects with a coded error if the caller may not read the keys. */
+  mayWatch(span: KeySpan, context: CallContext): void | Promise<void>;
+}
+
 export interface WatchStreamsDependencies {
   readonly clock: Clock;
   readonly random: Random;
@@ -63,10 +70,9 @@ export interface WatchStreamsDependencies {
   /** Ends the streams that require a leader. */
   readonly leaderLoss: Pick<LeaderLoss, "onLost">;
   readonly stall: Pick<DiskStall, "onFallenBehind">;
-  /** Throws or rejects with a coded error if the caller may not read the keys. */
-  readonly mayWatch: (span: KeySpan, context: CallContext) => void | Promise<void>;
-  /** The history could not be read, so the member must stop. */
-  readonly onFailure: (error: unknown) => void;
+  readonly access: WatchPermissions;
+  /** Fails if the history cannot be read. */
+  readonly member: FailureHandler;
 }
 
 export class WatchStreams {
@@ -81,7 +87,7 @@ export class WatchStreams {
     this.#d = d;
     this.#watchers = new Watchers(() => this.#schedule(), d.limits);
     this.#callbacks = {
-      mayWatch: d.mayWatch,
+      access: d.access,
       startTicking: (run) => {
         const intervalMs = Math.max(WATCH_PROGRESS_MS_MIN, d.progressMs);
         return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), () => {
@@ -147,7 +153,7 @@ export class WatchStreams {
   #schedule(): void {
     if (this.#isWorking || this.#closed !== undefined) return;
     this.#isWorking = true;
-    this.#work().catch((error: unknown) => this.#d.onFailure(error));
+    this.#work().catch((error: unknown) => this.#d.member.fail(error));
   }
 
   /** Serves unsynced watchers, until there are none. */
@@ -171,7 +177,7 @@ export class WatchStreams {
 
 /** Shared by all streams. */
 interface StreamCallbacks {
-  readonly mayWatch: (span: KeySpan, context: CallContext) => void | Promise<void>;
+  readonly access: WatchPermissions;
   startTicking(run: () => void): Timer;
   onClosed(stream: Stream): void;
 }
@@ -215,7 +221,7 @@ class Stream implements WatchStream, WatchReceiver {
       // The order of the checks is etcd's: the first error is reported.
       if (request.startRevision < 0)
         throw new MvccError("MVCC_COMPACTED", `revision ${request.startRevision} is negative`);
-      permission = this.#callbacks.mayWatch(request.span, this.#context);
+      permission = this.#callbacks.access.mayWatch(request.span, this.#context);
     } catch (error) {
       this.#reject(error);
       return;

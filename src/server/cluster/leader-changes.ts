@@ -1,0 +1,33 @@
+/** What a change of the leader causes on this member. */
+import type { LinearizableReads } from "../keys/linearizable-reads.js";
+import type { LeaseKeeper } from "../leases/lease-keeper.js";
+import type { Proposals } from "../log/proposals.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { Leadership } from "./leadership.js";
+
+export interface LeaderChangesDependencies {
+  readonly leadership: Leadership;
+  readonly links: PeerLinks;
+  readonly leaseKeeper: LeaseKeeper;
+  readonly confirmations: LinearizableReads;
+  readonly proposals: Proposals;
+}
+
+export class LeaderChanges {
+  readonly #d: LeaderChangesDependencies;
+
+  constructor(d: LeaderChangesDependencies) {
+    this.#d = d;
+  }
+
+  /** raft reports another leader or another role. @param leader 0n if there is none */
+  onLeader(leader: bigint): void {
+    const { leadership, links, leaseKeeper, confirmations, proposals } = this.#d;
+    const isNew = leadership.onLeader(leader);
+    if (!leadership.isLeader) links.catchUp.dropAll(); // only a leader sends entries
+    leaseKeeper.onLeadership(leadership.isLeader); //     only a leader expires leases
+    if (!isNew) return;
+    confirmations.onLeaderChanged(); //                   the old leader will not confirm them
+    proposals.retry(); //                                 those that waited for a leader
+  }
+}

@@ -77,7 +77,7 @@ function fixture(
     log: silentLog,
     membership: { members: () => [member(1n), member(2n)] },
     own: { behaviour: SERVERS["3.5"] },
-    current: { tables: { store: { compactionHashes: compacted } } },
+    current: { tables: { store: { revision: 10, compactionHashes: compacted } } },
     reads: { linearizable: () => Promise.resolve() },
     maintenance: {
       hashKv: () => Promise.resolve(answer(own[Math.min(requested++, own.length - 1)])),
@@ -118,7 +118,9 @@ test("a member whose keys differ from the others' does not start", async () => {
     message: /of 2\. If/,
   });
   for (const peer of [{}, { hash: 8, compactRevision: 2 }, "silent", "behind"] as const) {
-    await fixture([{}], peer).check.checkAtStart();
+    const { check, requested } = fixture([{}], peer);
+    await check.checkAtStart();
+    assert.deepEqual(requested, [10]);
   }
 });
 
@@ -177,7 +179,7 @@ async function alarmsOf(
     log: silentLog,
     membership: { members: () => members },
     own: { behaviour: SERVERS[version] },
-    current: { tables: { store: { compactionHashes: [compaction(10, 3, answerOf(0)!.hash)] } } },
+    current: { tables: { store: { revision: 10, compactionHashes: [compaction(10, 3, answerOf(0)!.hash)] } } },
     reads: { linearizable: () => Promise.resolve() },
     maintenance: {
       hashKv: () => Promise.resolve(answerOf(0)!),

@@ -27,7 +27,7 @@ export interface CorruptionCheckDependencies {
   readonly log: Log;
   readonly membership: Pick<Membership, "members">;
   readonly own: Pick<OwnVersion, "behaviour">;
-  readonly current: { readonly tables: { readonly store: Pick<Store, "compactionHashes"> } };
+  readonly current: { readonly tables: { readonly store: Pick<Store, "compactionHashes" | "revision"> } };
   readonly reads: Pick<KeyReads, "linearizable">;
   readonly maintenance: Pick<MaintenanceRequests, "hashKv" | "raiseCorrupt">;
 }
@@ -63,9 +63,13 @@ export class CorruptionCheck {
   }
 
   async #compareAtStart(): Promise<void> {
-    const { local } = this.#d;
-    const own = await this.#d.maintenance.hashKv({ revision: 0 });
-    const differing = (await this.#peerHashes(own.hashRevision)).filter(({ answer }) => differs(own, answer));
+    const { local, current, maintenance } = this.#d;
+    // No entry is applied yet, so the revision is known, and all members can hash at the same time.
+    const [peers, own] = await Promise.all([
+      this.#peerHashes(current.tables.store.revision),
+      maintenance.hashKv({ revision: 0 }),
+    ]);
+    const differing = peers.filter(({ answer }) => differs(own, answer));
     if (differing.length === 0) return;
     throw new MemberError(
       "DATA_INCONSISTENT",

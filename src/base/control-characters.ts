@@ -4,6 +4,7 @@
  *
  * The escapes are JSON's, which YAML has in double quotes, too. So escaped JSON means the same as before.
  */
+import { hexText } from "./text.js";
 
 const CONTROLS = String.raw`\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069`;
 const IN_LINE = new RegExp(String.raw`[${CONTROLS}\t\n]`, "g");
@@ -26,6 +27,11 @@ export function escapeLines(text: string): string {
   return text.replace(IN_LINES, escapeOf);
 }
 
+/** A character as JSON's `\uXXXX`; two of them for one beyond U+FFFF. */
+export function unicodeEscape(character: string): string {
+  return character.replace(/[^]/g, (unit) => `\\u${hexText(unit.charCodeAt(0), 4)}`);
+}
+
 function escapeOf(character: string): string {
-  return SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return SHORT_ESCAPES[character] ?? unicodeEscape(character);
 }

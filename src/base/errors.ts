@@ -49,3 +49,9 @@ export abstract class CodedError<Code extends string> extends Error {
 export function describeError(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** The text for an error that ends a command. A coded error says what to do; others are bugs, which need their stack trace. */
+export function describeFailure(error: unknown): string {
+  const isBug = error instanceof Error && !(error instanceof CodedError);
+  return (isBug ? error.stack : undefined) ?? describeError(error);
+}

@@ -4,6 +4,8 @@
  * Printable characters are unchanged; quotes, backslashes and the common control characters have short escapes, others
  * are `\x01`, `\u00ad` or `\U000e0001`; a byte that is not part of valid UTF-8 is `\xff`.
  */
+import { unicodeEscape } from "./control-characters.js";
+import { hexText } from "./text.js";
 
 /** Characters with a one-letter escape, and that escape. */
 export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
@@ -27,7 +29,7 @@ export function quoteBytes(bytes: Uint8Array): string {
   for (let at = 0; at < bytes.length;) {
     const code = codePointAt(bytes, at);
     if (code === undefined) {
-      text += `\\x${hex(bytes[at]!, 2)}`;
+      text += `\\x${hexText(bytes[at]!, 2)}`;
       at++;
     } else {
       text += quoteCodePoint(code);
@@ -42,12 +44,8 @@ function quoteCodePoint(code: number): string {
   const named = GO_ESCAPES.get(character);
   if (named !== undefined) return named;
   if (PRINTABLE.test(character)) return character;
-  if (code < 0x20 || code === 0x7f) return `\\x${hex(code, 2)}`;
-  return code < 0x1_0000 ? `\\u${hex(code, 4)}` : `\\U${hex(code, 8)}`;
-}
-
-function hex(value: number, width: number): string {
-  return value.toString(16).padStart(width, "0");
+  if (code < 0x20 || code === 0x7f) return `\\x${hexText(code, 2)}`;
+  return code < 0x1_0000 ? `\\u${hexText(code, 4)}` : `\\U${hexText(code, 8)}`;
 }
 
 function lengthOf(code: number): number {
@@ -71,4 +69,9 @@ function codePointAt(bytes: Uint8Array, at: number): number | undefined {
   const overlong = lengthOf(code) !== length;
   const surrogate = code >= 0xd800 && code < 0xe000;
   return overlong || surrogate || code > 0x10_ffff ? undefined : code;
+}
+
+/** A JSON string as Go's encoder writes it: with escapes for the characters that are unsafe in HTML and JavaScript. */
+export function goJsonString(text: string): string {
+  return JSON.stringify(text).replace(/[<>&\u2028\u2029]/g, unicodeEscape);
 }

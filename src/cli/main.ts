@@ -15,7 +15,7 @@
  */
 import { basename } from "node:path";
 import { escapeLines } from "../base/control-characters.js";
-import { CodedError, describeError } from "../base/errors.js";
+import { describeFailure } from "../base/errors.js";
 import {
   arrangeArguments,
   commandWords,
@@ -150,14 +150,7 @@ keepIgnoredSignals();
 main(rawArguments()).then(
   () => process.off("beforeExit", unfinished),
   (error: unknown) => {
-    // A coded error says what to do. Other errors are bugs, which need their stack trace.
-    const text =
-      error instanceof CodedError
-        ? describeError(error)
-        : error instanceof Error
-          ? (error.stack ?? error.message)
-          : String(error);
-    process.stderr.write(`walnut: ${escapeLines(text)}\n`);
+    process.stderr.write(`walnut: ${escapeLines(describeFailure(error))}\n`);
     process.exit(exitCodeOfFailedStart(error));
   },
 );

@@ -1,4 +1,5 @@
 /** Requests that do not concern keys, in words: who reads a log for the first time does not know etcd's messages. */
+import { unicodeEscape } from "../base/control-characters.js";
 import { CodedError } from "../base/errors.js";
 import { quoteBytes } from "../base/go-quote.js";
 import { leaseText } from "../base/lease-text.js";
@@ -133,7 +134,5 @@ function spanText(key: Uint8Array, end: Uint8Array): string {
 
 /** Names and URLs can contain anything. */
 function quote(text: string): string {
-  return JSON.stringify(text).replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
+  return JSON.stringify(text).replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, unicodeEscape);
 }

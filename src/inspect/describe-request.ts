@@ -1,4 +1,5 @@
 /** Describes the request in a log entry, as text and as JSON, the same way wherever an entry is shown. */
+import { unicodeEscape } from "../base/control-characters.js";
 import { leaseText } from "../base/lease-text.js";
 import { latin1FromBytes, textFromUtf8 } from "../base/text.js";
 import { describeError } from "../base/errors.js";
@@ -52,9 +53,7 @@ export function undecodable(data: Uint8Array, error: unknown): string {
 
 /** Escapes control characters: texts from a log may contain anything, but are printed to terminals and read line by line. */
 function oneLine(text: string): string {
-  return text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
+  return text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, unicodeEscape);
 }
 
 function describe({ type, data }: Entry): string {

@@ -6,6 +6,7 @@
  * `--initial-cluster` therefore have the same IDs without communicating.
  */
 import { sha1 } from "@noble/hashes/legacy.js";
+import { goJsonString } from "../base/go-quote.js";
 import { hexText, textFromUtf8, utf8FromText } from "../base/text.js";
 import { CodedError } from "../base/errors.js";
 
@@ -121,21 +122,13 @@ function raftAttributeFields(attributes: RaftAttributes): string {
 
 function attributeFields(attributes: MemberAttributes): string {
   const fields: string[] = [];
-  if (attributes.name !== "") fields.push(`"name":${goJsonText(attributes.name)}`);
+  if (attributes.name !== "") fields.push(`"name":${goJsonString(attributes.name)}`);
   if (attributes.clientUrls.length > 0) fields.push(`"clientURLs":${jsonList(attributes.clientUrls)}`);
   return fields.join(",");
 }
 
 function jsonList(texts: readonly string[]): string {
-  return texts.length === 0 ? "null" : `[${texts.map(goJsonText).join(",")}]`;
-}
-
-/** A JSON string with the escapes that Go adds for HTML and JavaScript. */
-function goJsonText(text: string): string {
-  return JSON.stringify(text).replace(
-    /[<>&\u2028\u2029]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  return texts.length === 0 ? "null" : `[${texts.map(goJsonString).join(",")}]`;
 }
 
 export function decodeMember(bytes: Uint8Array): Member {

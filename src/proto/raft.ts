@@ -8,6 +8,7 @@
  * Terms and indexes are integers in `[0, 2^53-1]`; larger ones are rejected with `WIRE_OUT_OF_RANGE`.
  */
 import { EMPTY_BYTES, equalBytes, WireError, WireReader, WireWriter } from "../base/bytes.js";
+import { varintSize } from "./fast/varint.js";
 
 /** The kinds of log entries: data of the application, or a change of the configuration. */
 export const EntryType = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
@@ -194,12 +195,6 @@ export function equalHardStates(a: HardState, b: HardState): boolean {
 export function entrySize(entry: Entry): number {
   const data = entry.data.length;
   return 2 + 1 + varintSize(entry.term) + 1 + varintSize(entry.index) + (data > 0 ? 1 + varintSize(data) + data : 0);
-}
-
-export function varintSize(value: number): number {
-  let size = 1;
-  for (let rest = value; rest > 0x7f; rest = Math.floor(rest / 128)) size++;
-  return size;
 }
 
 export function writeEntry(writer: WireWriter, entry: Entry): void {

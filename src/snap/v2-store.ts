@@ -13,6 +13,7 @@
  */
 import { compareBytes } from "../base/bytes.js";
 import { describeError, invariant } from "../base/errors.js";
+import { goJsonString } from "../base/go-quote.js";
 import { hexText, textFromUtf8, utf8FromText } from "../base/text.js";
 import { SnapshotError } from "./errors.js";
 
@@ -339,7 +340,7 @@ export function raftAttributesText(member: Pick<V2Member, "peerUrls" | "isLearne
 /** Attributes in the format in which a member publishes them. */
 export function attributesText(member: Pick<V2Member, "name" | "clientUrls">): string {
   const parts: string[] = [];
-  if (member.name !== "") parts.push(`"name":${stringText(member.name)}`);
+  if (member.name !== "") parts.push(`"name":${goJsonString(member.name)}`);
   if (member.clientUrls.length > 0) parts.push(`"clientURLs":${listText(member.clientUrls)}`);
   return `{${parts.join(",")}}`;
 }
@@ -369,13 +370,8 @@ function compareIds(a: bigint, b: bigint): number {
 
 // ---- JSON in Go's format ----
 
-/** A string as Go's encoder writes it, with the characters escaped that are unsafe in HTML and JavaScript. */
-function stringText(text: string): string {
-  return JSON.stringify(text).replace(/[<>&\u2028\u2029]/g, (character) => `\\u${hexText(character.charCodeAt(0), 4)}`);
-}
-
 function listText(texts: readonly string[]): string {
-  return `[${texts.map(stringText).join(",")}]`;
+  return `[${texts.map(goJsonString).join(",")}]`;
 }
 
 function nodeText(node: Node): string {
@@ -383,11 +379,11 @@ function nodeText(node: Node): string {
     node.children === undefined
       ? "null"
       : `{${sortedByBytes(node.children)
-          .map(([name, child]) => `${stringText(name)}:${nodeText(child)}`)
+          .map(([name, child]) => `${goJsonString(name)}:${nodeText(child)}`)
           .join(",")}}`;
   return (
-    `{"Path":${stringText(node.path)},"CreatedIndex":${node.createdIndex},"ModifiedIndex":${node.modifiedIndex},` +
-    `"ExpireTime":${stringText(node.expireTime)},"Value":${stringText(node.value)},"Children":${children}}`
+    `{"Path":${goJsonString(node.path)},"CreatedIndex":${node.createdIndex},"ModifiedIndex":${node.modifiedIndex},` +
+    `"ExpireTime":${goJsonString(node.expireTime)},"Value":${goJsonString(node.value)},"Children":${children}}`
   );
 }
 
@@ -400,7 +396,7 @@ function sortedByBytes(children: ReadonlyMap<string, Node>): [string, Node][] {
 
 function eventText(event: Event | null): string {
   if (event === null) return "null";
-  const parts = [`"action":${stringText(event.action)}`];
+  const parts = [`"action":${goJsonString(event.action)}`];
   if (event.node !== undefined) parts.push(`"node":${eventNodeText(event.node)}`);
   if (event.prevNode !== undefined) parts.push(`"prevNode":${eventNodeText(event.prevNode)}`);
   if (event.refresh === true) parts.push('"refresh":true');
@@ -409,10 +405,10 @@ function eventText(event: Event | null): string {
 
 function eventNodeText(node: EventNode): string {
   const parts: string[] = [];
-  if (node.key !== undefined && node.key !== "") parts.push(`"key":${stringText(node.key)}`);
-  if (node.value !== undefined) parts.push(`"value":${stringText(node.value)}`);
+  if (node.key !== undefined && node.key !== "") parts.push(`"key":${goJsonString(node.key)}`);
+  if (node.value !== undefined) parts.push(`"value":${goJsonString(node.value)}`);
   if (node.dir === true) parts.push('"dir":true');
-  if (node.expiration !== undefined) parts.push(`"expiration":${stringText(node.expiration)}`);
+  if (node.expiration !== undefined) parts.push(`"expiration":${goJsonString(node.expiration)}`);
   if (node.ttl !== undefined && node.ttl !== 0) parts.push(`"ttl":${node.ttl}`);
   if (node.modifiedIndex !== undefined && node.modifiedIndex !== 0) parts.push(`"modifiedIndex":${node.modifiedIndex}`);
   if (node.createdIndex !== undefined && node.createdIndex !== 0) parts.push(`"createdIndex":${node.createdIndex}`);

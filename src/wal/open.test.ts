@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../base/testing/seeded-random.js";
 import { SimDisk } from "../../sim/index.js";
 import { concatBytes, equalBytes } from "../base/bytes.js";
+import { BytesDisk } from "../platform/testing/bytes-disk.js";
 import {
   repairWal,
   scanWal,
@@ -14,7 +15,6 @@ import {
 } from "./index.js";
 import { mebibytes } from "../base/units.js";
 import { readHistory } from "./history.js";
-import { BytesDisk } from "./testing/bytes-disk.js";
 import { entries, entry, FOLDER, METADATA, ORIGIN, state, texts, WalFixture } from "./testing/fixture.js";
 import { LogBuilder } from "./testing/log-builder.js";
 

@@ -11,10 +11,10 @@
 import assert from "node:assert/strict";
 import { SimClock, SimDisk } from "../../../sim/index.js";
 import { silentLog } from "../../platform/log.js";
+import { BytesDisk } from "../../platform/testing/bytes-disk.js";
 import { BoltError, openBolt, type BoltDatabase, type Bucket } from "../index.js";
 import { BUCKET_FLAG, ELEMENT_BYTES, PAGE_HEADER_BYTES, PageKind, readUint16LE, SEAL_BYTES } from "../format.js";
 import { readUint32LE } from "../../base/bytes.js";
-import { ByteDisk } from "./byte-disk.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { bytesOf } from "./model-bucket.js";
 
@@ -54,7 +54,8 @@ export async function runFlips(seed: number, flips: number, { seals, syncFreeLis
   if (seals) payload.clear();
   else removeSeals(original);
   const expected = await readAll(original);
-  const disk = new ByteDisk(original.slice());
+  const flipped = original.slice();
+  const disk = new BytesDisk(new Map([[PATH, flipped]]));
   const chance = new SeededRandom(seed);
   const counts: FlipCounts = {
     flips: 0,
@@ -68,16 +69,16 @@ export async function runFlips(seed: number, flips: number, { seals, syncFreeLis
   for (let i = 0; i < flips; i++) {
     const at = chance.below(original.length);
     const bit = 1 << chance.below(8);
-    disk.bytes[at]! ^= bit;
+    flipped[at]! ^= bit;
     await judge(disk, expected, counts, payload.has(at), `seed ${seed}: byte ${at}, bit ${bit}`);
-    disk.bytes[at]! ^= bit;
+    flipped[at]! ^= bit;
     counts.flips++;
   }
   return counts;
 }
 
 async function judge(
-  disk: ByteDisk,
+  disk: BytesDisk,
   expected: Item[],
   counts: FlipCounts,
   inPayload: boolean,
@@ -147,7 +148,7 @@ function sameItems(db: BoltDatabase, expected: Item[]): boolean {
 }
 
 async function readAll(bytes: Uint8Array): Promise<Item[]> {
-  const dependencies = { disk: new ByteDisk(bytes), clock: new SimClock(), log: silentLog };
+  const dependencies = { disk: new BytesDisk(new Map([[PATH, bytes]])), clock: new SimClock(), log: silentLog };
   const db = await openBolt(dependencies, PATH, { readOnly: true });
   const items: Item[] = [];
   const visit = (bucket: Bucket, path: readonly string[]): void => {

@@ -14,7 +14,7 @@ import {
 } from "../../proto/index.js";
 import type { Run, CommandContext } from "./command-context.js";
 import type { CommandIo } from "./command-io.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { CommandFailure, ExitCode, rejectArguments } from "./failure.js";
 import { noOption } from "./global-flags.js";
 import type { GoJson } from "./go-text.js";
 import { headerJson } from "./messages-json.js";
@@ -386,10 +386,6 @@ function twoOf(args: readonly string[], sentence: string): [string, string] {
     throw new CommandFailure(ExitCode.badArguments, sentence);
   }
   return [first, second];
-}
-
-function rejectArguments(args: readonly string[], sentence: string): void {
-  if (args.length > 0) throw new CommandFailure(ExitCode.badArguments, sentence);
 }
 
 interface Answer {

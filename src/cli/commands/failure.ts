@@ -26,6 +26,16 @@ export class CommandFailure extends Error {
   }
 }
 
+/** The failure of a command whose arguments or flags are wrong. */
+export function badArguments(sentence: string, options?: ErrorOptions): CommandFailure {
+  return new CommandFailure(ExitCode.badArguments, sentence, options);
+}
+
+/** For commands without arguments. @throws CommandFailure with the sentence if there are any */
+export function rejectArguments(args: readonly string[], sentence: string): void {
+  if (args.length > 0) throw badArguments(sentence);
+}
+
 const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
   [
     /^(.*\()?context deadline exceeded\)?$/,

@@ -2,7 +2,7 @@
  * Formats and parses text as Go's standard library does, so that the output equals etcdctl's byte for byte: quoted strings, JSON, durations,
  * sizes.
  */
-import { GO_ESCAPES, quoteBytes } from "../../base/go-quote.js";
+import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go-quote.js";
 import { base64FromBytes } from "../../proto/index.js";
 import { bytesFromRaw, rawByte } from "../raw-text.js";
 
@@ -130,12 +130,12 @@ export type GoJson =
 /** `encoding/json`: no spaces, bytes in base64, 64-bit integers in full, `<`, `>` and `&` escaped. */
 export function goJson(value: GoJson): string {
   if (value === undefined) return "null";
-  if (typeof value === "string") return jsonString(value);
+  if (typeof value === "string") return goJsonString(value);
   if (typeof value !== "object") return String(value);
   if (value instanceof Uint8Array) return `"${base64FromBytes(value)}"`;
   if (isList(value)) return `[${value.map(goJson).join(",")}]`;
   const fields = value.fields.filter(([, field, always]) => always === "always" || !isZero(field));
-  return `{${fields.map(([name, field]) => `${jsonString(name)}:${goJson(field)}`).join(",")}}`;
+  return `{${fields.map(([name, field]) => `${goJsonString(name)}:${goJson(field)}`).join(",")}}`;
 }
 
 function isList(value: GoJson): value is readonly GoJson[] {
@@ -145,12 +145,6 @@ function isList(value: GoJson): value is readonly GoJson[] {
 function isZero(value: GoJson): boolean {
   if (value === undefined || value === "" || value === 0 || value === 0n || value === false) return true;
   return (value instanceof Uint8Array || isList(value)) && value.length === 0;
-}
-
-function jsonString(text: string): string {
-  return JSON.stringify(text).replace(/[<>&\u2028\u2029]/g, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
 }
 
 /** Each byte as \xHH (etcdctl's --hex). */

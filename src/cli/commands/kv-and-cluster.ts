@@ -7,7 +7,7 @@ import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest, RangeResponse } f
 import type { TimeoutFlag } from "../offline/file-flags.js";
 import type { CommandContext, Run } from "./command-context.js";
 import { readAll } from "./command-io.js";
-import { CommandFailure, describeCallError, ExitCode } from "./failure.js";
+import { CommandFailure, describeCallError, ExitCode, rejectArguments } from "./failure.js";
 import { type Globals, openClient } from "./global-flags.js";
 import { formatGoDuration, parseHexId, quoteText } from "./go-text.js";
 import {
@@ -357,8 +357,4 @@ async function endpointsOf(
     const detail = `failed to fetch endpoints from etcd cluster member list: ${describeCallError(cause)}`;
     throw new CommandFailure(ExitCode.error, detail, { cause });
   }
-}
-
-function rejectArguments(args: readonly string[], sentence: string): void {
-  if (args.length > 0) throw new CommandFailure(ExitCode.badArguments, sentence);
 }

@@ -8,15 +8,11 @@ import {
   RangeRequest_SortTarget,
 } from "../../proto/index.js";
 import { EVERYTHING_FROM, prefixEnd } from "../../client/index.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { badArguments, CommandFailure, ExitCode } from "./failure.js";
 import { quoteText } from "./go-text.js";
 
 /** Converts an argument to bytes. The command line and the lines of a transaction are encoded differently. */
 export type ToBytes = (text: string) => Uint8Array;
-
-function badArguments(sentence: string): CommandFailure {
-  return new CommandFailure(ExitCode.badArguments, sentence);
-}
 
 /** Parses a whole number as Go does (decimal, 0x, 0o, 0b). Larger ones are reduced to 2^53-1, which is above every revision. */
 export function parseInteger(text: string): number {

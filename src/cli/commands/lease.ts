@@ -10,7 +10,7 @@ import {
   ResponseHeader,
 } from "../../proto/index.js";
 import type { Run } from "./command-context.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { badArguments, CommandFailure, ExitCode } from "./failure.js";
 import type { Globals } from "./global-flags.js";
 import type { GoJson } from "./go-text.js";
 import { parseInteger64 } from "./kv-requests.js";
@@ -158,10 +158,6 @@ function flat(
   fields: readonly (readonly [name: string, value: GoJson, always?: "always"])[],
 ): GoJson {
   return { fields: [...headerFields(header), ...fields] };
-}
-
-function badArguments(sentence: string): CommandFailure {
-  return new CommandFailure(ExitCode.badArguments, sentence);
 }
 
 function fail(what: string, cause: unknown): never {

@@ -4,7 +4,7 @@ import { textFromUtf8 } from "../../base/text.js";
 import { Election, Mutex, RpcError, Session, type SessionOptions } from "../../client/index.js";
 import { RangeRequest } from "../../proto/index.js";
 import type { Run, CommandContext } from "./command-context.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { badArguments, CommandFailure, ExitCode } from "./failure.js";
 import { aborted, untilInterrupted } from "./interrupt.js";
 import { parseInteger } from "./kv-requests.js";
 
@@ -114,10 +114,6 @@ async function lead(
   await Promise.race([election.session.ended, aborted(signal)]);
   if (!signal.aborted) throw new CommandFailure(ExitCode.error, "elect: session expired");
   await election.resign();
-}
-
-function badArguments(sentence: string): CommandFailure {
-  return new CommandFailure(ExitCode.badArguments, sentence);
 }
 
 // ---- shared ---------------------------------------------------------------------------------------------------------

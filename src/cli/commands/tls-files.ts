@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { ClientOptions } from "../../client/index.js";
 import { describeError } from "../../base/errors.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { badArguments } from "./failure.js";
 
 type Tls = NonNullable<ClientOptions["tls"]>;
 
@@ -63,8 +63,4 @@ function read(path: string): Buffer {
     if (code === "EISDIR") throw badArguments(`read ${path}: is a directory`, { cause });
     throw badArguments(`open ${path}: ${FILE_FAULTS[code] ?? message}`, { cause });
   }
-}
-
-function badArguments(sentence: string, options?: ErrorOptions): CommandFailure {
-  return new CommandFailure(ExitCode.badArguments, sentence, options);
 }

@@ -1,7 +1,7 @@
 /** The commands that read a data directory without a server. Each has a file of its own, which is loaded when one of them is run. */
 import type { Command } from "commander";
 import { CommanderError } from "commander";
-import { CodedError, describeError } from "../../base/errors.js";
+import { describeFailure } from "../../base/errors.js";
 import { emulateOption } from "../commands/emulate-option.js";
 import { registerArchive } from "./archive.js";
 import { registerDb } from "./db.js";
@@ -44,13 +44,7 @@ export async function runOfflineCommand(args: readonly string[]): Promise<number
     return outcome.exitCode;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode;
-    const text =
-      error instanceof CodedError
-        ? describeError(error)
-        : error instanceof Error
-          ? (error.stack ?? error.message)
-          : String(error);
-    note(text);
+    note(describeFailure(error));
     return EXIT_FAILED;
   }
 }

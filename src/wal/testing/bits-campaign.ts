@@ -9,10 +9,10 @@ import { crc32cPortable } from "../../base/crc32c.js";
 import { SECTOR_BYTES } from "../../base/limits.js";
 import { silentLog } from "../../platform/index.js";
 import { SimClock, SimDisk } from "../../../sim/index.js";
+import { BytesDisk } from "../../platform/testing/bytes-disk.js";
 import { RecordType } from "../encoder.js";
 import { FrameParser } from "../frames.js";
 import { openWal, readWal, WalError, type WalContents } from "../index.js";
-import { BytesDisk } from "./bytes-disk.js";
 import { entries, entry, FOLDER, METADATA, ORIGIN, state, WalFixture } from "./fixture.js";
 import { naiveFrame } from "./log-builder.js";
 

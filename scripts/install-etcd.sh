@@ -28,8 +28,8 @@ done
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 [ -r "$keyring" ] || fail "$keyring is missing: run 'apt-get install debian-archive-keyring'"
 
-# apt knows the mirror. The security archive does not contain complete suites.
-mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' 2>/dev/null | grep '/debian/*$' | head -n 1)
+# apt knows the mirror, also before it has read any list, as in a new container. The security archive does not contain complete suites.
+mirror=$(apt-get indextargets --no-release-info --format '$(SITE)' 'Created-By: Packages' 2>/dev/null | grep '/debian/*$' | head -n 1)
 [ -n "$mirror" ] || fail "apt knows no Debian mirror (no address that ends in /debian among its sources)"
 
 mkdir -p "$target"

@@ -1,79 +1,136 @@
-// Runs compiled tests and ends with one line: N passed, N failed, N skipped.
-//   node scripts/test.mjs [--fail-on-skip] [--jobs N] [--without PART] [FILTER ...]
-// FILTER is a part of a path, such as `raft` or `wal/reader`. N test files run at a time (3): they use two cores, because they often wait.
+// Runs tests and ends with one line: N passed, N failed, N skipped.
+//   node scripts/test.mjs [--suite NAME] [--build] [--list] [--fail-on-skip] [--jobs N] [FILTER ...]
+// FILTER is a part of a path, such as `raft` or `wal/reader`. --suite takes the files of one command (test-suites.mjs), and checks first that
+// their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
+import { installCommands } from "./test-programs.mjs";
+import { SUITES, testFiles } from "./test-suites.mjs";
 
 /**
  * The tests that take longest start first: several files run at a time, and a long one at the end would run alone. The list affects only the
  * order.
  */
 const LONGEST = [
-  "test/compat/client-tls.test.js",
-  "test/compat/maintenance.test.js",
-  "test/compat/patroni.test.js",
-  "test/docs/commands.test.js",
-  "test/compat/auth.test.js",
-  "test/package/examples.test.js",
-  "test/campaigns/mishaps.test.js",
-  "test/compat/hostile-clients.test.js",
-  "test/compat/global-flags.test.js",
-  "test/compat/handover.test.js",
-  "test/compat/gateway.test.js",
-  "test/compat/etcdctl.test.js",
-  "test/compat/node-client.test.js",
-  "test/compat/restore.test.js",
-  "test/compat/lock-command.test.js",
-  "test/compat/certificates.test.js",
-  "test/compat/metrics.test.js",
-  "test/faults/strace.test.js",
-  "test/compat/cluster-commands.test.js",
-  "test/cli/offline.test.js",
-  "test/faults/refusals.test.js",
-  "test/compat/concurrency.test.js",
-  "test/package/modules.test.js",
-  "test/compat/client-commands.test.js",
-  "test/compat/locks.test.js",
-  "test/cluster/network.test.js",
-  "test/cluster/mixed.test.js",
-  "test/cluster/rolling.test.js",
-  "test/cluster/leader-kill.test.js",
-  "test/cluster/learner.test.js",
-  "test/cluster/hostile.test.js",
-  "test/cluster/linearizable.test.js",
+  "test/compat/client-tls.test.ts",
+  "test/compat/maintenance.test.ts",
+  "test/compat/patroni.test.ts",
+  "test/docs/commands.test.ts",
+  "test/compat/auth.test.ts",
+  "test/package/examples.test.ts",
+  "test/campaigns/mishaps.test.ts",
+  "test/compat/hostile-clients.test.ts",
+  "test/compat/global-flags.test.ts",
+  "test/compat/handover.test.ts",
+  "test/compat/gateway.test.ts",
+  "test/compat/etcdctl.test.ts",
+  "test/compat/node-client.test.ts",
+  "test/compat/restore.test.ts",
+  "test/compat/lock-command.test.ts",
+  "test/compat/certificates.test.ts",
+  "test/compat/metrics.test.ts",
+  "test/faults/strace.test.ts",
+  "test/compat/cluster-commands.test.ts",
+  "test/cli/offline.test.ts",
+  "test/faults/refusals.test.ts",
+  "test/compat/concurrency.test.ts",
+  "test/package/modules.test.ts",
+  "test/compat/client-commands.test.ts",
+  "test/compat/locks.test.ts",
+  "sim/cluster/cluster.test.ts",
+  "sim/cluster/stalls.test.ts",
+  "test/cli/discovery.test.ts",
+  "test/cluster/network.test.ts",
+  "test/cluster/mixed.test.ts",
+  "test/cluster/rolling.test.ts",
+  "test/cluster/leader-kill.test.ts",
+  "test/cluster/learner.test.ts",
+  "test/cluster/hostile.test.ts",
+  "test/cluster/linearizable.test.ts",
 ];
 
-const root = join(import.meta.dirname, "..", "dist");
+const root = join(import.meta.dirname, "..");
 const { values, positionals: filters } = parseArgs({
   allowPositionals: true,
   options: {
+    suite: { type: "string" },
+    build: { type: "boolean", default: false },
+    list: { type: "boolean", default: false },
     "fail-on-skip": { type: "boolean", default: false },
-    jobs: { type: "string", default: "3" },
-    without: { type: "string", multiple: true, default: [] },
+    jobs: { type: "string" },
   },
 });
 const inCi = (process.env.CI ?? "") !== "";
 const failOnSkip = values["fail-on-skip"] || inCi;
-const rank = (name) => (LONGEST.includes(name) ? LONGEST.indexOf(name) : LONGEST.length);
-const files = readdirSync(root, { recursive: true })
-  .map(String)
-  .filter((name) => name.endsWith(".test.js"))
-  .filter((name) => filters.length === 0 || filters.some((filter) => name.includes(filter)))
-  .filter((name) => !values.without.some((part) => name.includes(part)))
-  // They need programs that only `npm run test:peers` is given.
-  .filter((name) => process.env.WALNUT_PEERS_DIR !== undefined || !name.startsWith("test/peers/"))
-  .sort((a, b) => rank(a) - rank(b) || (a < b ? -1 : 1))
-  .map((name) => join(root, name));
-if (files.length === 0) {
-  console.error(`no compiled test matches ${filters.join(" ") || "anything"} below ${root}: run 'npm run build' first`);
+
+function fail(message) {
+  console.error(message);
   process.exit(1);
 }
+
+/** The test files that the arguments name. */
+function select(all) {
+  // The files of test/peers/ need programs that only their own command is given.
+  const offered = all.filter(({ suite }) =>
+    values.suite === undefined ? values.list || suite !== "peers" : suite === values.suite,
+  );
+  const found = (filters.length === 0 ? [""] : filters).flatMap((filter) => {
+    const part = filter.replace(/(?:\.test)?\.[jt]s$/, ".test.ts"); // a source file stands for its test
+    const matching = offered.filter(({ path }) => path.includes(part));
+    if (matching.length === 0)
+      fail(`no test file here matches '${filter}': 'npm run test:list' prints all, with their commands`);
+    return matching;
+  });
+  return [...new Set(found)];
+}
+
+/** Unit tests import the compiled modules. Only the others may run the bundle, which takes longer to make. */
+function build(files) {
+  const steps = [["node_modules/typescript/bin/tsc", "-b"]];
+  if (files.some(({ path }) => !/^(?:src|sim)\//.test(path))) steps.push(["scripts/bundle.mjs"]);
+  for (const step of steps)
+    if (spawnSync(process.execPath, step, { cwd: root, stdio: "inherit" }).status !== 0) process.exit(1);
+}
+
+function printOtherCommands(all) {
+  console.log("\nleft to other commands (docs/testing.md):");
+  for (const [name, { command, about }] of Object.entries(SUITES).reverse()) {
+    const count = all.filter(({ suite }) => suite === name).length;
+    if (name !== "basic") console.log(`  ${command.padEnd(27)}${count} files: ${about}`);
+  }
+  console.log(
+    `  ${".ci/run".padEnd(27)}all but test:peers; also 1,000 simulated clusters, a browser and the executable\n`,
+  );
+}
+
+if (values.suite !== undefined && !Object.hasOwn(SUITES, values.suite))
+  fail(`no suite '${values.suite}': choose ${Object.keys(SUITES).join(", ")}`);
+const suite = SUITES[values.suite];
+const all = testFiles(root);
+const selected = select(all);
+if (values.list) {
+  process.stdout.on("error", () => process.exit()); // the reader has seen enough
+  const lines = selected.map(({ path, suite }) => `${SUITES[suite].command.padEnd(27)}${path}\n`);
+  await new Promise((resolve) => process.stdout.write(lines.join(""), resolve));
+  process.exit();
+}
+const missing = installCommands(suite?.needs ?? {});
+if (missing.length > 0)
+  fail(`'${suite.command}' needs programs that are not installed. On Debian, run:\n  ${missing.join("\n  ")}`);
+if (values.build) build(selected);
+
+const rank = ({ path }) => (LONGEST.includes(path) ? LONGEST.indexOf(path) : LONGEST.length);
+const files = selected
+  .sort((a, b) => rank(a) - rank(b))
+  .map(({ path }) => join(root, "dist", path.replace(/ts$/, "js")));
+const unbuilt = files.find((file) => !existsSync(file));
+if (unbuilt !== undefined) fail(`${unbuilt} does not exist: run 'npm run build' first`);
 
 // Node 20 reads the extra certificates at every start, which takes longer than most commands of the tests. Only npm needs them.
 const { NODE_EXTRA_CA_CERTS: certificates, ...env } = process.env;
@@ -87,7 +144,8 @@ env.PATH = dirname(node) + delimiter + env.PATH;
 
 const runner = join(import.meta.dirname, "test-files.mjs");
 const seed = new URL("../dist/test/support/property-seed.js", import.meta.url).href;
-const child = spawn(node, ["--enable-source-maps", `--import=${seed}`, runner, values.jobs, ...files], {
+const jobs = values.jobs ?? String(suite?.jobs ?? 3);
+const child = spawn(node, ["--enable-source-maps", `--import=${seed}`, runner, jobs, ...files], {
   env,
   stdio: ["ignore", "pipe", "inherit"],
 });
@@ -102,6 +160,7 @@ const [code, signal] = await once(child, "close");
 const failed = counts.fail + counts.cancelled || (code === 0 ? 0 : 1);
 const [passed, skipped] = [counts.pass, counts.skipped + counts.todo];
 if (signal !== null) console.error(`the tests were ended by ${signal}`);
+if (values.suite === "basic") printOtherCommands(all);
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 if (failOnSkip && skipped > 0) console.error("a test was skipped, which is an error here: see its reason above");
 process.exitCode = failed > 0 || passed === 0 || (failOnSkip && skipped > 0) ? 1 : 0;

@@ -12,8 +12,12 @@ import { walnut } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
 
 const UNSHARE = ["--map-root-user", "--pid", "--fork", "--kill-child"];
-const isPossible = (process.env["CI"] ?? "") !== "" || spawnSync("unshare", [...UNSHARE, "true"]).status === 0;
-const options = { skip: isPossible ? false : "PID namespaces cannot be created here", timeout: 120_000 };
+const options = { skip: skipWithoutNamespaces(), timeout: 120_000 };
+
+function skipWithoutNamespaces(): string | false {
+  if ((process.env["CI"] ?? "") !== "" || spawnSync("unshare", [...UNSHARE, "true"]).status === 0) return false;
+  return "PID namespaces cannot be created here";
+}
 
 /** Runs a command as process 1, sends it the signal when its output matches, and returns its exit code. */
 async function endBy(t: TestContext, signal: NodeJS.Signals, args: readonly string[], ready: RegExp): Promise<unknown> {

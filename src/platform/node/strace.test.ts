@@ -8,10 +8,12 @@ import { test, type TestContext } from "node:test";
 import { ROUND_BYTES, ROUNDS } from "./testing/writer.js";
 
 const WRITER = join(import.meta.dirname, "testing", "writer.js");
-const skip =
-  spawnSync("strace", ["-V"]).status === 0 || (process.env["CI"] ?? "") !== ""
-    ? false
-    : "strace is not installed: run 'apt-get install strace'";
+const skip = skipWithoutStrace();
+
+function skipWithoutStrace(): string | false {
+  if ((process.env["CI"] ?? "") !== "" || spawnSync("strace", ["-V"]).status === 0) return false;
+  return "strace is not installed: run 'apt-get install strace'";
+}
 
 interface Outcome {
   readonly output: readonly string[];

@@ -1,0 +1,43 @@
+// The programs that tests need beside Node. As a command, it prints the Debian packages of the missing ones, for .ci/run.
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+/** For each Debian package, a shell command that succeeds if it is installed. */
+const PACKAGES = {
+  bsdutils: "command -v script",
+  curl: "command -v curl",
+  "easy-rsa": "test -x /usr/share/easy-rsa/easyrsa",
+  "golang-cfssl": "command -v cfssl",
+  iproute2: "command -v ip",
+  nftables: "command -v nft",
+  "nghttp2-client": "command -v nghttp",
+  openssl: "command -v openssl",
+  patroni: "command -v patroni",
+  postgresql: "ls /usr/lib/postgresql/*/bin/postgres",
+  "python3-etcd3": "/usr/bin/python3 -c 'import etcd3'",
+  "python3-grpcio": "/usr/bin/python3 -c 'import grpc'",
+  strace: "command -v strace",
+  "util-linux": "command -v setpriv",
+  "xz-utils": "command -v xz",
+};
+
+const isMissing = (name) => spawnSync("/bin/sh", ["-c", PACKAGES[name]]).status !== 0;
+
+/**
+ * @param {{ etcd?: string[], packages?: string[] }} needs the Debian suites whose etcd must be unpacked, and packages of the list above
+ * @returns {string[]} the commands that install what is missing
+ */
+export function installCommands({ etcd = [], packages = [] }) {
+  const folder = process.env.WALNUT_ETCD_DIR ?? ".cache/etcd";
+  const path = process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "..", folder);
+  const suites = etcd.filter((suite) => !existsSync(join(path, suite, "usr/bin/etcd")));
+  const missing = packages.filter(isMissing);
+  return [
+    ...(suites.length > 0 ? [`scripts/install-etcd.sh ${folder} ${suites.join(" ")}`] : []),
+    ...(missing.length > 0 ? [`apt-get install ${missing.join(" ")}`] : []),
+  ];
+}
+
+if (process.argv[1] === import.meta.filename)
+  for (const name of Object.keys(PACKAGES).filter(isMissing)) console.log(name);

@@ -1,0 +1,80 @@
+// Which command runs which test file. The files are found among the sources, so what a deleted or moved one has left in dist/ never runs.
+import { readdirSync, readFileSync } from "node:fs";
+import { join, sep } from "node:path";
+
+const FOLDERS = ["src", "sim", "test", "bench", "packaging"];
+
+/** A test that needs a program beside Node says so with `skipReason()` (real etcd) or a function `skipWithout…()`. */
+const NEEDS_PROGRAM = /\bskip(?:Reason|Without\w*)\(/;
+
+/**
+ * A file belongs to the first suite that `has` it. `jobs` files run at a time: more than there are cores, because tests often wait, but few where
+ * members need a quorum in time. `test-programs.mjs` explains `needs`.
+ */
+export const SUITES = {
+  peers: {
+    command: "npm run test:peers -- DIR",
+    about: "with real etcd 3.6 and 3.7",
+    has: (path) => path.startsWith("test/peers/"),
+    jobs: 2,
+    needs: { etcd: ["trixie", "sid"] },
+  },
+  cluster: {
+    command: "npm run test:cluster",
+    about: "clusters of processes, with real etcd",
+    has: (path) => path.startsWith("test/cluster/"),
+    jobs: 2,
+    needs: {
+      etcd: ["trixie", "sid", "bookworm"],
+      packages: ["easy-rsa", "golang-cfssl", "iproute2", "nftables", "openssl", "strace"],
+    },
+  },
+  compat: {
+    command: "npm run test:compat",
+    about: "all that need real etcd or another program",
+    has: (_path, text) => NEEDS_PROGRAM.test(text),
+    jobs: 3,
+    needs: {
+      etcd: ["trixie", "sid"],
+      packages: [
+        "bsdutils",
+        "curl",
+        "iproute2",
+        "nghttp2-client",
+        "openssl",
+        "patroni",
+        "postgresql",
+        "python3-etcd3",
+        "python3-grpcio",
+        "strace",
+        "util-linux",
+        "xz-utils",
+      ],
+    },
+  },
+  long: {
+    command: "npm run test:long",
+    about: "the packed package, the examples, hostile HTTP/2 clients",
+    has: (path) => /^test\/(?:package|embed|grpc)\//.test(path),
+    jobs: 3,
+    needs: {},
+  },
+  basic: { command: "npm test", about: "all that need only Node", has: () => true, jobs: 4, needs: {} },
+};
+
+/**
+ * @param {string} root the project's folder
+ * @returns {{ path: string, suite: string }[]} every test file, by its path from there
+ */
+export function testFiles(root) {
+  return FOLDERS.flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
+      .filter((name) => name.endsWith(".test.ts"))
+      .map((name) => `${folder}/${name.replaceAll(sep, "/")}`),
+  )
+    .sort((a, b) => (a < b ? -1 : 1))
+    .map((path) => {
+      const text = readFileSync(join(root, path), "utf8");
+      return { path, suite: Object.keys(SUITES).find((name) => SUITES[name].has(path, text)) };
+    });
+}

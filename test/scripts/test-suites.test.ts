@@ -1,0 +1,82 @@
+/** Every test file has one command, CI runs these commands, and they say what they miss. */
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { PROJECT } from "../support/binaries.js";
+import { type Output, run } from "../support/tools.js";
+
+const { SUITES } = (await import(join(PROJECT, "scripts/test-suites.mjs"))) as {
+  SUITES: Record<string, { readonly command: string }>;
+};
+
+/** In parts: written as a whole, it would move this file to `test:compat`. */
+const NEEDS_ETCD = ["skipReason", "()"].join("");
+
+/** A project with the scripts and these files. Returns a function that runs `scripts/test.mjs` there. */
+function project(t: TestContext, files: Record<string, string>): (...args: string[]) => Promise<Output> {
+  const root = mkdtempSync(join(tmpdir(), "walnut-suites-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  cpSync(join(PROJECT, "scripts"), join(root, "scripts"), { recursive: true });
+  for (const folder of ["src", "sim", "test", "bench", "packaging"]) mkdirSync(join(root, folder));
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  }
+  const env = { PATH: root, WALNUT_ETCD_DIR: join(root, "etcd") };
+  return (...args) => run(process.execPath, [join(root, "scripts/test.mjs"), ...args], { env });
+}
+
+test("each source file of tests is listed once, by its folder or by what it needs; what is only in dist is not", async (t) => {
+  const runner = project(t, {
+    "dist/src/deleted.test.js": "",
+    "src/unit.test.ts": "",
+    "test/cli/compared.test.ts": NEEDS_ETCD,
+    "test/cli/plain.test.ts": "",
+    "test/cluster/three.test.ts": NEEDS_ETCD,
+    "test/package/bundled.test.ts": "",
+    "test/peers/newer.test.ts": "",
+  });
+  const { stdout } = await runner("--list");
+  assert.deepEqual(stdout.trim().replace(/ {2,}/g, ": ").split("\n"), [
+    "npm test: src/unit.test.ts",
+    "npm run test:compat: test/cli/compared.test.ts",
+    "npm test: test/cli/plain.test.ts",
+    "npm run test:cluster: test/cluster/three.test.ts",
+    "npm run test:long: test/package/bundled.test.ts",
+    "npm run test:peers -- DIR: test/peers/newer.test.ts",
+  ]);
+});
+
+test("a source file selects its test, and a filter that matches no source is an error", async (t) => {
+  const runner = project(t, { "src/a.test.ts": "", "src/ab.test.ts": "", "dist/src/deleted.test.js": "" });
+  assert.match((await runner("--list", "src/a.ts")).stdout, /^npm test +src\/a\.test\.ts\n$/);
+  const { code, stderr } = await runner("src/a", "deleted");
+  assert.equal(code, 1);
+  assert.match(stderr, /^no test file here matches 'deleted'/);
+});
+
+test("a command whose programs are missing runs no test, and says how to install them", async (t) => {
+  const runner = project(t, { "test/compared.test.ts": NEEDS_ETCD });
+  const { code, stdout, stderr } = await runner("--suite", "compat");
+  assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
+  assert.match(
+    stderr,
+    /^'npm run test:compat' needs .*\n +scripts\/install-etcd\.sh .* trixie sid\n +apt-get install .*strace.*\n$/,
+  );
+});
+
+test("each suite has its command, and .ci/run calls all but that for etcd 3.6 and 3.7", () => {
+  const { scripts } = JSON.parse(readFileSync(join(PROJECT, "package.json"), "utf8")) as {
+    readonly scripts: Readonly<Record<string, string>>;
+  };
+  const steps = readFileSync(join(PROJECT, ".ci/run"), "utf8").split("\n");
+  for (const [name, { command }] of Object.entries(SUITES).filter(([name]) => name !== "peers")) {
+    assert.ok(scripts[command.split(" ").at(-1)!]?.endsWith(`--suite ${name}`), command);
+    assert.ok(
+      steps.some((line) => line.startsWith("tests ") && line.endsWith(` ${command}`)),
+      command,
+    );
+  }
+});

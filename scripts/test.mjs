@@ -1,6 +1,6 @@
 // Runs tests and ends with one line: N passed, N failed, N skipped.
 //   node scripts/test.mjs [--suite NAME] [--build] [--list] [--fail-on-skip] [--jobs N] [FILTER ...]
-// FILTER is a part of a path, such as `raft` or `wal/reader`. --suite takes the files of one command (test-suites.mjs), and checks first that
+// FILTER is a part of a path, such as `raft` or `wal/damage`. --suite takes the files of one command (test-suites.mjs), and checks first that
 // their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.

@@ -14,7 +14,7 @@ import { Walnut } from "../src/embed/walnut.js";
 import { latin1FromBytes } from "../src/base/text.js";
 import type { GetRequest } from "../src/proto/fast/get.js";
 import { decodeTxn } from "../src/proto/fast/txn.js";
-import type { Member } from "../src/server/index.js";
+import type { MemberService } from "../src/embed/index.js";
 import type { Receiver } from "../src/server/contract.js";
 import {
   Compare_CompareResult,
@@ -28,7 +28,7 @@ let VALUE = new Uint8Array(256).fill(0x76);
 const LOOK_EVERY = 200;
 const PAGE_KEYS = 1_000;
 
-type Operation = (member: Member, key: Uint8Array, receiver: Receiver<unknown>) => void;
+type Operation = (member: MemberService, key: Uint8Array, receiver: Receiver<unknown>) => void;
 
 const putOf = (key: Uint8Array): PutRequest => ({
   key,
@@ -123,7 +123,7 @@ interface Measured {
 }
 
 async function measure(
-  member: Member,
+  member: MemberService,
   operation: Operation,
   keys: readonly Uint8Array[],
   inFlight: number,

@@ -14,7 +14,7 @@ import { Walnut } from "../../src/embed/walnut.js";
 import { silentLog } from "../../src/platform/log.js";
 import { nodePlatform } from "../../src/platform/node/index.js";
 import type { PutRequest } from "../../src/proto/generated/etcdserverpb/kv.js";
-import type { Member } from "../../src/server/index.js";
+import type { MemberService } from "../../src/embed/index.js";
 
 const IN_FLIGHT = 1_000;
 /** Sizes of the values, which are parts of a text. */
@@ -105,7 +105,7 @@ function putOf(key: Uint8Array, value: Uint8Array): PutRequest {
 }
 
 /** Makes `count` puts, many at a time. */
-async function putAll(member: Member, count: number, requestOf: (i: number) => PutRequest): Promise<void> {
+async function putAll(member: MemberService, count: number, requestOf: (i: number) => PutRequest): Promise<void> {
   let next = 0;
   const run = async (): Promise<void> => {
     while (next < count) await member.put(requestOf(next++));

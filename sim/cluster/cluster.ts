@@ -108,7 +108,7 @@ export class Cluster {
   leader(): Machine | undefined {
     const votes = new Map<bigint, number>();
     for (const { process } of this.serving) {
-      const leader = process!.member!.leader();
+      const leader = process!.member!.leadership.leader;
       if (leader !== 0n) votes.set(leader, (votes.get(leader) ?? 0) + 1);
     }
     const first = [...votes].sort((a, b) => b[1] - a[1])[0]?.[0];

@@ -31,28 +31,33 @@ export async function sendLeaseRequest(
 ): Promise<LeaseReply> {
   switch (request.action) {
     case "grant": {
-      const { ID, TTL } = await member.leaseGrant({ ID: BigInt(request.lease), TTL: request.ttlSeconds }, context);
+      const { ID, TTL } = await member.leases.leaseGrant(
+        { ID: BigInt(request.lease), TTL: request.ttlSeconds },
+        context,
+      );
       return { granted: String(ID), text: `granted ${ID} ${TTL}` };
     }
     case "renew":
       return answerOr(
         new Promise<number>((resolve, reject) =>
-          member.leaseKeepAliveWithCallback(BigInt(request.lease), { resolve, reject }, context),
+          member.leases.leaseKeepAliveWithCallback(BigInt(request.lease), { resolve, reject }, context),
         ).then((ttlSeconds) => ({ kind: "renewed", ttlSeconds })),
       );
     case "revoke":
-      return answerOr(member.leaseRevoke({ ID: BigInt(request.lease) }, context).then(() => ({ kind: "revoked" })));
+      return answerOr(
+        member.leases.leaseRevoke({ ID: BigInt(request.lease) }, context).then(() => ({ kind: "revoked" })),
+      );
     case "time":
       return answerOr(timeOf(member, request.lease, request.keys, context));
     case "list": {
-      const { ids } = await member.leaseLeases(context);
+      const { ids } = await member.leases.leaseLeases(context);
       return { text: `leases ${[...ids].join(" ")}` };
     }
   }
 }
 
 async function timeOf(member: Member, lease: string, keys: boolean, context: CallContext): Promise<LeaseAnswer> {
-  const answer = await member.leaseTimeToLive({ ID: BigInt(lease), keys }, context);
+  const answer = await member.leases.leaseTimeToLive({ ID: BigInt(lease), keys }, context);
   if (answer.TTL < 0 && answer.grantedTTL === 0) return { kind: "not found" };
   return {
     kind: "time",

@@ -423,7 +423,7 @@ export class Nemesis {
     if (this.#random.oneIn(2))
       this.#cluster.crashAt(machine, 10 + this.#random.below(30), this.#random.pick(["kill", "lost"]));
     else this.#slowBesideLog(machine);
-    member.defragment().then(
+    member.maintenance.defragment().then(
       () => this.#environment.counts.add("defragmentations"),
       (error: unknown) => this.#environment.trace.text(describeError(error)),
     );

@@ -89,7 +89,7 @@ export class Operator {
     if (!this.#cluster.serving.some(({ name }) => /^\d/.test(network.receiverOn(name)?.versions().cluster ?? "")))
       return;
     const members = await this.#ask((member) =>
-      member.memberAdd({ peerUrls: [peerUrlOf(name)], isLearner }).then((answer) => answer.members),
+      member.cluster.memberAdd({ peerUrls: [peerUrlOf(name)], isLearner }).then((answer) => answer.members),
     );
     if (members === undefined) {
       this.#unanswered = true;
@@ -110,7 +110,7 @@ export class Operator {
     if (machine.damaged === undefined && this.#cluster.machines.some(({ damaged }) => damaged !== undefined))
       return false;
     machine.mayBeRemoved = true;
-    const members = await this.#ask((member) => member.memberRemove(memberId).then((answer) => answer.members));
+    const members = await this.#ask((member) => member.cluster.memberRemove(memberId).then((answer) => answer.members));
     if (members === undefined || members.some(({ id }) => id === memberId)) {
       this.#unanswered = true;
       return false;
@@ -122,10 +122,12 @@ export class Operator {
   }
 
   async #promote(): Promise<void> {
-    const members = await this.#ask((member) => member.memberList(false).then((answer) => answer.members));
+    const members = await this.#ask((member) => member.cluster.memberList(false).then((answer) => answer.members));
     const learner = members?.find(({ isLearner }) => isLearner);
     if (learner === undefined) return;
-    const promoted = await this.#ask((member) => member.memberPromote(learner.id).then((answer) => answer.members));
+    const promoted = await this.#ask((member) =>
+      member.cluster.memberPromote(learner.id).then((answer) => answer.members),
+    );
     if (promoted === undefined) return;
     this.#count("learners promoted");
     this.#environment.counts.add(countOf("a learner was promoted"));
@@ -135,7 +137,7 @@ export class Operator {
     const leader = this.#cluster.leader();
     const target = this.#random.pick(this.#cluster.machines).memberId;
     if (leader === undefined || target === undefined) return;
-    const moved = await this.#ask((member) => member.moveLeader(target).then(() => []), leader);
+    const moved = await this.#ask((member) => member.cluster.moveLeader(target).then(() => []), leader);
     if (moved !== undefined) this.#count("leadership moved");
   }
 
@@ -149,7 +151,7 @@ export class Operator {
       }
       const lost = this.#cluster.machines.find(needsReplacement);
       if (lost !== undefined) await this.#carryOut("replace", lost);
-      const members = await this.#ask((member) => member.memberList(true).then((answer) => answer.members));
+      const members = await this.#ask((member) => member.cluster.memberList(true).then((answer) => answer.members));
       if (members !== undefined && this.#isSettled(members)) return;
     }
   }

@@ -346,7 +346,7 @@ class SeedRun {
     const context = await this.#rootOn(member!);
     for (const { lease } of remaining()) {
       this.#witness.onRevocation(lease, name);
-      await this.#ends(`lease ${lease} is revoked`, member!.leaseRevoke({ ID: BigInt(lease) }, context));
+      await this.#ends(`lease ${lease} is revoked`, member!.leases.leaseRevoke({ ID: BigInt(lease) }, context));
     }
   }
 
@@ -360,7 +360,7 @@ class SeedRun {
       );
     const before = alive();
     const context = await this.#rootOn(member);
-    const { ids } = await this.#ends(`${name} lists its leases`, member.leaseLeases(context));
+    const { ids } = await this.#ends(`${name} lists its leases`, member.leases.leaseLeases(context));
     if (!this.#witness.isSeeing) return;
     const listed = new Set([...ids].map(String));
     const after = alive();

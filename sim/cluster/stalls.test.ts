@@ -46,7 +46,11 @@ async function loadedCluster(members: number) {
   };
   const load = (): void => {
     for (const machine of cluster.serving) {
-      scheduler.after(0, machine, () => void machine.process?.member?.put(putRequest("key", "value")).catch(ignore));
+      scheduler.after(
+        0,
+        machine,
+        () => void machine.process?.member?.writes.put(putRequest("key", "value")).catch(ignore),
+      );
     }
     scheduler.after(100, undefined, load);
   };
@@ -94,7 +98,7 @@ function outcomeOf(promise: Promise<unknown>): { value: string } {
 function watchOn(machine: Machine, requiresLeader: boolean): { value: string } {
   const outcome = { value: "open" };
   const onEnd = (error: unknown): void => void (outcome.value = codeOf(error));
-  memberOf(machine).watch({ isReady: true, onEvents: ignore, onNotice: ignore, onEnd }, { requiresLeader });
+  memberOf(machine).watches.open({ isReady: true, onEvents: ignore, onNotice: ignore, onEnd }, { requiresLeader });
   return outcome;
 }
 
@@ -118,15 +122,18 @@ test("a stalled member fails its readiness probe, ends watches that require a le
   const member = memberOf(stalled);
   const [needsLeader, other] = [watchOn(stalled, true), watchOn(stalled, false)];
   let keepAlive = "open";
-  member.registerStream(true, (error) => (keepAlive = codeOf(error)));
+  member.streams.add(true, (error) => (keepAlive = codeOf(error)));
   stalled.hang(DISK_PARTS, 12_000);
   await pass(300);
-  const [early, read] = [outcomeOf(member.probe("linearizable")), outcomeOf(member.range(rangeRequest("key")))];
+  const [early, read] = [
+    outcomeOf(member.reads.probe("linearizable")),
+    outcomeOf(member.reads.range(rangeRequest("key"))),
+  ];
   await pass(1_000);
-  const [late, live] = [outcomeOf(member.probe("linearizable")), outcomeOf(member.probe("serializable"))];
+  const [late, live] = [outcomeOf(member.reads.probe("linearizable")), outcomeOf(member.reads.probe("serializable"))];
   await pass(1);
   assert.deepEqual([early.value, late.value, live.value], ["SERVER_DISK_STALLED", "SERVER_DISK_STALLED", "ok"]);
-  assert.deepEqual(member.status().errors, ["walnut: the disk is stalled"]);
+  assert.deepEqual(member.maintenance.status().errors, ["walnut: the disk is stalled"]);
   assert.equal(needsLeader.value, "open");
   await pass(2_000);
   assert.deepEqual([needsLeader.value, other.value, keepAlive], ["SERVER_NO_LEADER", "open", "open"]);
@@ -138,7 +145,7 @@ test("a stalled member fails its readiness probe, ends watches that require a le
   await pass(4_000);
   assert.notEqual(read.value, "pending");
   assert.equal(logged("no longer stalled", stalled), 1);
-  const ready = outcomeOf(member.probe("linearizable"));
+  const ready = outcomeOf(member.reads.probe("linearizable"));
   await pass(100);
   assert.equal(ready.value, "ok");
 });
@@ -147,7 +154,7 @@ test("a read that waits for a stalled disk times out", async () => {
   const { followers, pass } = await loadedCluster(3);
   followers[0]!.hang(DISK_PARTS, 60_000);
   await pass(500);
-  const read = outcomeOf(memberOf(followers[0]!).range(rangeRequest("key")));
+  const read = outcomeOf(memberOf(followers[0]!).reads.range(rangeRequest("key")));
   await pass(7_200);
   assert.equal(read.value, "SERVER_TIMEOUT");
 });
@@ -231,9 +238,9 @@ test("a single member loses no lease and ends no watch while its disk or its pro
 test("a lease that nobody renews expires after the stall", async () => {
   const { leader, pass } = await loadedCluster(1);
   const member = memberOf(leader);
-  void member.leaseGrant({ ID: 7n, TTL: 3 });
+  void member.leases.leaseGrant({ ID: 7n, TTL: 3 });
   await pass(100);
   leader.hang(DISK_PARTS, 10_000);
   await pass(13_000);
-  assert.equal((await member.leaseTimeToLive({ ID: 7n, keys: false })).TTL, -1);
+  assert.equal((await member.leases.leaseTimeToLive({ ID: 7n, keys: false })).TTL, -1);
 });

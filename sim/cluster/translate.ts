@@ -42,20 +42,20 @@ import type {
 export async function callMember(member: Member, request: Request, context: CallContext = {}): Promise<Response> {
   switch (request.kind) {
     case "put":
-      return putResponse(await member.put(wirePut(request), context));
+      return putResponse(await member.writes.put(wirePut(request), context));
     case "range":
-      return rangeResponse(await member.range(wireRange(request), context));
+      return rangeResponse(await member.reads.range(wireRange(request), context));
     case "delete":
-      return deleteResponse(await member.deleteRange(wireDelete(request), context));
+      return deleteResponse(await member.writes.deleteRange(wireDelete(request), context));
     case "txn":
-      return txnResponse(await member.txn(wireTxn(request), context));
+      return txnResponse(await member.writes.txn(wireTxn(request), context));
     case "compact": {
       const compaction = { revision: request.revision, physical: request.physical ?? false };
-      const { header } = await member.compact(compaction, context);
+      const { header } = await member.writes.compact(compaction, context);
       return { kind: "compact", header: headerOf(header) };
     }
     case "hash": {
-      const { header, hash, compactRevision } = await member.hashKv({ revision: request.revision ?? 0 });
+      const { header, hash, compactRevision } = await member.maintenance.hashKv({ revision: request.revision ?? 0 });
       return { kind: "hash", header: headerOf(header), hash, compactRevision };
     }
   }

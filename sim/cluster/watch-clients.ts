@@ -151,7 +151,7 @@ export class WatchClient {
       plans,
       numbers: 0,
       isOver: false,
-      stream: member.watch(
+      stream: member.watches.open(
         this.#receiverOf(() => open, process),
         { requiresLeader: this.#random.oneIn(4) },
         this.#context(),

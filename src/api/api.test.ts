@@ -235,7 +235,7 @@ test("every method of etcd's services has a handler of the right kind; unknown m
 
 test("without a leader, calls with `hasleader` fail; others are served", async (t) => {
   const { call, failure, stream, member } = await callFixture(t);
-  member.leaderId = 0n;
+  member.leadership.leader = 0n;
   assert.equal(await failure("/etcdserverpb.KV/Put", put("a"), { hasleader: "true" }), "14 etcdserver: no leader");
   assert.equal(await stream("/etcdserverpb.Maintenance/Snapshot", { hasleader: "true" }), "14 etcdserver: no leader");
   assert.equal(await stream("/grpc.health.v1.Health/Watch", { hasleader: "true" }), "14 etcdserver: no leader");
@@ -368,7 +368,7 @@ test("leadership is transferred only by the leader and only to a voting member",
   assert.equal(await failure(path, move(3n)), "9 etcdserver: bad leader transferee");
   assert.equal((await call(path, move(member.memberId))).length, 0, "it is the leader already");
   assert.equal((await call(path, move(2n))).length, 0);
-  assert.equal(member.leader(), 2n);
+  assert.equal(member.leadership.leader, 2n);
   assert.equal(await failure(path, move(member.memberId)), "9 etcdserver: not leader");
 });
 
@@ -461,10 +461,10 @@ test("/health reports the reason, and ignores excluded alarms", async (t) => {
   assert.deepEqual(await get("/health?exclude=NOSPACE"), healthy);
   assert.deepEqual(await get("/health?exclude=CORRUPT"), unhealthy("ALARM NOSPACE"));
   member.raised = [];
-  member.leaderId = 0n;
+  member.leadership.leader = 0n;
   assert.deepEqual(await get("/health"), unhealthy("RAFT NO LEADER"));
   assert.deepEqual(await get("/health?serializable=true"), healthy);
-  member.leaderId = 1n;
+  member.leadership.leader = 1n;
   member.failWith = new RequestError("SERVER_TIMEOUT", "no quorum");
   assert.deepEqual(await get("/health"), unhealthy("RANGE ERROR:etcdserver: request timed out"));
 });
@@ -538,17 +538,17 @@ test("a change of the version changes the next answers of a running member", asy
     '{"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}',
     "gate: false",
   ]);
-  member.emulated = "3.7";
+  member.ownVersion.version = "3.7";
   assert.deepEqual(await answers(), [
     "9 etcdserver: rpc not supported for learner",
     "9 etcdserver: cluster version not found during downgrade",
     '{"code":3,"message":"etcdserver: key is not provided"}',
     "gate: true",
   ]);
-  member.emulated = "3.5";
+  member.ownVersion.version = "3.5";
   assert.deepEqual(await answers(), before);
   // In a cluster of 3.5, `db` has no storage version, whichever version the member is.
-  member.emulated = "3.6";
+  member.ownVersion.version = "3.6";
   assert.doesNotMatch((await get("/v3/maintenance/snapshot", { method: "POST" }))[1], /"version"/);
 });
 

@@ -17,7 +17,7 @@ import { Gateway, GatewaySockets } from "../gateway/index.js";
 import type { Clock } from "../platform/clock.js";
 import type { Log } from "../platform/log.js";
 import type { Address } from "../platform/network.js";
-import type { MemberService } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import type { Metrics } from "../server/metrics.js";
 import type { AnswerBehaviour } from "../versions/index.js";
 import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./access-control.js";
@@ -29,7 +29,7 @@ import type { ServingState } from "./serving-state.js";
 
 export interface ClientPortDependencies {
   readonly clock: Clock;
-  readonly member: MemberService;
+  readonly member: MemberServices;
   readonly metrics: Metrics;
   readonly exposition: HttpDependencies["exposition"];
   readonly observer?: CallObserver;

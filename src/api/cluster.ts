@@ -29,7 +29,7 @@ export function clusterHandlers(dependencies: ServiceDependencies): [string, Han
       unary(dependencies, MemberAddRequest, MemberAddResponse, async ({ peerURLs, isLearner }, context) => {
         const peerUrls = checkPeerUrls(peerURLs);
         await member.access.requireAdmin(context);
-        const answer = await member.memberAdd({ peerUrls, isLearner }, context);
+        const answer = await member.cluster.memberAdd({ peerUrls, isLearner });
         return { ...message(answer), member: memberMessage(answer.member) };
       }),
     ],
@@ -37,28 +37,28 @@ export function clusterHandlers(dependencies: ServiceDependencies): [string, Han
       "/etcdserverpb.Cluster/MemberRemove",
       unary(dependencies, MemberRemoveRequest, MemberRemoveResponse, async ({ ID }, context) => {
         await member.access.requireAdmin(context);
-        return message(await member.memberRemove(ID, context));
+        return message(await member.cluster.memberRemove(ID));
       }),
     ],
     [
       "/etcdserverpb.Cluster/MemberUpdate",
       unary(dependencies, MemberUpdateRequest, MemberUpdateResponse, async ({ ID, peerURLs }, context) => {
         await member.access.requireAdmin(context);
-        return message(await member.memberUpdate(ID, checkUpdatedUrls(peerURLs), context));
+        return message(await member.cluster.memberUpdate(ID, checkUpdatedUrls(peerURLs)));
       }),
     ],
     [
       "/etcdserverpb.Cluster/MemberList",
       unary(dependencies, MemberListRequest, MemberListResponse, async ({ linearizable }, context) => {
         await member.access.requireUser(context);
-        return message(await member.memberList(linearizable, context));
+        return message(await member.cluster.memberList(linearizable));
       }),
     ],
     [
       "/etcdserverpb.Cluster/MemberPromote",
       unary(dependencies, MemberPromoteRequest, MemberPromoteResponse, async ({ ID }, context) => {
         await member.access.requireAdmin(context);
-        return message(await member.memberPromote(ID, context));
+        return message(await member.cluster.memberPromote(ID, context));
       }),
     ],
   ];

@@ -94,7 +94,7 @@ test("errors of the member get the status UNKNOWN and keep their text", async (t
 
 test("a learner rejects the calls, and so does a member without a leader if the client requires one", async (t) => {
   const { start, member, observe } = await concurrencyFixture(t);
-  member.leaderId = 0n;
+  member.leadership.leader = 0n;
   assert.equal(await start(LOCK, lock("l", 1n), { hasleader: "true" }).failure, "14 etcdserver: no leader");
   assert.equal(await endOf(observe({ hasleader: "true" })), "14 etcdserver: no leader");
   member.learner = true;
@@ -106,20 +106,20 @@ test("a waiting lock ends when the member stops, its watch is rejected or its ca
   const { start, member } = await concurrencyFixture(t);
   await putBefore(member, "l/0");
   const stopped = start(LOCK, lock("l", 1n));
-  await until(() => member.watches.length === 1);
-  member.watches[0]!.receiver.onEnd(new RequestError("SERVER_STOPPED", "the member is stopping"));
+  await until(() => member.opened.length === 1);
+  member.opened[0]!.receiver.onEnd(new RequestError("SERVER_STOPPED", "the member is stopping"));
   assert.equal(await stopped.failure, "14 etcdserver: server stopped");
 
   const refused = start(LOCK, lock("l", 2n));
-  await until(() => member.watches.length === 2);
+  await until(() => member.opened.length === 2);
   const refusal = new AuthError("AUTH_PERMISSION_DENIED", "permission revoked");
   const notice = { revision: 1, watchId: -1, created: true, canceled: true, compactRevision: 0, refusal };
-  member.watches[1]!.receiver.onNotice(notice);
+  member.opened[1]!.receiver.onNotice(notice);
   assert.equal(await refused.failure, "2 rpc error: code = PermissionDenied desc = etcdserver: permission denied");
 
   const gone = start(LOCK, lock("l", 3n), { token: "of.another-user" });
-  await until(() => member.watches.length === 3);
-  assert.deepEqual(member.watches[2]!.created[0]!.span, { key: "l/0", end: undefined });
+  await until(() => member.opened.length === 3);
+  assert.deepEqual(member.opened[2]!.created[0]!.span, { key: "l/0", end: undefined });
   const before = member.contexts.length;
   gone.cancel();
   assert.match(await gone.failure, /^1 /);
@@ -140,9 +140,9 @@ test("an observer gets the leader's value, and with `hasleader` its stream ends 
   const first = await new Promise<Buffer>((resolve) => void stream.once("data", resolve));
   const { header, kv } = v3electionpb.LeaderResponse.decode(first);
   assert.deepEqual([header, Buffer.from(kv!.value).toString()], [member.header(), "v"]);
-  await until(() => member.watches.length === 1);
-  assert.equal(member.watches[0]!.options.requiresLeader, true);
-  member.watches[0]!.receiver.onEnd(new RequestError("SERVER_NO_LEADER", "no leader"));
+  await until(() => member.opened.length === 1);
+  assert.equal(member.opened[0]!.options.requiresLeader, true);
+  member.opened[0]!.receiver.onEnd(new RequestError("SERVER_NO_LEADER", "no leader"));
   assert.equal(await ended, "14 etcdserver: no leader");
 });
 

@@ -19,7 +19,8 @@ import {
   ResignResponse,
 } from "../proto/generated/v3electionpb/election.js";
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../proto/generated/v3lockpb/lock.js";
-import type { CallContext, MemberService } from "../server/contract.js";
+import type { CallContext } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import { checkDeleteRange, checkTxn } from "./checks.js";
 import { toClientError } from "./errors.js";
 import {
@@ -76,20 +77,22 @@ export function concurrencyHandlers(dependencies: ServiceDependencies): [string,
 }
 
 /** The member, behind the checks that apply to all client requests. */
-function checkedRequests(member: MemberService): Requests {
+function checkedRequests(member: MemberServices): Requests {
   return {
-    txn: async (request, context) => {
-      checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
-      return member.txn(request, context);
+    writes: {
+      txn: async (request, context) => {
+        checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
+        return member.writes.txn(request, context);
+      },
+      deleteRange: async (request, context) => {
+        checkDeleteRange(request);
+        return member.writes.deleteRange(request, context);
+      },
     },
-    deleteRange: async (request, context) => {
-      checkDeleteRange(request);
-      return member.deleteRange(request, context);
-    },
-    range: (request, context) => member.range(request, context),
-    leaseGrant: (request, context) => member.leaseGrant(request, context),
-    watch: (receiver, options, context) => member.watch(receiver, options, context),
-    header: () => member.header(),
+    reads: member.reads,
+    leases: member.leases,
+    watches: member.watches,
+    requests: member.requests,
   };
 }
 

@@ -3,13 +3,13 @@ import { constants, gzipSync } from "node:zlib";
 import type { HttpAnswer, HttpHandler, HttpRequest } from "../grpc/index.js";
 import { plainAnswer } from "../grpc/index.js";
 import { AlarmType, alarmTypeToJSON } from "../proto/generated/etcdserverpb/maintenance.js";
-import type { MemberService } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import type { Metrics } from "../server/metrics.js";
 import type { EtcdVersion } from "../versions/index.js";
 import { toClientError } from "./errors.js";
 
 export interface HttpDependencies {
-  readonly member: MemberService;
+  readonly member: MemberServices;
   readonly metrics: Metrics;
   /** The metrics of a version of etcd, in Prometheus' text format. */
   readonly exposition: (version: EtcdVersion) => Promise<{ readonly contentType: string; readonly text: string }>;
@@ -29,7 +29,7 @@ export function createHttpTable(dependencies: HttpDependencies): ReadonlyMap<str
 /** The endpoints that are also served on a separate metrics port. */
 export function createMetricsTable(dependencies: HttpDependencies): ReadonlyMap<string, HttpHandler> {
   const { member } = dependencies;
-  const serializableRead: Check = () => member.probe("serializable");
+  const serializableRead: Check = () => member.reads.probe("serializable");
   return new Map<string, HttpHandler>([
     ["/health", onlyGet((request) => health(dependencies, request))],
     ["/metrics", (request) => metrics(dependencies, request)],
@@ -40,7 +40,7 @@ export function createMetricsTable(dependencies: HttpDependencies): ReadonlyMap<
       new Map([
         ["data_corruption", () => noCorruption(member)],
         ["serializable_read", serializableRead],
-        ["linearizable_read", () => member.probe("linearizable")],
+        ["linearizable_read", () => member.reads.probe("linearizable")],
         ["non_learner", () => notLearner(member)],
       ]),
     ),
@@ -54,14 +54,14 @@ function onlyGet(handler: HttpHandler): HttpHandler {
   };
 }
 
-function version(member: MemberService): HttpAnswer {
-  const { server, cluster, storage } = member.versions();
+function version(member: MemberServices): HttpAnswer {
+  const { server, cluster, storage } = member.ownVersion.report();
   const body = JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage });
   return { status: 200, headers: { "content-type": "application/json" }, body };
 }
 
 async function metrics({ exposition, member }: HttpDependencies, request: HttpRequest): Promise<HttpAnswer> {
-  const { contentType, text } = await exposition(member.serverVersion());
+  const { contentType, text } = await exposition(member.ownVersion.version);
   const headers = { "content-type": contentType };
   if (!acceptsGzip(request)) return { status: 200, headers, body: text };
   // Not in the thread pool, which a disk that hangs may fill just when the metrics are needed. A page has 100 KB, and takes under a millisecond.
@@ -84,14 +84,14 @@ async function health({ member, metrics }: HttpDependencies, request: HttpReques
 }
 
 /** `?exclude=NOSPACE` ignores an alarm; `?serializable=true` checks only this member. */
-async function healthProblem(member: MemberService, request: HttpRequest): Promise<string | undefined> {
+async function healthProblem(member: MemberServices, request: HttpRequest): Promise<string | undefined> {
   const excluded = new Set(request.query.getAll("exclude"));
-  const raised = member.alarms().find(({ alarm }) => !excluded.has(alarmName(alarm)));
+  const raised = member.maintenance.alarms().find(({ alarm }) => !excluded.has(alarmName(alarm)));
   if (raised !== undefined) return `ALARM ${alarmName(raised.alarm)}`;
   const serializable = request.query.get("serializable") === "true";
-  if (!serializable && member.leader() === 0n) return "RAFT NO LEADER";
+  if (!serializable && member.leadership.leader === 0n) return "RAFT NO LEADER";
   try {
-    await member.probe(serializable ? "serializable" : "linearizable");
+    await member.reads.probe(serializable ? "serializable" : "linearizable");
     return undefined;
   } catch (error) {
     return `RANGE ERROR:${toClientError(error).text}`;
@@ -102,14 +102,15 @@ function alarmName(alarm: AlarmType): string {
   return alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT ? alarmTypeToJSON(alarm) : "UNKNOWN";
 }
 
-async function noCorruption(member: MemberService): Promise<void> {
+async function noCorruption(member: MemberServices): Promise<void> {
   await Promise.resolve();
-  if (member.alarms().some(({ alarm }) => alarm === AlarmType.CORRUPT)) throw new Error("alarm activated: CORRUPT");
+  if (member.maintenance.alarms().some(({ alarm }) => alarm === AlarmType.CORRUPT))
+    throw new Error("alarm activated: CORRUPT");
 }
 
-async function notLearner(member: MemberService): Promise<void> {
+async function notLearner(member: MemberServices): Promise<void> {
   await Promise.resolve();
-  if (member.isLearner()) throw new Error("not supported for learner");
+  if (member.cluster.isLearner()) throw new Error("not supported for learner");
 }
 
 /** One path for all checks, and one below it for each. */

@@ -14,18 +14,19 @@ import { decodePut } from "../proto/fast/put.js";
 import { decodeTxn } from "../proto/fast/txn.js";
 import { PutRequest, PutResponse, RangeRequest, TxnRequest, TxnResponse } from "../proto/generated/etcdserverpb/kv.js";
 import { isReadOnlyTxn, type StoredPairs } from "../mvcc/index.js";
-import type { MemberService, Receiver } from "../server/contract.js";
+import type { Receiver } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import { checkPut, checkRange, checkTxn } from "./checks.js";
 import { sendWriteTxn, sendRange, sendReadTxn } from "./kv-responses.js";
 import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies } from "./request-handling.js";
 
 /** Answers a call. Invariant: it throws nothing into the member, which calls it in the middle of its work. */
 abstract class Reply<Answer> implements Receiver<Answer> {
-  protected readonly member: MemberService;
+  protected readonly member: MemberServices;
   protected readonly encoder: ResponseEncoder;
   protected readonly call: UnaryCall;
 
-  constructor(call: UnaryCall, member: MemberService, encoder: ResponseEncoder) {
+  constructor(call: UnaryCall, member: MemberServices, encoder: ResponseEncoder) {
     this.call = call;
     this.member = member;
     this.encoder = encoder;
@@ -56,7 +57,7 @@ class PutReply extends Reply<PutResponse> {
 
 class GetReply extends Reply<Uint8Array | undefined> {
   protected override encode(pair: Uint8Array | undefined): Uint8Array {
-    return this.encoder.get(this.member.header(), pair);
+    return this.encoder.get(this.member.requests.header(), pair);
   }
 }
 
@@ -84,7 +85,7 @@ class SpanReply extends Reply<StoredPairs | undefined> {
   readonly #long: () => void;
 
   /** @param long answers a range with too many pairs */
-  constructor(call: UnaryCall, member: MemberService, encoder: ResponseEncoder, long: () => void) {
+  constructor(call: UnaryCall, member: MemberServices, encoder: ResponseEncoder, long: () => void) {
     super(call, member, encoder);
     this.#long = long;
   }
@@ -95,7 +96,7 @@ class SpanReply extends Reply<StoredPairs | undefined> {
   }
 
   protected override encode(found: StoredPairs): Uint8Array {
-    return this.encoder.range(this.member.header(), found.pairs, found.count);
+    return this.encoder.range(this.member.requests.header(), found.pairs, found.count);
   }
 }
 
@@ -108,7 +109,7 @@ export function putHandler(dependencies: ServiceDependencies): Handler {
       const request = decodePut(bytes) ?? decodeRequest(PutRequest, bytes);
       checkCall(dependencies, call, "unary", false);
       checkPut(request);
-      member.putWithCallback(request, new PutReply(call, member, encoder), contextOf(call));
+      member.writes.putWithCallback(request, new PutReply(call, member, encoder), contextOf(call));
       return undefined;
     },
   };
@@ -123,7 +124,7 @@ export function rangeHandler(dependencies: ServiceDependencies): Handler {
       const get = decodeGet(bytes);
       if (get !== undefined) {
         checkCall(dependencies, call, "unary", get.serializable);
-        member.getWithCallback(get, new GetReply(call, member, encoder), contextOf(call));
+        member.reads.getWithCallback(get, new GetReply(call, member, encoder), contextOf(call));
         return undefined;
       }
       const span = decodeSimpleRange(bytes);
@@ -132,16 +133,16 @@ export function rangeHandler(dependencies: ServiceDependencies): Handler {
         const request = decodeRequest(RangeRequest, bytes);
         checkCall(dependencies, call, "unary", request.serializable);
         checkRange(request, answersOf(member));
-        sendRange(call, member.readRange(request, context));
+        sendRange(call, member.reads.readRange(request, context));
         return undefined;
       }
       checkCall(dependencies, call, "unary", span.serializable);
       const long = (): void => {
         // Its read index was confirmed the first time: a serializable read is enough.
         const request = { ...RangeRequest.decode(bytes), serializable: true };
-        sendRange(call, member.readRange(request, context));
+        sendRange(call, member.reads.readRange(request, context));
       };
-      member.rangeWithCallback(span, new SpanReply(call, member, encoder, long), context);
+      member.reads.rangeWithCallback(span, new SpanReply(call, member, encoder, long), context);
       return undefined;
     },
   };
@@ -159,10 +160,10 @@ export function txnHandler(dependencies: ServiceDependencies): Handler {
       checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
       const reply = new TxnReply(call, dependencies, encoder);
       const context = contextOf(call);
-      if (isReadOnlyTxn(request)) sendReadTxn(call, member.readTxn(request, context));
-      else if (known !== undefined) member.txnWithCallback(known, bytes, reply, context);
+      if (isReadOnlyTxn(request)) sendReadTxn(call, member.reads.readTxn(request, context));
+      else if (known !== undefined) member.writes.txnWithCallback(known, bytes, reply, context);
       else {
-        member.txn(request, context).then(
+        member.writes.txn(request, context).then(
           (response) => reply.resolve(response),
           (error: unknown) => reply.reject(error),
         );

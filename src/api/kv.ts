@@ -25,7 +25,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
           const request = decodeRequest(RangeRequest, bytes);
           checkCall(dependencies, call, "stream", false);
           checkRangeStream(request, answersOf(member));
-          return rangeMessages(member.rangeStream(request, contextOf(call)));
+          return rangeMessages(member.reads.rangeStream(request, contextOf(call)));
         },
       },
     ],
@@ -38,7 +38,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
           const request = decodeRequest(DeleteRangeRequest, bytes);
           checkCall(dependencies, call, "unary", false);
           checkDeleteRange(request);
-          sendDeleteRange(call, member.deleteRange(request, contextOf(call)), dependencies.clock);
+          sendDeleteRange(call, member.writes.deleteRange(request, contextOf(call)), dependencies.clock);
           return undefined;
         },
       },
@@ -48,7 +48,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
       "/etcdserverpb.KV/Compact",
       unary(dependencies, CompactionRequest, CompactionResponse, async (request, context) => {
         await member.access.requireAdmin(context);
-        return member.compact(request, context);
+        return member.writes.compact(request, context);
       }),
     ],
   ];

@@ -92,8 +92,8 @@ test("leases are granted, read, listed and revoked", async (t) => {
 
 test("each renewal on a stream is answered; a missing lease has TTL 0", async (t) => {
   const { member, keepAlive } = await leaseFixture(t);
-  member.leases.set(1n, 10);
-  member.leases.set(2n, 20);
+  member.ttls.set(1n, 10);
+  member.ttls.set(2n, 20);
   const stream = keepAlive();
   stream.send(1n, 2n, 3n, 1n);
   assert.deepEqual(await stream.answered(4), ["1 10 at 1", "2 20 at 1", "3 0 at 1", "1 10 at 1"]);
@@ -103,8 +103,8 @@ test("each renewal on a stream is answered; a missing lease has TTL 0", async (t
 
 test("a renewal that waits for its lease to be revoked does not block others, and is answered before the stream ends", async (t) => {
   const { member, keepAlive } = await leaseFixture(t);
-  member.leases.set(1n, 0);
-  member.leases.set(2n, 20);
+  member.ttls.set(1n, 0);
+  member.ttls.set(2n, 20);
   const stream = keepAlive();
   stream.send(1n, 2n);
   stream.end();
@@ -127,7 +127,7 @@ test("a failed renewal ends the stream, and so does an invalid message", async (
 
 test("a stream with `hasleader` ends when the leader is lost; all streams are released", async (t) => {
   const { member, keepAlive } = await leaseFixture(t);
-  member.leases.set(1n, 10);
+  member.ttls.set(1n, 10);
   const streams = [keepAlive(metadataOf({ hasleader: "true" })), keepAlive()];
   for (const stream of streams) {
     stream.send(1n);

@@ -20,7 +20,8 @@ import {
   LeaseTimeToLiveResponse,
 } from "../proto/generated/etcdserverpb/lease.js";
 import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
-import type { CallContext, LeaseList, MemberService, Receiver } from "../server/contract.js";
+import type { CallContext, LeaseList, Receiver } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import { checkCall, contextOf, decodeRequest, type ServiceDependencies, unary, unaryWith } from "./request-handling.js";
 
 /** Number of leases that are encoded in 1 to 2 ms. */
@@ -33,19 +34,19 @@ export function leaseHandlers(dependencies: ServiceDependencies): [string, Handl
     [
       path("LeaseGrant"),
       unary(dependencies, LeaseGrantRequest, LeaseGrantResponse, (request, context) =>
-        member.leaseGrant(request, context),
+        member.leases.leaseGrant(request, context),
       ),
     ],
     [
       path("LeaseRevoke"),
       unary(dependencies, LeaseRevokeRequest, LeaseRevokeResponse, (request, context) =>
-        member.leaseRevoke(request, context),
+        member.leases.leaseRevoke(request, context),
       ),
     ],
     [
       path("LeaseTimeToLive"),
       unary(dependencies, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, (request, context) =>
-        member.leaseTimeToLive(request, context),
+        member.leases.leaseTimeToLive(request, context),
       ),
     ],
     [
@@ -54,7 +55,7 @@ export function leaseHandlers(dependencies: ServiceDependencies): [string, Handl
         dependencies,
         LeaseLeasesRequest,
         (list: LeaseList) => encodeList(list, clock),
-        (_, context) => member.leaseLeases(context),
+        (_, context) => member.leases.leaseLeases(context),
       ),
     ],
     [
@@ -84,7 +85,7 @@ async function encodeList({ header, ids }: LeaseList, clock: Pick<Clock, "yield"
 /** A stream of keep-alive requests. */
 class KeepAlives {
   readonly #stream: MessageStream;
-  readonly #member: MemberService;
+  readonly #member: MemberServices;
   readonly #context: CallContext;
   #waiting = 0;
   #clientEnded = false;
@@ -93,7 +94,7 @@ class KeepAlives {
   #isCongested = false;
   #unregister: () => void = () => undefined;
 
-  constructor(stream: MessageStream, member: MemberService, context: CallContext) {
+  constructor(stream: MessageStream, member: MemberServices, context: CallContext) {
     this.#stream = stream;
     this.#member = member;
     this.#context = context;
@@ -110,7 +111,7 @@ class KeepAlives {
       this.#updatePause();
     };
     this.#stream.onClose = () => this.#close();
-    this.#unregister = this.#member.registerStream(call.metadata("hasleader") === "true", (error) => this.#end(error));
+    this.#unregister = this.#member.streams.add(call.metadata("hasleader") === "true", (error) => this.#end(error));
   }
 
   #receive(bytes: Uint8Array): void {
@@ -122,7 +123,7 @@ class KeepAlives {
       return;
     }
     // Take the revision before the renewal: an answer must not report a lease as alive at a revision at which it was revoked.
-    const header = this.#member.header();
+    const header = this.#member.requests.header();
     this.#waiting++;
     this.#updatePause();
     const answer: Receiver<number> = {
@@ -133,7 +134,7 @@ class KeepAlives {
       },
     };
     try {
-      this.#member.leaseKeepAliveWithCallback(id, answer, this.#context);
+      this.#member.leases.leaseKeepAliveWithCallback(id, answer, this.#context);
     } catch (error) {
       answer.reject(error);
     }

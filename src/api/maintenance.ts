@@ -20,7 +20,8 @@ import {
   StatusRequest,
   StatusResponse,
 } from "../proto/generated/etcdserverpb/maintenance.js";
-import type { CallContext, MemberService } from "../server/contract.js";
+import type { CallContext } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import { clusterBehaviour } from "../versions/index.js";
 import { checkAlarm } from "./checks.js";
 import { ApiError, withoutStatus } from "./errors.js";
@@ -40,7 +41,7 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
         async (_request, context) => {
           if (answersOf(member).statusCaller === "root") await member.access.requireAdmin(context);
           else await member.access.requireUser(context);
-          return member.status();
+          return member.maintenance.status();
         },
         () => true,
       ),
@@ -49,14 +50,14 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
       "/etcdserverpb.Maintenance/Hash",
       unary(dependencies, HashRequest, HashResponse, async (_request, context) => {
         await requireDatabaseAdmin(member, context);
-        return member.hash();
+        return member.maintenance.hash();
       }),
     ],
     [
       "/etcdserverpb.Maintenance/HashKV",
       unary(dependencies, HashKVRequest, HashKVResponse, async (request, context) => {
         await requireDatabaseAdmin(member, context);
-        return member.hashKv(request);
+        return member.maintenance.hashKv(request);
       }),
     ],
     [
@@ -65,7 +66,7 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
         if (request.action === AlarmRequest_AlarmAction.GET) await member.access.requireUser(context);
         else await member.access.requireAdmin(context);
         checkAlarm(request);
-        return member.alarm(request, context);
+        return member.maintenance.alarm(request);
       }),
     ],
     [
@@ -78,14 +79,14 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
         ) {
           throw new ApiError("API_UNKNOWN_METHOD", `downgrade action ${request.action}`);
         }
-        return member.downgrade(request, context);
+        return member.cluster.downgrade(request);
       }),
     ],
     [
       "/etcdserverpb.Maintenance/Defragment",
       unary(dependencies, DefragmentRequest, DefragmentResponse, async (_request, context) => {
         await requireDatabaseAdmin(member, context);
-        await serving.whileDefragmenting(() => member.defragment());
+        await serving.whileDefragmenting(() => member.maintenance.defragment());
         // etcd sends no header here.
         return { header: undefined };
       }),
@@ -112,7 +113,7 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
 }
 
 /** For the calls about `db`, whose rejection has no gRPC status in etcd 3.5, only a text. */
-async function requireDatabaseAdmin(member: MemberService, context: CallContext): Promise<void> {
+async function requireDatabaseAdmin(member: MemberServices, context: CallContext): Promise<void> {
   try {
     await member.access.requireAdmin(context);
   } catch (error) {
@@ -121,14 +122,15 @@ async function requireDatabaseAdmin(member: MemberService, context: CallContext)
 }
 
 /** Checks in etcd's order. The member checks again when it acts, because members may change in between. */
-async function moveLeader(member: MemberService, target: bigint, context: CallContext): Promise<MoveLeaderResponse> {
+async function moveLeader(member: MemberServices, target: bigint, context: CallContext): Promise<MoveLeaderResponse> {
   await member.access.requireAdmin(context);
-  if (member.leader() !== member.memberId) throw new ApiError("SERVER_NOT_LEADER", "this member does not lead");
-  const { members } = await member.memberList(false, context);
+  if (member.leadership.leader !== member.memberId)
+    throw new ApiError("SERVER_NOT_LEADER", "this member does not lead");
+  const { members } = await member.cluster.memberList(false);
   if (!members.some(({ id, isLearner }) => id === target && !isLearner)) {
     throw new ApiError("API_BAD_TRANSFEREE", `${memberIdText(target)} is not a voting member`);
   }
-  if (target !== member.memberId) await member.moveLeader(target, context);
+  if (target !== member.memberId) await member.cluster.moveLeader(target);
   // etcd sends no header here.
   return { header: undefined };
 }
@@ -136,11 +138,11 @@ async function moveLeader(member: MemberService, target: bigint, context: CallCo
 async function* snapshot({ member, clock }: ServiceDependencies, context: CallContext): AsyncGenerator<Uint8Array> {
   await requireDatabaseAdmin(member, context);
   const version = answersOf(member).snapshotHasVersion ? storedVersion(member) : "";
-  yield* snapshotMessages(await member.snapshot(new Uint8Array(SNAPSHOT_CHUNK_BYTES)), version, clock);
+  yield* snapshotMessages(await member.maintenance.snapshot(new Uint8Array(SNAPSHOT_CHUNK_BYTES)), version, clock);
 }
 
 /** The storage version in `db`; empty in the format of 3.5, which has none. */
-function storedVersion(member: MemberService): string {
-  const version = member.clusterVersion();
+function storedVersion(member: MemberServices): string {
+  const version = member.cluster.clusterVersion();
   return version !== undefined && clusterBehaviour(version).storesStorageVersion ? version : "";
 }

@@ -5,7 +5,8 @@ import type { Call, Handler } from "../grpc/handler.js";
 import { GrpcError } from "../grpc/status.js";
 import type { Clock } from "../platform/clock.js";
 import type { BinaryWriter } from "../proto/binary.js";
-import type { CallContext, MemberService } from "../server/contract.js";
+import type { CallContext } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import type { Metrics, Tally } from "../server/metrics.js";
 import { type AnswerBehaviour, ANSWERS } from "../versions/index.js";
 import { ApiError, CLIENT_ERRORS, MalformedRequest } from "./errors.js";
@@ -20,15 +21,15 @@ export interface Codec<Message> {
 /** What services get to work with. */
 export interface ServiceDependencies {
   readonly clock: Clock;
-  readonly member: MemberService;
+  readonly member: MemberServices;
   readonly metrics: Metrics;
   /** Status of the health service; always serving when omitted. */
   readonly serving?: ServingState;
 }
 
 /** How the member answers now. Read it for each call: the version can change while the member runs. */
-export function answersOf(member: Pick<MemberService, "serverVersion">): AnswerBehaviour {
-  return ANSWERS[member.serverVersion()];
+export function answersOf(member: Pick<MemberServices, "ownVersion">): AnswerBehaviour {
+  return ANSWERS[member.ownVersion.version];
 }
 
 /** Whether a learner serves the request. */
@@ -90,9 +91,10 @@ export function checkCall(
   servedByLearner: boolean,
 ): void {
   const { member } = dependencies;
-  if (!servedByLearner && member.isLearner()) throw new ApiError("API_NOT_FOR_LEARNER", "this member is a learner");
+  if (!servedByLearner && member.cluster.isLearner())
+    throw new ApiError("API_NOT_FOR_LEARNER", "this member is a learner");
   requestTally(dependencies, type, call.metadata("client-api-version") ?? UNKNOWN_VERSION).add(1);
-  if (call.metadata("hasleader") === "true" && member.leader() === 0n) {
+  if (call.metadata("hasleader") === "true" && member.leadership.leader === 0n) {
     const { status, text } = CLIENT_ERRORS.SERVER_NO_LEADER;
     throw new GrpcError(status, text);
   }

@@ -60,7 +60,7 @@ async function openWithWatcher(t: TestContext, fields: Readonly<Record<string, s
   const opened = await open(t, new FakeMember(), fields);
   opened.send({ $case: "createRequest", value: creation({ key: bytes("a") }) });
   await opened.answer();
-  return { ...opened, watch: opened.member.watches[0]! };
+  return { ...opened, watch: opened.member.opened[0]! };
 }
 
 const creation = (fields: Partial<WatchCreateRequest>): WatchCreateRequest => ({
@@ -110,7 +110,7 @@ test("requests are converted and copied for the member", async (t) => {
   send({ $case: "progressRequest", value: {} });
   send(undefined);
   for (const _ of requests) await answer();
-  const [watch] = member.watches;
+  const [watch] = member.opened;
   await until(() => watch!.calls.length === 2);
   assert.deepEqual(watch!.calls, ["cancel 4", "progress"]);
   assert.deepEqual(watch!.created, [
@@ -222,9 +222,9 @@ test("streams that are not read leave the others of their connection ready", asy
     return stream;
   });
   t.after(() => streams.forEach((stream) => stream.cancel()));
-  await until(() => member.watches.length === streams.length + 1);
+  await until(() => member.opened.length === streams.length + 1);
   const watcher = new Watcher(0, { key: "a", end: undefined }, NO_RECEIVER, PLAIN);
-  const [idle, ...watches] = member.watches;
+  const [idle, ...watches] = member.opened;
   for (const { receiver } of watches) {
     assert.ok(receiver.isReady);
     receiver.onEvents(watcher, [putOf(new Uint8Array(1_000_000), 2)], 2);
@@ -287,7 +287,7 @@ test("a learner rejects watches, and so does a member without a leader if the cl
   learner.learner = true;
   assert.equal(await (await open(t, learner)).end(), "14 etcdserver: rpc not supported for learner");
   const leaderless = new FakeMember();
-  leaderless.leaderId = 0n;
+  leaderless.leadership.leader = 0n;
   assert.equal(await (await open(t, leaderless, { hasleader: "true" })).end(), "14 etcdserver: no leader");
-  assert.deepEqual([learner.watches, leaderless.watches], [[], []]);
+  assert.deepEqual([learner.opened, leaderless.opened], [[], []]);
 });

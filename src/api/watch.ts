@@ -35,7 +35,7 @@ import {
   WatchResponse,
 } from "../proto/generated/etcdserverpb/watch.js";
 import type { Clock } from "../platform/clock.js";
-import type { MemberService } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "../server/watches/watch-contract.js";
 import { CLIENT_ERRORS, MalformedRequest, toClientError } from "./errors.js";
 import { WatchTimes } from "./metrics/watch-times.js";
@@ -100,7 +100,7 @@ class WatchCall implements WatchStreamReceiver {
   /** Whether too many requests wait in the member. */
   #hasBacklog = false;
   readonly #stream: MessageStream;
-  readonly #member: MemberService;
+  readonly #member: MemberServices;
   readonly #encoding: Encoding;
   readonly #times: WatchTimes;
   readonly #fragmentBytesMax: number;
@@ -125,7 +125,11 @@ class WatchCall implements WatchStreamReceiver {
       this.#progress?.close();
       this.#watch?.close();
     };
-    const watch = this.#member.watch(this, { requiresLeader: call.metadata("hasleader") === "true" }, contextOf(call));
+    const watch = this.#member.watches.open(
+      this,
+      { requiresLeader: call.metadata("hasleader") === "true" },
+      contextOf(call),
+    );
     this.#watch = watch;
     this.#stream.onMessage = (bytes) => this.#receive(watch, bytes);
     this.#stream.onDrain = () => this.#resume(watch);
@@ -169,7 +173,7 @@ class WatchCall implements WatchStreamReceiver {
     this.#times.beginEvents();
     this.#guarded(() => {
       const { id, options } = watcher;
-      const { raftTerm } = this.#member.header();
+      const { raftTerm } = this.#member.requests.header();
       this.#resizeQueue();
       if (!this.#stream.mayQueue(sizeOf(events, options.withPrevious))) {
         const delivery = { watcher, revision, raftTerm };
@@ -225,7 +229,7 @@ class WatchCall implements WatchStreamReceiver {
   onNotice({ revision, watchId, created, canceled, compactRevision, refusal }: WatchNotice): void {
     this.#times.beginNotice();
     this.#guarded(() => {
-      const header = { ...this.#member.header(), revision };
+      const header = { ...this.#member.requests.header(), revision };
       const cancelReason = refusal === undefined ? "" : cancelReasonOf(refusal);
       const response = {
         header,

@@ -51,13 +51,13 @@ export interface Entry {
 }
 
 export class Candidates {
-  readonly #requests: Requests;
+  readonly #member: Requests;
   readonly #key: Uint8Array;
   readonly #rangeEnd: Uint8Array;
 
   /** @param name copied */
-  constructor(requests: Requests, name: Uint8Array) {
-    this.#requests = requests;
+  constructor(member: Requests, name: Uint8Array) {
+    this.#member = member;
     this.#key = concatBytes([name, SEPARATOR]);
     this.#rangeEnd = concatBytes([name, AFTER_SEPARATOR]);
   }
@@ -79,7 +79,7 @@ export class Candidates {
       success: [putOp(key, value, lease), ...more],
       failure: [rangeOp(getKey(key)), ...more],
     };
-    const { header, succeeded, responses } = await this.#requests.txn(request, withoutSignal(context));
+    const { header, succeeded, responses } = await this.#member.writes.txn(request, withoutSignal(context));
     const before = succeeded ? undefined : rangeOf(responses[0]).kvs[0];
     const revision = before?.createRevision ?? header!.revision;
     const isFirst = checksFirst ? rangeOf(responses[1]).kvs[0]?.createRevision === revision : undefined;
@@ -88,7 +88,7 @@ export class Candidates {
 
   /** Reads the oldest key, if there is one. */
   oldest(context: CallContext): Promise<RangeResponse> {
-    return this.#requests.range(getOldest(this.#key, this.#rangeEnd), context);
+    return this.#member.reads.range(getOldest(this.#key, this.#rangeEnd), context);
   }
 
   /**
@@ -98,7 +98,7 @@ export class Candidates {
   async waitUntilFirst({ revision }: Candidate, context: CallContext): Promise<void> {
     for (;;) {
       const before = getNewestUpTo(revision - 1, this.#key, this.#rangeEnd);
-      const { header, kvs } = await this.#requests.range(before, context);
+      const { header, kvs } = await this.#member.reads.range(before, context);
       if (kvs.length === 0) return;
       await this.#waitUntilDeleted(kvs[0]!.key, header!.revision, context);
     }
@@ -110,7 +110,7 @@ export class Candidates {
    */
   async #waitUntilDeleted(key: Uint8Array, revision: number, context: CallContext): Promise<void> {
     const span = { key: latin1FromBytes(key), end: undefined };
-    const changes = new Changes(this.#requests, { span, startRevision: revision + 1, only: "deletions" }, context);
+    const changes = new Changes(this.#member, { span, startRevision: revision + 1, only: "deletions" }, context);
     try {
       await changes.next();
     } finally {
@@ -121,12 +121,12 @@ export class Candidates {
 
 /** Deletes a candidate's key, unless it was created anew since. Also runs for canceled callers. */
 export async function withdraw(
-  requests: Requests,
+  member: Requests,
   { key, revision }: Candidate,
   context: CallContext,
 ): Promise<ResponseHeader> {
   const request = { compare: [isCreatedAt(key, revision)], success: [deleteOp(key)], failure: [] };
-  const { header } = await requests.txn(request, withoutSignal(context));
+  const { header } = await member.writes.txn(request, withoutSignal(context));
   return header!;
 }
 

@@ -34,12 +34,12 @@ export class Changes implements WatchStreamReceiver {
   #isPaused = false;
   #wake: () => void = () => undefined;
 
-  constructor(requests: Requests, options: ChangesOptions, context: CallContext) {
+  constructor(member: Requests, options: ChangesOptions, context: CallContext) {
     const { span, startRevision, only, requiresLeader = false } = options;
     this.#signal = context.signal;
     if (this.#signal?.aborted === true) this.#onAbort();
     else this.#signal?.addEventListener("abort", this.#onAbort, { once: true });
-    this.#stream = requests.watch(this, { requiresLeader }, context);
+    this.#stream = member.watches.open(this, { requiresLeader }, context);
     this.#stream.create({
       span,
       startRevision,

@@ -110,7 +110,7 @@ test("a resignation without a lease does not grant one", async (t) => {
   );
   await fixture.settled();
   assert.equal(resigned.state, "answered");
-  assert.deepEqual([...(await fixture.member.leaseLeases()).ids], [1n]);
+  assert.deepEqual([...(await fixture.member.leases.leaseLeases()).ids], [1n]);
 });
 
 test("campaigning again changes the value and keeps the place; a canceled candidate resigns", async (t) => {
@@ -167,9 +167,11 @@ test("observers fail when the member stops; without permission to read, they end
   let denied = true;
   const fixture = await concurrencyFixture(t, (member) =>
     withOverrides(member, {
-      range: async (request, context) => {
-        if (denied) throw new DeniedError("AUTH_PERMISSION_DENIED", "permission denied");
-        return member.range(request, context);
+      reads: {
+        range: async (request, context) => {
+          if (denied) throw new DeniedError("AUTH_PERMISSION_DENIED", "permission denied");
+          return member.reads.range(request, context);
+        },
       },
     }),
   );

@@ -36,10 +36,10 @@ export interface Leadership {
 }
 
 export class Elections {
-  readonly #requests: Requests;
+  readonly #member: Requests;
 
-  constructor(requests: Requests) {
-    this.#requests = requests;
+  constructor(member: Requests) {
+    this.#member = member;
   }
 
   /**
@@ -50,25 +50,25 @@ export class Elections {
     { name, lease, value }: CampaignOptions,
     context: CallContext,
   ): Promise<{ header: ResponseHeader; leader: LeaderKey }> {
-    const requests = this.#requests;
-    const candidates = new Candidates(requests, name);
-    const session = await callerLeaseOrNew(requests, lease, context);
+    const member = this.#member;
+    const candidates = new Candidates(member, name);
+    const session = await callerLeaseOrNew(member, lease, context);
     const { candidate, header, before } = await candidates.enter(session, value, context, false);
     const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
     try {
       if (before !== undefined && !equalBytes(before.value, value))
         await this.#proclaim(leader, session, value, context);
     } catch (error) {
-      await tryWithdraw(requests, candidate, context);
+      await tryWithdraw(member, candidate, context);
       throw error;
     }
     try {
       await candidates.waitUntilFirst(candidate, context);
     } catch (error) {
-      if (isCanceled(context) || isStopping(error)) await tryWithdraw(requests, candidate, context);
+      if (isCanceled(context) || isStopping(error)) await tryWithdraw(member, candidate, context);
       throw error;
     }
-    if (before === undefined && isCanceled(context)) await tryWithdraw(requests, candidate, context);
+    if (before === undefined && isCanceled(context)) await tryWithdraw(member, candidate, context);
     return { header, leader };
   }
 
@@ -78,7 +78,7 @@ export class Elections {
    */
   async proclaim(leader: LeaderKey | undefined, value: Uint8Array, context: CallContext): Promise<ResponseHeader> {
     const known = requireLeaderKey(leader);
-    const session = await callerLeaseOrNew(this.#requests, known.lease, context);
+    const session = await callerLeaseOrNew(this.#member, known.lease, context);
     return this.#proclaim(known, session, value, context);
   }
 
@@ -89,7 +89,7 @@ export class Elections {
     context: CallContext,
   ): Promise<ResponseHeader> {
     const request = { compare: [isCreatedAt(key, rev)], success: [putOp(key, value, session)], failure: [] };
-    const { header, succeeded } = await this.#requests.txn(request, context);
+    const { header, succeeded } = await this.#member.writes.txn(request, context);
     if (!succeeded) throw new ConcurrencyError("ELECTION_NOT_LEADER", `the key was not created at revision ${rev}`);
     return header!;
   }
@@ -97,12 +97,12 @@ export class Elections {
   /** Gives up leadership or candidacy; no effect if the key was replaced. */
   async resign(leader: LeaderKey | undefined, context: CallContext): Promise<ResponseHeader> {
     const { key, rev } = requireLeaderKey(leader);
-    return withdraw(this.#requests, { key, revision: rev }, context);
+    return withdraw(this.#member, { key, revision: rev }, context);
   }
 
   /** @throws ConcurrencyError `ELECTION_NO_LEADER` when there is no candidate */
   async leader(name: Uint8Array, context: CallContext): Promise<Leadership> {
-    const leadership = leadershipOf(await new Candidates(this.#requests, name).oldest(context));
+    const leadership = leadershipOf(await new Candidates(this.#member, name).oldest(context));
     if (leadership === undefined) throw new ConcurrencyError("ELECTION_NO_LEADER", "there is no candidate");
     return leadership;
   }
@@ -115,7 +115,7 @@ export class Elections {
    * @throws RequestError when the member stops or the caller cancels
    */
   async *observe(name: Uint8Array, context: CallContext, requiresLeader: boolean): AsyncGenerator<Leadership> {
-    const candidates = new Candidates(this.#requests, name);
+    const candidates = new Candidates(this.#member, name);
     try {
       for (;;) {
         const answer = await candidates.oldest(context);
@@ -139,13 +139,13 @@ export class Elections {
     requiresLeader: boolean,
   ): Promise<Leadership | undefined> {
     const options = { span, startRevision: revision + 1, only: "puts", requiresLeader } as const;
-    const changes = new Changes(this.#requests, options, context);
+    const changes = new Changes(this.#member, options, context);
     try {
       const batch = await changes.next();
       if (batch.kind === "compacted") return undefined;
       const [first] = batch.events;
       const { kv } = Event.decode(first!.encoded(false));
-      return { header: { ...this.#requests.header(), revision: kv!.modRevision }, kv: kv! };
+      return { header: { ...this.#member.requests.header(), revision: kv!.modRevision }, kv: kv! };
     } finally {
       changes.close();
     }
@@ -159,7 +159,7 @@ export class Elections {
   ): AsyncGenerator<Leadership> {
     const span = { key: latin1FromBytes(key), end: undefined };
     const options = { span, startRevision: header.revision + 1, only: "all", requiresLeader } as const;
-    const changes = new Changes(this.#requests, options, context);
+    const changes = new Changes(this.#member, options, context);
     try {
       for (;;) {
         const batch = await changes.next();
@@ -167,7 +167,7 @@ export class Elections {
         for (const event of batch.events) {
           const { type, kv } = Event.decode(event.encoded(false));
           if (type === Event_EventType.DELETE) return;
-          yield { header: { ...this.#requests.header(), revision: batch.revision }, kv: kv! };
+          yield { header: { ...this.#member.requests.header(), revision: batch.revision }, kv: kv! };
         }
       }
     } finally {

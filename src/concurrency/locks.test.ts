@@ -85,14 +85,16 @@ test("when history was compacted before the watch began, the queue is read again
   let compactions = 1;
   const fixture = await concurrencyFixture(t, (member) =>
     withOverrides(member, {
-      watch: (receiver, options, context) => {
-        const stream = member.watch(receiver, options, context);
-        if (compactions-- > 0) {
-          stream.close();
-          const notice = { revision: 0, watchId: 0, created: false, canceled: true, refusal: undefined };
-          receiver.onNotice({ ...notice, compactRevision: 9 });
-        }
-        return stream;
+      watches: {
+        open: (receiver, options, context) => {
+          const stream = member.watches.open(receiver, options, context);
+          if (compactions-- > 0) {
+            stream.close();
+            const notice = { revision: 0, watchId: 0, created: false, canceled: true, refusal: undefined };
+            receiver.onNotice({ ...notice, compactRevision: 9 });
+          }
+          return stream;
+        },
       },
     }),
   );
@@ -108,11 +110,13 @@ test("a waiting request that may not watch fails, and its key is removed", async
   const refusal = new MvccError("MVCC_COMPACTED", "any reason");
   const fixture = await concurrencyFixture(t, (member) =>
     withOverrides(member, {
-      watch: (receiver, options, context) => {
-        const stream = member.watch(receiver, options, context);
-        const notice = { revision: 1, watchId: -1, created: true, canceled: true, compactRevision: 0 };
-        receiver.onNotice({ ...notice, refusal });
-        return stream;
+      watches: {
+        open: (receiver, options, context) => {
+          const stream = member.watches.open(receiver, options, context);
+          const notice = { revision: 1, watchId: -1, created: true, canceled: true, compactRevision: 0 };
+          receiver.onNotice({ ...notice, refusal });
+          return stream;
+        },
       },
     }),
   );
@@ -155,7 +159,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
       for (const { lease, started } of holders) {
         if (counted.has(lease)) continue;
         counted.add(lease);
-        const { kvs } = await fixture.member.range({ ...getKey(started.answer!.key), serializable: true });
+        const { kvs } = await fixture.member.reads.range({ ...getKey(started.answer!.key), serializable: true });
         order.push(kvs[0]!.createRevision);
       }
       const chosen = random.below(4) > 0 && waiting.length > 0 ? waiting[random.below(waiting.length)]! : holders[0];

@@ -20,10 +20,10 @@ export interface LockOptions {
 }
 
 export class Locks {
-  readonly #requests: Requests;
+  readonly #member: Requests;
 
-  constructor(requests: Requests) {
-    this.#requests = requests;
+  constructor(member: Requests) {
+    this.#member = member;
   }
 
   /**
@@ -33,8 +33,8 @@ export class Locks {
    * @throws ConcurrencyError `LOCK_SESSION_EXPIRED` when the lease ended first, and any error of its requests
    */
   async lock({ name, lease }: LockOptions, context: CallContext): Promise<{ header: ResponseHeader; key: Uint8Array }> {
-    const candidates = new Candidates(this.#requests, name);
-    const session = await callerLeaseOrNew(this.#requests, lease, context);
+    const candidates = new Candidates(this.#member, name);
+    const session = await callerLeaseOrNew(this.#member, lease, context);
     const entry = await candidates.enter(session, new Uint8Array(0), context, true);
     const { candidate, isFirst, before } = entry;
     const { key } = candidate;
@@ -42,30 +42,30 @@ export class Locks {
     try {
       if (isCanceled(context)) throw new RequestError("SERVER_CANCELED", "the caller canceled the request");
       await candidates.waitUntilFirst(candidate, context);
-      const { header, kvs } = await this.#requests.range(getKey(key), context);
+      const { header, kvs } = await this.#member.reads.range(getKey(key), context);
       if (isCanceled(context)) throw new RequestError("SERVER_CANCELED", "the caller canceled the request");
       if (kvs[0]?.createRevision !== candidate.revision) {
         throw new ConcurrencyError("LOCK_SESSION_EXPIRED", "the key was deleted while the request waited");
       }
       return { header: header!, key };
     } catch (error) {
-      await tryWithdraw(this.#requests, candidate, context);
+      await tryWithdraw(this.#member, candidate, context);
       throw error;
     }
   }
 
   /** Deletes a key, whether it owns the lock, waits for it or does not exist. */
   unlock(key: Uint8Array, context: CallContext): Promise<DeleteRangeResponse> {
-    return this.#requests.deleteRange({ ...DeleteRangeRequest.create(), key }, context);
+    return this.#member.writes.deleteRange({ ...DeleteRangeRequest.create(), key }, context);
   }
 }
 
 export const isCanceled = ({ signal }: CallContext): boolean => signal?.aborted === true;
 
 /** Ignores failures: the caller reports another error, and the key is deleted with its lease. */
-export async function tryWithdraw(...[requests, candidate, context]: Parameters<typeof withdraw>): Promise<void> {
+export async function tryWithdraw(...[member, candidate, context]: Parameters<typeof withdraw>): Promise<void> {
   try {
-    await withdraw(requests, candidate, context);
+    await withdraw(member, candidate, context);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
   }

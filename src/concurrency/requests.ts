@@ -10,10 +10,17 @@ import {
   RangeRequest_SortTarget,
   type RequestOp,
 } from "../proto/generated/etcdserverpb/kv.js";
-import type { CallContext, MemberService } from "../server/contract.js";
+import type { CallContext } from "../server/contract.js";
+import type { MemberServices } from "../server/services.js";
 
 /** A member, wrapped by the checks for client requests. */
-export type Requests = Pick<MemberService, "txn" | "range" | "deleteRange" | "leaseGrant" | "watch" | "header">;
+export interface Requests {
+  readonly reads: Pick<MemberServices["reads"], "range">;
+  readonly writes: Pick<MemberServices["writes"], "txn" | "deleteRange">;
+  readonly leases: Pick<MemberServices["leases"], "leaseGrant">;
+  readonly watches: MemberServices["watches"];
+  readonly requests: MemberServices["requests"];
+}
 
 /** For requests that must run even if their caller cancels: same permissions, no signal. */
 export function withoutSignal({ token, commonName }: CallContext): CallContext {

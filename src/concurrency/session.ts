@@ -10,8 +10,8 @@ const NEW_LEASE_SECONDS = 60;
  * in the answer. If the caller cancels before that, the lease expires. Whether the caller's lease exists shows when a
  * key is attached to it.
  */
-export async function callerLeaseOrNew(requests: Requests, lease: bigint, context: CallContext): Promise<bigint> {
+export async function callerLeaseOrNew(member: Requests, lease: bigint, context: CallContext): Promise<bigint> {
   if (lease !== 0n) return lease;
-  const { ID } = await requests.leaseGrant({ ID: 0n, TTL: NEW_LEASE_SECONDS }, context);
+  const { ID } = await member.leases.leaseGrant({ ID: 0n, TTL: NEW_LEASE_SECONDS }, context);
   return ID;
 }

@@ -41,13 +41,13 @@ let used: Promise<Used> | undefined;
 async function usedDirectory(): Promise<Used> {
   used ??= (async (): Promise<Used> => {
     const first = await startMember(machineOf(new SimDisk()));
-    await timePassesUntil(first, first.member.put(putRequest("k0", "v")));
+    await timePassesUntil(first, first.member.writes.put(putRequest("k0", "v")));
     await stopMember(first);
     const oldDb = first.disk.readAll(DB);
     const old = first.disk.copy();
     const running = await startMember(machineOf(first.disk));
     for (let i = 1; i < 60; i++) {
-      await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
+      await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "v".repeat(80))));
     }
     const content = await contentOf(running.member);
     await stopMember(running);
@@ -155,7 +155,7 @@ const CASES: Readonly<Record<string, readonly [Damage, code: string | null, Verd
   "a damaged log and the db of another cluster": [
     async (disk) => {
       const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
-      for (let i = 0; i < 60; i++) await timePassesUntil(other, other.member.put(putRequest(`other${i}`, "v")));
+      for (let i = 0; i < 60; i++) await timePassesUntil(other, other.member.writes.put(putRequest(`other${i}`, "v")));
       await stopMember(other);
       disk.writeAll(DB, other.disk.readAll(DB));
       zeroSector(disk, (await segmentsOf(disk))[1]!, 1);
@@ -167,7 +167,7 @@ const CASES: Readonly<Record<string, readonly [Damage, code: string | null, Verd
   "the log removed, and the db of another cluster": [
     async (disk) => {
       const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
-      await timePassesUntil(other, other.member.put(putRequest("other", "v")));
+      await timePassesUntil(other, other.member.writes.put(putRequest("other", "v")));
       await stopMember(other);
       disk.writeAll(DB, other.disk.readAll(DB));
       await disk.removeTree(WAL);
@@ -217,7 +217,7 @@ for (const [name, [damage, code, kind, lostKeys]] of Object.entries(CASES)) {
     const found = await contentOf(running.member);
     assert.equal(found.size, content.size - lostKeys);
     for (const [key, value] of found) assert.deepEqual(value, content.get(key), key);
-    await timePassesUntil(running, running.member.put(putRequest("after", "1")));
+    await timePassesUntil(running, running.member.writes.put(putRequest("after", "1")));
     await stopMember(running);
   });
 }

@@ -95,7 +95,7 @@ async function applied(disk: SimDisk, snapshotCount = 1000): Promise<SimDisk> {
 async function assertAlone(disk: SimDisk, options: Partial<MemberOptions>, keys = ["kept"]): Promise<void> {
   const running = await startMember(machineOf(disk), { ...OPTIONS, emulate: undefined, ...options });
   await running.clock.run(2_000); // a member that counts as removed stops within this time
-  const { members } = await timePassesUntil(running, running.member.memberList(true));
+  const { members } = await timePassesUntil(running, running.member.cluster.memberList(true));
   assert.deepEqual(
     members.map(({ id, isLearner, peerUrls }) => [id, isLearner, peerUrls]),
     [[SELF, false, [OWN_URL]]],
@@ -151,7 +151,7 @@ test("a log that removes the last voter stops the member with the way out, which
 
 test("the only voter cannot be removed, even without --strict-reconfig-check", async () => {
   const running = await startMember(machineOf(new SimDisk()), { strictReconfigCheck: false });
-  const removal = running.member.memberRemove(running.member.memberId);
+  const removal = running.member.cluster.memberRemove(running.member.memberId);
   await assert.rejects(timePassesUntil(running, removal), { code: "SERVER_NOT_ENOUGH_STARTED" });
   await stopMember(running);
 });

@@ -50,7 +50,7 @@ test("a member of 3.7 starts without a .snap file, and writes a new one", async 
     const disk = original.copy();
     const running = await start(disk, { forceNewCluster });
     assert.equal((await contentOf(running.member)).size, 61);
-    const { members } = await timePassesUntil(running, running.member.memberList(true));
+    const { members } = await timePassesUntil(running, running.member.cluster.memberList(true));
     assert.deepEqual(
       members.map(({ id }) => id),
       [running.member.memberId],

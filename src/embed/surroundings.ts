@@ -17,7 +17,7 @@ import {
   Member,
   METRICS,
   type MemberOptions,
-  type MemberService,
+  type MemberServices,
   type Metrics,
 } from "../server/index.js";
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
@@ -165,7 +165,7 @@ export class Surroundings {
    *
    * @param wrap may replace the handlers of calls
    */
-  serve(member: MemberService, wrap?: (handlers: HandlerTable) => HandlerTable): SharedPort[] {
+  serve(member: MemberServices, wrap?: (handlers: HandlerTable) => HandlerTable): SharedPort[] {
     const platform = this.#platform;
     const metrics = this.#metrics;
     return this.ports.serve({

@@ -9,6 +9,7 @@
 import type { SharedPort } from "../grpc/index.js";
 import type { Member } from "../server/index.js";
 import type { BoundClientPorts } from "./client-ports.js";
+import { EmbeddedMember } from "./embedded-member.js";
 import type { WalnutOptions } from "./options.js";
 import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
 
@@ -20,7 +21,7 @@ type ServedUrls = Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrl
 /** A running member with its ports. */
 export class Walnut {
   /** The member, for calls without a network connection. */
-  readonly member: Member;
+  readonly member: EmbeddedMember;
   /** The URLs for clients, with the ports that the system chose. */
   readonly clientUrls: readonly string[];
   /** The URLs for HTTP only; none where HTTP shares the client URLs. */
@@ -31,7 +32,7 @@ export class Walnut {
   #stopping: Promise<void> | undefined;
 
   private constructor(member: Member, ports: readonly SharedPort[], urls: ServedUrls) {
-    this.member = member;
+    this.member = new EmbeddedMember(member);
     this.#ports = ports;
     this.clientUrls = urls.clientUrls;
     this.clientHttpUrls = urls.httpUrls;

@@ -26,9 +26,11 @@ test("when the member has deleted old segments, versions since then have their r
     const value = i % 7 === 6 ? undefined : `${i % 3}`.repeat(100); // only a few different values
     await timePassesUntil<unknown>(
       machine,
-      value === undefined ? running.member.deleteRange(deleteRequest("k")) : running.member.put(putRequest("k", value)),
+      value === undefined
+        ? running.member.writes.deleteRange(deleteRequest("k"))
+        : running.member.writes.put(putRequest("k", value)),
     );
-    await timePassesUntil(machine, running.member.put(putRequest(`other ${i}`, "x".repeat(100))));
+    await timePassesUntil(machine, running.member.writes.put(putRequest(`other ${i}`, "x".repeat(100))));
     expected.push(value);
   }
   machine.clock.advance(31_000); // old segments are deleted every 30 seconds

@@ -30,7 +30,7 @@ test("entries of Walnut have the time of their request, also after a restart", a
     for (let i = 0; i < 12; i++) {
       machine.clock.advance(2_000);
       expected.push(`${UTC.local(machine.clock.wallNow())}  put "a/${i % 3}" "${round}-${i}"`);
-      await timePassesUntil(machine, running.member.put(putRequest(`a/${i % 3}`, `${round}-${i}`)));
+      await timePassesUntil(machine, running.member.writes.put(putRequest(`a/${i % 3}`, `${round}-${i}`)));
     }
     await stopMember(running);
   }
@@ -70,14 +70,14 @@ test("filters show each request that can change a key, in transactions and range
   const put = (key: string): ReturnType<typeof txnRequest>["success"][number] => ({
     request: { $case: "requestPut", value: putRequest(key, "1") },
   });
-  const { ID } = await run(member.leaseGrant({ ID: 0n, TTL: 100 }));
-  await run(member.put(putRequest("app/a", "1", { lease: ID })));
-  await run(member.put(putRequest("app/b", "1")));
+  const { ID } = await run(member.leases.leaseGrant({ ID: 0n, TTL: 100 }));
+  await run(member.writes.put(putRequest("app/a", "1", { lease: ID })));
+  await run(member.writes.put(putRequest("app/b", "1")));
   const inner = txnRequest({ success: [put("app/a")], failure: [put("app/c")] });
-  await run(member.txn(txnRequest({ success: [{ request: { $case: "requestTxn", value: inner } }] })));
-  await run(member.deleteRange(deleteRequest("app/", { rangeEnd: bytesOf("app0") })));
-  await run(member.deleteRange(deleteRequest("app/b", { rangeEnd: bytesOf("app/z") })));
-  await run(member.leaseRevoke({ ID }));
+  await run(member.writes.txn(txnRequest({ success: [{ request: { $case: "requestTxn", value: inner } }] })));
+  await run(member.writes.deleteRange(deleteRequest("app/", { rangeEnd: bytesOf("app0") })));
+  await run(member.writes.deleteRange(deleteRequest("app/b", { rangeEnd: bytesOf("app/z") })));
+  await run(member.leases.leaseRevoke({ ID }));
   await stopMember(running);
 
   const kinds = async (options: Parameters<typeof readLog>[2]): Promise<string[]> =>

@@ -29,8 +29,9 @@ const PUTS = 60;
 async function stoppedMember(): Promise<Machine> {
   const running = await startMember(machineOf(new SimDisk()));
   const { member } = running;
-  for (let i = 0; i < PUTS; i++) await timePassesUntil(running, member.put(putRequest(`key/${i}`, `value ${i}`)));
-  await timePassesUntil(running, member.deleteRange(deleteRequest("key/1", { rangeEnd: bytesOf("key/2") })));
+  for (let i = 0; i < PUTS; i++)
+    await timePassesUntil(running, member.writes.put(putRequest(`key/${i}`, `value ${i}`)));
+  await timePassesUntil(running, member.writes.deleteRange(deleteRequest("key/1", { rangeEnd: bytesOf("key/2") })));
   await stopMember(running);
   return running;
 }
@@ -165,7 +166,7 @@ test("a log with more learners than the default limit is replayed to its end", a
   const running = await startMember(machineOf(new SimDisk()), { learnersMax: 2 });
   let memberId = 0n;
   for (const port of [1, 2]) {
-    const adding = running.member.memberAdd({ peerUrls: [`http://127.0.0.1:${port}`], isLearner: true });
+    const adding = running.member.cluster.memberAdd({ peerUrls: [`http://127.0.0.1:${port}`], isLearner: true });
     memberId = (await timePassesUntil(running, adding)).member.id;
   }
   await stopMember(running);

@@ -25,8 +25,9 @@ async function startAs(
   disk = new SimDisk(),
 ): Promise<RunningMember> {
   const running = await startMember(machineOf(disk), { ...options, emulate });
-  for (let turn = 0; turn < 200 && running.member.clusterVersion() !== `${emulate}.0`; turn++) await pass(running, 100);
-  assert.equal(running.member.clusterVersion(), `${emulate}.0`);
+  for (let turn = 0; turn < 200 && running.member.cluster.clusterVersion() !== `${emulate}.0`; turn++)
+    await pass(running, 100);
+  assert.equal(running.member.cluster.clusterVersion(), `${emulate}.0`);
   return running;
 }
 
@@ -45,9 +46,9 @@ for (const [version, lease] of [
   test(`as ${version}, keys in a stream and in a long transaction have the lease ${lease}; compares see the real one`, async () => {
     const running = await startAs(version, { appliedKeysPerTurnMax: 1 });
     const { member } = running;
-    await timePassesUntil(running, member.leaseGrant({ ID: 7n, TTL: 600 }));
-    for (const key of "abc") await timePassesUntil(running, member.put(putRequest(key, "1", { lease: 7n })));
-    const { value: piece } = await timePassesUntil(running, member.rangeStream(KEYS).next());
+    await timePassesUntil(running, member.leases.leaseGrant({ ID: 7n, TTL: 600 }));
+    for (const key of "abc") await timePassesUntil(running, member.writes.put(putRequest(key, "1", { lease: 7n })));
+    const { value: piece } = await timePassesUntil(running, member.reads.rangeStream(KEYS).next());
     const compare: Compare = {
       ...Compare.create(),
       key: KEYS.key,
@@ -56,7 +57,10 @@ for (const [version, lease] of [
       targetUnion: { $case: "lease", value: 7n },
     };
     const success: RequestOp[] = [{ request: { $case: "requestRange", value: KEYS } }, putOperation("z")];
-    const { responses } = await timePassesUntil(running, member.txn(txnRequest({ compare: [compare], success })));
+    const { responses } = await timePassesUntil(
+      running,
+      member.writes.txn(txnRequest({ compare: [compare], success })),
+    );
     const read = responses[0]?.response;
     assert.ok(read?.$case === "responseRange");
     for (const { kvs } of [piece as typeof read.value, read.value]) {
@@ -77,12 +81,12 @@ test("during NOSPACE a nested put is applied in a cluster of 3.5, and rejected a
   const older = await startAs("3.5", {}, disk);
   await timePassesUntil(
     older,
-    older.member.alarm({ action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE }),
+    older.member.maintenance.alarm({ action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE }),
   );
-  assert.equal((await timePassesUntil(older, older.member.txn(nested))).header?.revision, 2);
+  assert.equal((await timePassesUntil(older, older.member.writes.txn(nested))).header?.revision, 2);
   await stopMember(older);
   const newer = await startAs("3.6", {}, disk);
-  await assert.rejects(timePassesUntil(newer, newer.member.txn(nested)), { code: "SERVER_NO_SPACE" });
+  await assert.rejects(timePassesUntil(newer, newer.member.writes.txn(nested)), { code: "SERVER_NO_SPACE" });
   await stopMember(newer);
 });
 
@@ -94,13 +98,13 @@ for (const [version, isKept] of [
     const disk = new SimDisk();
     const options = { leaseCheckpoint: true, leaseCheckpointMs: 10_000 };
     const first = await startAs(version, options, disk);
-    await timePassesUntil(first, first.member.leaseGrant({ ID: 7n, TTL: 100 }));
+    await timePassesUntil(first, first.member.leases.leaseGrant({ ID: 7n, TTL: 100 }));
     for (let second = 0; second < 35; second++) await pass(first, 1_000);
     // Otherwise `db` has no change to commit, and the next start applies the checkpoints again.
-    await timePassesUntil(first, first.member.put(putRequest("a", "1")));
+    await timePassesUntil(first, first.member.writes.put(putRequest("a", "1")));
     await stopMember(first);
     const next = await startAs(version, options, disk);
-    const { TTL } = await timePassesUntil(next, next.member.leaseTimeToLive({ ID: 7n, keys: false }));
+    const { TTL } = await timePassesUntil(next, next.member.leases.leaseTimeToLive({ ID: 7n, keys: false }));
     assert.equal(TTL < 85, isKept, `${TTL} seconds are left`);
     await stopMember(next);
   });

@@ -95,11 +95,11 @@ test("with authentication enabled, each request needs the permissions of its cal
   const [alice, root] = [await fixture.login("alice"), await fixture.login("root")];
   const table = async (context: CallContext | undefined, key: string): Promise<string> => {
     const results = [
-      await fixture.outcome(() => member.put(putRequest(key, "1"), context)),
-      await fixture.outcome(() => member.range(rangeRequest(key), context)),
-      await fixture.outcome(() => member.range({ ...rangeRequest(key), serializable: true }, context)),
-      await fixture.outcome(() => member.txn(txnRequest({ success: [putOperation(key)] }), context)),
-      await fixture.outcome(() => member.deleteRange(deleteRequest(key), context)),
+      await fixture.outcome(() => member.writes.put(putRequest(key, "1"), context)),
+      await fixture.outcome(() => member.reads.range(rangeRequest(key), context)),
+      await fixture.outcome(() => member.reads.range({ ...rangeRequest(key), serializable: true }, context)),
+      await fixture.outcome(() => member.writes.txn(txnRequest({ success: [putOperation(key)] }), context)),
+      await fixture.outcome(() => member.writes.deleteRange(deleteRequest(key), context)),
     ];
     return [...new Set(results)].join(" ");
   };
@@ -117,18 +117,18 @@ test("during the alarm NOSPACE, writes are rejected for space, and deletions sti
   const { member } = fixture;
   const alice = await fixture.login("alice");
   const alarm = { action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE };
-  assert.equal(await fixture.outcome(() => member.alarm(alarm)), "done");
+  assert.equal(await fixture.outcome(() => member.maintenance.alarm(alarm)), "done");
   const txn = txnRequest({ success: [putOperation("b/1")] });
-  assert.equal(await fixture.outcome(() => member.put(putRequest("b/1", "1"), alice)), "SERVER_NO_SPACE");
-  assert.equal(await fixture.outcome(() => member.txn(txn, alice)), "SERVER_NO_SPACE");
-  assert.equal(await fixture.outcome(() => member.deleteRange(deleteRequest("b/1"), alice)), DENIED);
+  assert.equal(await fixture.outcome(() => member.writes.put(putRequest("b/1", "1"), alice)), "SERVER_NO_SPACE");
+  assert.equal(await fixture.outcome(() => member.writes.txn(txn, alice)), "SERVER_NO_SPACE");
+  assert.equal(await fixture.outcome(() => member.writes.deleteRange(deleteRequest("b/1"), alice)), DENIED);
   await stopMember(fixture);
 });
 
 test("health checks need no user while authentication is enabled", async () => {
   const fixture = await guardedMember();
-  assert.equal(await fixture.outcome(() => fixture.member.probe("serializable")), "done");
-  assert.equal(await fixture.outcome(() => fixture.member.probe("linearizable")), "done");
+  assert.equal(await fixture.outcome(() => fixture.member.reads.probe("serializable")), "done");
+  assert.equal(await fixture.outcome(() => fixture.member.reads.probe("linearizable")), "done");
   await stopMember(fixture);
 });
 
@@ -139,11 +139,11 @@ test("calls with a receiver check permissions, too", async () => {
   const get = (key: string, context?: CallContext): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const request = decodeGet(RangeRequest.encode(rangeRequest(key)).finish());
-      member.getWithCallback(request!, { resolve, reject }, context);
+      member.reads.getWithCallback(request!, { resolve, reject }, context);
     });
   const span = (key: string, rangeEnd: string, context?: CallContext): Promise<unknown> =>
     new Promise((resolve, reject) => {
-      member.rangeWithCallback({ key, rangeEnd, limit: 0, serializable: false }, { resolve, reject }, context);
+      member.reads.rangeWithCallback({ key, rangeEnd, limit: 0, serializable: false }, { resolve, reject }, context);
     });
   assert.equal(await fixture.outcome(() => get("a/1", alice)), "done");
   assert.equal(await fixture.outcome(() => get("b", alice)), DENIED);
@@ -261,7 +261,7 @@ test("a token becomes invalid when the password changes, the user is deleted, or
   const fixture = await guardedMember(machine);
   const [first, root] = [await fixture.login("alice"), await fixture.login("root")];
   const reads = (context: CallContext): Promise<string> =>
-    fixture.outcome(() => fixture.member.range(rangeRequest("a/1"), context));
+    fixture.outcome(() => fixture.member.reads.range(rangeRequest("a/1"), context));
   assert.equal(await reads(first), "done");
   await fixture.call("authUserChangePassword", { name: "alice", password: "new", hashedPassword: "" }, root);
   assert.equal(await reads(first), "AUTH_TOKEN_INVALID");
@@ -271,9 +271,9 @@ test("a token becomes invalid when the password changes, the user is deleted, or
   await stopMember(fixture);
 
   const again = authFixtureOf(await start(machineOf(fixture.disk, 2)));
-  assert.equal(await again.outcome(() => again.member.range(rangeRequest("a/1"), root)), "AUTH_TOKEN_INVALID");
+  assert.equal(await again.outcome(() => again.member.reads.range(rangeRequest("a/1"), root)), "AUTH_TOKEN_INVALID");
   assert.equal(
-    await again.outcome(async () => again.member.range(rangeRequest("a/1"), await again.login("root"))),
+    await again.outcome(async () => again.member.reads.range(rangeRequest("a/1"), await again.login("root"))),
     "done",
   );
   await stopMember(again);
@@ -284,7 +284,9 @@ test("a call with a token whose entry is not applied yet waits for it, up to a t
   const soon = fixture.member.observe().appliedIndex + 1;
   // A token with the index of an entry that does not exist yet makes the call wait.
   let ended = "not yet";
-  const waiting = fixture.outcome(() => fixture.member.range(rangeRequest("a/1"), { token: `x.${soon + 100_000}` }));
+  const waiting = fixture.outcome(() =>
+    fixture.member.reads.range(rangeRequest("a/1"), { token: `x.${soon + 100_000}` }),
+  );
   void waiting.then((outcome) => (ended = outcome));
   assert.equal(ended, "not yet");
   assert.equal(await waiting, "AUTH_TOKEN_INVALID");
@@ -294,7 +296,7 @@ test("a call with a token whose entry is not applied yet waits for it, up to a t
 test("at most 1,000 calls wait for the entries of their tokens", async () => {
   const fixture = await guardedMember();
   const request = { ...rangeRequest("a/1"), serializable: true };
-  const calls = Array.from({ length: 1_002 }, () => fixture.member.range(request, { token: "x.1000000" }));
+  const calls = Array.from({ length: 1_002 }, () => fixture.member.reads.range(request, { token: "x.1000000" }));
   const ended = calls.map(() => "waits");
   const results = calls.map((call, at) =>
     call.catch((error: unknown) => (ended[at] = (error as { code: string }).code)),
@@ -312,13 +314,13 @@ test("a request that was in flight while roles changed is rejected", async () =>
   const [alice, root] = [await fixture.login("alice"), await fixture.login("root")];
   const change = member.auth.call("authRoleAdd", { name: "another" }, root);
   for (let turn = 0; turn < 10; turn++) await Promise.resolve(); // it is proposed, but not applied
-  const put = member.put(putRequest("a/1", "1"), alice);
+  const put = member.writes.put(putRequest("a/1", "1"), alice);
   change.catch(() => undefined);
   put.catch(() => undefined);
   await timePassesUntil(fixture, Promise.allSettled([change, put]));
   const result = await fixture.outcome(() => put);
   assert.equal(result, "AUTH_OLD_REVISION");
-  assert.equal(await fixture.outcome(() => member.put(putRequest("a/1", "1"), alice)), "done");
+  assert.equal(await fixture.outcome(() => member.writes.put(putRequest("a/1", "1"), alice)), "done");
   await stopMember(fixture);
 });
 
@@ -326,7 +328,7 @@ test("the common name of a certificate is used only if client certificates are r
   const first = await guardedMember();
   const named: CallContext = { commonName: "alice" };
   const reads = (fixture: AuthFixture, context: CallContext): Promise<string> =>
-    fixture.outcome(() => fixture.member.range(rangeRequest("a/1"), context));
+    fixture.outcome(() => fixture.member.reads.range(rangeRequest("a/1"), context));
   assert.equal(await reads(first, named), "AUTH_USER_EMPTY");
   await stopMember(first);
   const machine = machineOf(first.disk, 2);
@@ -342,9 +344,9 @@ test("users and roles survive a restart and a crash", async () => {
   await stopMember(fixture);
   const again = authFixtureOf(await start(machineOf(fixture.disk, 2)));
   const alice = await again.login("alice");
-  assert.equal(await again.outcome(() => again.member.put(putRequest("a/1", "1"), alice)), "done");
-  assert.equal(await again.outcome(() => again.member.put(putRequest("b", "1"), alice)), DENIED);
-  assert.equal(await again.outcome(() => again.member.put(putRequest("a/1", "1"))), "AUTH_USER_EMPTY");
+  assert.equal(await again.outcome(() => again.member.writes.put(putRequest("a/1", "1"), alice)), "done");
+  assert.equal(await again.outcome(() => again.member.writes.put(putRequest("b", "1"), alice)), DENIED);
+  assert.equal(await again.outcome(() => again.member.writes.put(putRequest("a/1", "1"))), "AUTH_USER_EMPTY");
   await stopMember(again);
 });
 
@@ -374,7 +376,7 @@ for (const [version, expected] of [
       status.push(await fixture.outcome(() => fixture.member.auth.call("authStatus", {}, context)));
     }
     const bearer = await fixture.outcome(() =>
-      fixture.member.range(rangeRequest("a/1"), { token: `Bearer ${alice.token}` }),
+      fixture.member.reads.range(rangeRequest("a/1"), { token: `Bearer ${alice.token}` }),
     );
     await fixture.call("authRoleAdd", { name: "root" }, root);
     const { perm } = await fixture.call("authRoleGet", { role: "root" }, root);

@@ -55,8 +55,8 @@ async function record(syncOnLoop: boolean): Promise<{ disk: SimDisk; acknowledge
     const end = i % 2 === 0 ? `${key}\0` : "key-9";
     const answer =
       value === undefined
-        ? running.member.deleteRange(deleteRequest(key, { rangeEnd: bytesOf(end) }))
-        : running.member.put(putRequest(key, value));
+        ? running.member.writes.deleteRange(deleteRequest(key, { rangeEnd: bytesOf(end) }))
+        : running.member.writes.put(putRequest(key, value));
     const { header } = await timePassesUntil<{ header: ResponseHeader | undefined }>(running, answer);
     acknowledged.push({ at: disk.journal.length, key, value, end, revision: header!.revision });
     if (i % 5 === 0) await running.clock.run(25); // time for commits to db
@@ -99,12 +99,12 @@ async function checkAfterPowerLoss(
   const before = acknowledged.filter((one) => one.at <= at);
   const next = acknowledged[before.length];
   await checkContent(running, before, next, where);
-  const revision = running.member.header().revision;
+  const revision = running.member.requests.header().revision;
   const floor = before.at(-1)?.revision ?? 1;
   assert.ok(revision >= floor, `${where}: revision ${revision}, ${floor} was acknowledged`);
   assert.ok(revision <= (next?.revision ?? floor), `${where}: revision ${revision} was never reached`);
   // The member keeps working, and a request acknowledged now survives a restart.
-  const { header } = await timePassesUntil(running, running.member.put(putRequest(AFTER, "power loss")));
+  const { header } = await timePassesUntil(running, running.member.writes.put(putRequest(AFTER, "power loss")));
   assert.equal(header?.revision, revision + 1, where);
   await stopMember(running);
 }

@@ -3,6 +3,7 @@ export * from "./contract.js";
 export * from "./errors.js";
 export * from "./metrics.js";
 export * from "./options.js";
+export type * from "./services.js";
 export type * from "./watches/watch-contract.js";
 export type * from "../membership/peer-transport.js";
 export { Member, type MemberDependencies, type MemberHooks, type MemberObservation } from "./member.js";

@@ -67,9 +67,9 @@ test("a learner is not promoted before the leader has sent it all missing entrie
   const running = await startLeader(transport);
   const { member, clock } = running;
   for (let i = 0; i < PUTS; i++) {
-    await timePassesUntil(running, member.put(putRequest(`key-${i}`, "x".repeat(VALUE_BYTES))));
+    await timePassesUntil(running, member.writes.put(putRequest(`key-${i}`, "x".repeat(VALUE_BYTES))));
   }
-  const adding = member.memberAdd({ peerUrls: ["http://learner:2380"], isLearner: true });
+  const adding = member.cluster.memberAdd({ peerUrls: ["http://learner:2380"], isLearner: true });
   const { id } = (await timePassesUntil(running, adding)).member;
   await clock.run(200);
   transport.answer({ index: transport.appends.at(-1)!.index, reject: true });
@@ -78,15 +78,18 @@ test("a learner is not promoted before the leader has sent it all missing entrie
   assert.equal(first.index, 0, "the log is sent from its beginning");
   transport.answer({ index: first.entries.at(-1)!.index, reject: false });
   await clock.run(100);
-  const lastIndex = member.status().raftAppliedIndex;
+  const lastIndex = member.maintenance.status().raftAppliedIndex;
   const lastSent = (): number => transport.appends.at(-1)!.index + transport.appends.at(-1)!.entries.length;
   assert.ok(lastSent() < lastIndex, "the remaining entries are held back");
 
   transport.answer({ index: lastIndex, reject: false });
-  await assert.rejects(member.memberPromote(id), { code: "SERVER_LEARNER_NOT_READY", message: /still being sent/ });
+  await assert.rejects(member.cluster.memberPromote(id), {
+    code: "SERVER_LEARNER_NOT_READY",
+    message: /still being sent/,
+  });
   await clock.run(CATCH_UP_DELAY_MS_MAX);
   assert.ok(lastSent() >= lastIndex, "nothing is held back any more");
-  const { members } = await timePassesUntil(running, member.memberPromote(id));
+  const { members } = await timePassesUntil(running, member.cluster.memberPromote(id));
   assert.equal(members.find((each) => each.id === id)!.isLearner, false);
   await stopMember(running);
   assert.deepEqual(running.failures, []);

@@ -28,8 +28,8 @@ async function filled(options: Partial<MemberOptions>): Promise<RunningMember> {
   machine.clock.yield = nextTurn; // a real turn of the loop, so that other work runs in between
   const running = await startMember(machine, options);
   const { member } = running;
-  await timePassesUntil(running, member.leaseGrant({ ID: 7n, TTL: 1_000 }));
-  const puts = Array.from({ length: KEYS }, (_, i) => member.put(putRequest(`key-${i}`, `${i}`, { lease: 7n })));
+  await timePassesUntil(running, member.leases.leaseGrant({ ID: 7n, TTL: 1_000 }));
+  const puts = Array.from({ length: KEYS }, (_, i) => member.writes.put(putRequest(`key-${i}`, `${i}`, { lease: 7n })));
   await timePassesUntil(running, Promise.all(puts));
   return running;
 }
@@ -55,9 +55,9 @@ test("a read during the deletion of very many keys sees all of them or none", as
   const { member } = running;
   const counts: Promise<number>[] = [];
   const all = rangeRequest("key-", { rangeEnd: bytesOf("key."), serializable: true });
-  const deleted: DeleteRangeResponse = await turnsUntil(member.deleteRange(DELETE_ALL), () => {
+  const deleted: DeleteRangeResponse = await turnsUntil(member.writes.deleteRange(DELETE_ALL), () => {
     running.clock.advance(1);
-    counts.push(member.range(all).then(({ kvs }) => kvs.length));
+    counts.push(member.reads.range(all).then(({ kvs }) => kvs.length));
   });
   assert.equal(deleted.deleted, KEYS);
   assert.equal(deleted.header?.revision, KEYS + 2);
@@ -71,24 +71,24 @@ test("a read during the deletion of very many keys sees all of them or none", as
 
 test("a commit, a snapshot and a hash requested during a long change contain all of it", async () => {
   const expected = await filled({ appliedKeysPerTurnMax: Infinity });
-  await timePassesUntil(expected, expected.member.deleteRange(DELETE_ALL));
-  const { hash } = await timePassesUntil(expected, expected.member.hashKv({ revision: 0 }));
+  await timePassesUntil(expected, expected.member.writes.deleteRange(DELETE_ALL));
+  const { hash } = await timePassesUntil(expected, expected.member.maintenance.hashKv({ revision: 0 }));
   await stopMember(expected);
 
   const running = await filled(SLOWLY);
   const { member } = running;
   const hashes: Promise<number>[] = [];
-  const before = member.hashKv({ revision: 0 }).then((answer) => answer.hash);
-  await turnsUntil(member.deleteRange(DELETE_ALL), () => {
+  const before = member.maintenance.hashKv({ revision: 0 }).then((answer) => answer.hash);
+  await turnsUntil(member.writes.deleteRange(DELETE_ALL), () => {
     running.clock.advance(1); // a commit is due every 100 ms
-    if (hashes.length < 50) hashes.push(member.hashKv({ revision: 0 }).then((answer) => answer.hash));
+    if (hashes.length < 50) hashes.push(member.maintenance.hashKv({ revision: 0 }).then((answer) => answer.hash));
   });
   const seen = new Set(await timePassesUntil(running, Promise.all(hashes)));
   seen.delete(await before);
   assert.deepEqual([...seen], [hash]);
   await stopMember(running);
   const again = await startMember(machineOf(running.disk));
-  assert.equal((await timePassesUntil(again, again.member.hashKv({ revision: 0 }))).hash, hash);
+  assert.equal((await timePassesUntil(again, again.member.maintenance.hashKv({ revision: 0 }))).hash, hash);
   await stopMember(again);
 });
 
@@ -96,13 +96,15 @@ test("a member stopped during a long entry finishes it; after a failure, db has 
   for (const end of ["stop", "failure"]) {
     const running = await filled(SLOWLY);
     const { member } = running;
-    const answered: Promise<unknown> = member.leaseRevoke({ ID: 7n }).catch((error: unknown) => error);
+    const answered: Promise<unknown> = member.leases.leaseRevoke({ ID: 7n }).catch((error: unknown) => error);
     while (member.observe().commitIndex === member.observe().appliedIndex) await nextTurn();
     await nextTurn();
     assert.ok(member.observe().commitIndex > member.observe().appliedIndex, "the entry is being applied");
     if (end === "failure") {
       running.disk.fail({ kinds: ["datasync"], nth: 1, code: "DISK_IO" });
-      await assert.rejects(timePassesUntil(running, member.put(putRequest("other", ""))), { code: "SERVER_STOPPED" });
+      await assert.rejects(timePassesUntil(running, member.writes.put(putRequest("other", ""))), {
+        code: "SERVER_STOPPED",
+      });
       assert.equal(running.failures.length, 1);
     }
     await stopMember(running);
@@ -111,7 +113,11 @@ test("a member stopped during a long entry finishes it; after a failure, db has 
     const left = [...(await contentOf(again.member)).keys()];
     const others = left.filter((key) => key === "other"); // its sync failed: it may or may not be in the log
     assert.deepEqual(left, others, end);
-    assert.equal(again.member.header().revision, KEYS + 2 + others.length, `${end}: the entry is applied once`);
+    assert.equal(
+      again.member.requests.header().revision,
+      KEYS + 2 + others.length,
+      `${end}: the entry is applied once`,
+    );
     await stopMember(again);
   }
 });
@@ -123,7 +129,7 @@ test("a transaction applied in steps returns the same answer as one applied at o
     const rangeEnd = bytesOf("key.");
     const answer = await timePassesUntil(
       running,
-      running.member.txn(
+      running.member.writes.txn(
         txnRequest({
           success: [
             { request: { $case: "requestPut", value: putRequest("key-0", "new") } },

@@ -22,10 +22,10 @@ import {
 
 test("a put is acknowledged, can be read linearizably, and survives a restart", async () => {
   const first = await startMember(machineOf(new SimDisk()));
-  const { header } = await timePassesUntil(first, first.member.put(putRequest("greeting", "hello")));
+  const { header } = await timePassesUntil(first, first.member.writes.put(putRequest("greeting", "hello")));
   assert.equal(header?.revision, 2);
   assert.equal(header?.memberId, first.member.memberId);
-  const read = await timePassesUntil(first, first.member.range(rangeRequest("greeting")));
+  const read = await timePassesUntil(first, first.member.reads.range(rangeRequest("greeting")));
   assert.deepEqual(
     read.kvs.map((kv) => textOf(kv.value)),
     ["hello"],
@@ -59,50 +59,50 @@ test("calls with a receiver deliver the same answers and errors as those with a 
     while (results.length < count) await running.clock.run(10);
     return results.splice(0);
   };
-  member.getWithCallback(getRequest("greeting", true), get);
+  member.reads.getWithCallback(getRequest("greeting", true), get);
   assert.deepEqual(results.splice(0), ["none"], "a serializable get is answered at once");
-  member.putWithCallback(putRequest("greeting", "hello"), put);
+  member.writes.putWithCallback(putRequest("greeting", "hello"), put);
   assert.deepEqual(await nextResults(1), ["put at 2 by true"]);
-  member.getWithCallback(getRequest("greeting", false), get);
+  member.reads.getWithCallback(getRequest("greeting", false), get);
   assert.deepEqual(results, [], "a linearizable get is answered later");
   assert.deepEqual(await nextResults(1), ["hello"]);
-  member.putWithCallback(putRequest("greeting", "without a lease", { lease: 7n }), put);
+  member.writes.putWithCallback(putRequest("greeting", "without a lease", { lease: 7n }), put);
   assert.deepEqual(await nextResults(1), ["LEASE_NOT_FOUND"]);
-  assert.throws(() => member.putWithCallback(putRequest("greeting", "x".repeat(2000)), put), {
+  assert.throws(() => member.writes.putWithCallback(putRequest("greeting", "x".repeat(2000)), put), {
     code: "SERVER_REQUEST_TOO_LARGE",
   });
-  member.putWithCallback(putRequest("greeting", "late"), put);
-  member.getWithCallback(getRequest("greeting", false), get);
+  member.writes.putWithCallback(putRequest("greeting", "late"), put);
+  member.reads.getWithCallback(getRequest("greeting", false), get);
   await stopMember(running);
   assert.equal(results.length, 2, `every receiver is called when the member stops: ${results.join(", ")}`);
-  assert.throws(() => member.getWithCallback(getRequest("greeting", true), get), { code: "SERVER_STOPPED" });
+  assert.throws(() => member.reads.getWithCallback(getRequest("greeting", true), get), { code: "SERVER_STOPPED" });
 });
 
 test("a new member publishes its name and sets the cluster version", async () => {
   const running = await startMember(machineOf(new SimDisk()), { advertiseClientUrls: ["http://10.0.0.1:2379"] });
-  const { members } = await timePassesUntil(running, running.member.memberList(true));
+  const { members } = await timePassesUntil(running, running.member.cluster.memberList(true));
   assert.deepEqual(
     members.map(({ name, clientUrls, peerUrls }) => ({ name, clientUrls, peerUrls })),
     [{ name: "default", clientUrls: ["http://10.0.0.1:2379"], peerUrls: ["http://localhost:2380"] }],
   );
-  assert.equal(running.member.clusterVersion(), "3.5.0");
-  assert.equal(running.member.leader(), running.member.memberId);
+  assert.equal(running.member.cluster.clusterVersion(), "3.5.0");
+  assert.equal(running.member.leadership.leader, running.member.memberId);
   await stopMember(running);
 });
 
 test("a member with a request limit of 0 starts, and serves reads", async () => {
   const running = await startMember(machineOf(new SimDisk()), { requestBytesMax: 0 });
-  await assert.rejects(timePassesUntil(running, running.member.put(putRequest("a", ""))), {
+  await assert.rejects(timePassesUntil(running, running.member.writes.put(putRequest("a", ""))), {
     code: "SERVER_REQUEST_TOO_LARGE",
   });
-  assert.deepEqual((await timePassesUntil(running, running.member.range(rangeRequest("a")))).kvs, []);
+  assert.deepEqual((await timePassesUntil(running, running.member.reads.range(rangeRequest("a")))).kvs, []);
   await stopMember(running);
 });
 
 test("old snapshots and log segments are purged, and the member restarts from the newest snapshot", async () => {
   const first = await startMember(machineOf(new SimDisk()), { segmentsKept: 2, snapshotsKept: 2 });
   for (let i = 0; i < 200; i++) {
-    await timePassesUntil(first, first.member.put(putRequest(`key-${i % 10}`, `value-${i}-${"x".repeat(100)}`)));
+    await timePassesUntil(first, first.member.writes.put(putRequest(`key-${i % 10}`, `value-${i}-${"x".repeat(100)}`)));
   }
   await first.clock.run(31_000);
   const files = (folder: string): string[] =>
@@ -114,8 +114,8 @@ test("old snapshots and log segments are purged, and the member restarts from th
 
   const second = await startMember(machineOf(first.disk));
   assert.deepEqual(await contentOf(second.member), before);
-  assert.equal(second.member.clusterVersion(), "3.5.0");
-  assert.equal((await second.member.memberList(false)).members[0]?.name, "default");
+  assert.equal(second.member.cluster.clusterVersion(), "3.5.0");
+  assert.equal((await second.member.cluster.memberList(false)).members[0]?.name, "default");
   assert.ok(!second.log.lines.some(({ message }) => message.startsWith("No snapshot found")));
   await stopMember(second);
 });
@@ -129,7 +129,7 @@ test("a transaction is atomic, and a read-only transaction writes no log entry",
       { request: { $case: "requestPut", value: putRequest("b", "2") } },
     ],
   });
-  const written = await timePassesUntil(running, member.txn(both));
+  const written = await timePassesUntil(running, member.writes.txn(both));
   assert.equal(written.header?.revision, 2);
   const failing = txnRequest({
     success: [
@@ -137,12 +137,12 @@ test("a transaction is atomic, and a read-only transaction writes no log entry",
       { request: { $case: "requestPut", value: putRequest("c", "", { ignoreValue: true }) } },
     ],
   });
-  await assert.rejects(timePassesUntil(running, member.txn(failing)), { code: "KEY_NOT_FOUND" });
-  const index = member.status().raftIndex;
+  await assert.rejects(timePassesUntil(running, member.writes.txn(failing)), { code: "KEY_NOT_FOUND" });
+  const index = member.maintenance.status().raftIndex;
   const reading = txnRequest({ success: [{ request: { $case: "requestRange", value: rangeRequest("a") } }] });
-  const read = await timePassesUntil(running, member.txn(reading));
+  const read = await timePassesUntil(running, member.writes.txn(reading));
   assert.equal(read.responses.length, 1);
-  assert.equal(member.status().raftIndex, index);
+  assert.equal(member.maintenance.status().raftIndex, index);
   assert.deepEqual(
     [...(await contentOf(member)).values()].map(({ value }) => value),
     ["1", "2"],
@@ -153,21 +153,21 @@ test("a transaction is atomic, and a read-only transaction writes no log entry",
 test("a read of a compacted revision is rejected, and a physical compaction is durable when it is acknowledged", async () => {
   const running = await startMember(machineOf(new SimDisk()));
   const { member } = running;
-  for (let i = 0; i < 5; i++) await timePassesUntil(running, member.put(putRequest("a", String(i))));
-  await timePassesUntil(running, member.deleteRange(deleteRequest("a")));
-  await timePassesUntil(running, member.compact({ revision: 4, physical: true }));
-  await assert.rejects(timePassesUntil(running, member.range(rangeRequest("a", { revision: 3 }))), {
+  for (let i = 0; i < 5; i++) await timePassesUntil(running, member.writes.put(putRequest("a", String(i))));
+  await timePassesUntil(running, member.writes.deleteRange(deleteRequest("a")));
+  await timePassesUntil(running, member.writes.compact({ revision: 4, physical: true }));
+  await assert.rejects(timePassesUntil(running, member.reads.range(rangeRequest("a", { revision: 3 }))), {
     code: "MVCC_COMPACTED",
   });
-  await assert.rejects(timePassesUntil(running, member.compact({ revision: 4, physical: false })), {
+  await assert.rejects(timePassesUntil(running, member.writes.compact({ revision: 4, physical: false })), {
     code: "MVCC_COMPACTED",
   });
-  await assert.rejects(timePassesUntil(running, member.compact({ revision: 99, physical: false })), {
+  await assert.rejects(timePassesUntil(running, member.writes.compact({ revision: 99, physical: false })), {
     code: "MVCC_FUTURE_REVISION",
   });
-  const hash = await timePassesUntil(running, member.hashKv({ revision: 0 }));
+  const hash = await timePassesUntil(running, member.maintenance.hashKv({ revision: 0 }));
   const second = await startMember(machineOf(running.disk.kill()));
-  assert.deepEqual((await timePassesUntil(second, second.member.hashKv({ revision: 0 }))).hash, hash.hash);
+  assert.deepEqual((await timePassesUntil(second, second.member.maintenance.hashKv({ revision: 0 }))).hash, hash.hash);
   await stopMember(second);
 });
 
@@ -176,61 +176,65 @@ test("a member over its quota raises the NOSPACE alarm and rejects puts, also af
   const first = await startMember(machineOf(new SimDisk()), options);
   const fill = async (running: typeof first): Promise<void> => {
     for (let i = 0; i < 100; i++)
-      await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "x".repeat(1000))));
+      await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "x".repeat(1000))));
   };
   await assert.rejects(fill(first), { code: "SERVER_NO_SPACE" });
   assert.deepEqual(
-    first.member.alarms().map(({ alarm }) => alarm),
+    first.member.maintenance.alarms().map(({ alarm }) => alarm),
     [AlarmType.NOSPACE],
   );
-  await timePassesUntil(first, first.member.deleteRange(deleteRequest("k", { rangeEnd: bytesOf("l") })));
+  await timePassesUntil(first, first.member.writes.deleteRange(deleteRequest("k", { rangeEnd: bytesOf("l") })));
   await stopMember(first);
 
   const second = await startMember(machineOf(first.disk), { quotaBytes: 0 });
-  await assert.rejects(timePassesUntil(second, second.member.put(putRequest("a", "1"))), { code: "SERVER_NO_SPACE" });
-  assert.match(second.member.status().errors.join(), /NOSPACE/);
+  await assert.rejects(timePassesUntil(second, second.member.writes.put(putRequest("a", "1"))), {
+    code: "SERVER_NO_SPACE",
+  });
+  assert.match(second.member.maintenance.status().errors.join(), /NOSPACE/);
   await timePassesUntil(
     second,
-    second.member.alarm({
+    second.member.maintenance.alarm({
       action: AlarmRequest_AlarmAction.DEACTIVATE,
       memberID: second.member.memberId,
       alarm: AlarmType.NOSPACE,
     }),
   );
-  await timePassesUntil(second, second.member.put(putRequest("a", "1")));
+  await timePassesUntil(second, second.member.writes.put(putRequest("a", "1")));
   await stopMember(second);
 });
 
 test("a request larger than the limit is rejected and not proposed", async () => {
   const running = await startMember(machineOf(new SimDisk()), { requestBytesMax: 1000 });
-  const index = running.member.status().raftIndex;
-  await assert.rejects(running.member.put(putRequest("a", "x".repeat(1000))), { code: "SERVER_REQUEST_TOO_LARGE" });
-  assert.equal(running.member.status().raftIndex, index);
+  const index = running.member.maintenance.status().raftIndex;
+  await assert.rejects(running.member.writes.put(putRequest("a", "x".repeat(1000))), {
+    code: "SERVER_REQUEST_TOO_LARGE",
+  });
+  assert.equal(running.member.maintenance.status().raftIndex, index);
   await stopMember(running);
 });
 
 test("requests after a stop are rejected; pending requests are answered or rejected", async () => {
   const running = await startMember(machineOf(new SimDisk()));
-  const underWay = running.member.put(putRequest("a", "1")).then(
+  const underWay = running.member.writes.put(putRequest("a", "1")).then(
     () => "answered",
     (error: { code: string }) => error.code,
   );
   const stopping = stopMember(running);
   assert.match(await underWay, /^(answered|SERVER_STOPPED)$/);
   await stopping;
-  await assert.rejects(running.member.put(putRequest("a", "1")), { code: "SERVER_STOPPED" });
-  await assert.rejects(running.member.range(rangeRequest("a")), { code: "SERVER_STOPPED" });
+  await assert.rejects(running.member.writes.put(putRequest("a", "1")), { code: "SERVER_STOPPED" });
+  await assert.rejects(running.member.reads.range(rangeRequest("a")), { code: "SERVER_STOPPED" });
 });
 
 test("after a failed sync nothing is acknowledged, and acknowledged writes survive the restart", async () => {
   const running = await startMember(machineOf(new SimDisk()));
-  await timePassesUntil(running, running.member.put(putRequest("before", "1")));
+  await timePassesUntil(running, running.member.writes.put(putRequest("before", "1")));
   running.disk.fail({ kinds: ["datasync"], nth: 1, code: "DISK_IO" });
-  await assert.rejects(timePassesUntil(running, running.member.put(putRequest("lost", "1"))), {
+  await assert.rejects(timePassesUntil(running, running.member.writes.put(putRequest("lost", "1"))), {
     code: "SERVER_STOPPED",
   });
   assert.equal(running.failures.length, 1);
-  await assert.rejects(running.member.put(putRequest("later", "1")), { code: "SERVER_STOPPED" });
+  await assert.rejects(running.member.writes.put(putRequest("later", "1")), { code: "SERVER_STOPPED" });
   await timePassesUntil(running, running.member.stop());
   const second = await startMember(machineOf(running.disk.kill()));
   const content = await contentOf(second.member);
@@ -242,36 +246,38 @@ test("after a failed sync nothing is acknowledged, and acknowledged writes survi
 test("a key is deleted when its lease expires, and kept while the lease is renewed", async () => {
   const running = await startMember(machineOf(new SimDisk()));
   const { member, clock } = running;
-  const grant = await timePassesUntil(running, member.leaseGrant({ ID: 7n, TTL: 10 }));
+  const grant = await timePassesUntil(running, member.leases.leaseGrant({ ID: 7n, TTL: 10 }));
   assert.deepEqual([grant.ID, grant.TTL, grant.header?.revision], [7n, 10, 1]);
-  const chosen = await timePassesUntil(running, member.leaseGrant({ ID: 0n, TTL: 100 }));
+  const chosen = await timePassesUntil(running, member.leases.leaseGrant({ ID: 0n, TTL: 100 }));
   assert.ok(chosen.ID > 0n);
-  await assert.rejects(timePassesUntil(running, member.leaseGrant({ ID: 7n, TTL: 10 })), { code: "LEASE_EXISTS" });
-  await timePassesUntil(running, member.put(putRequest("a", "1", { lease: 7n })));
-  await timePassesUntil(running, member.put(putRequest("b", "1", { lease: chosen.ID })));
+  await assert.rejects(timePassesUntil(running, member.leases.leaseGrant({ ID: 7n, TTL: 10 })), {
+    code: "LEASE_EXISTS",
+  });
+  await timePassesUntil(running, member.writes.put(putRequest("a", "1", { lease: 7n })));
+  await timePassesUntil(running, member.writes.put(putRequest("b", "1", { lease: chosen.ID })));
   await clock.run(6_000);
   const renewed: unknown[] = [];
-  member.leaseKeepAliveWithCallback(7n, {
+  member.leases.leaseKeepAliveWithCallback(7n, {
     resolve: (ttl) => renewed.push(ttl),
     reject: (error) => renewed.push(error),
   });
   assert.deepEqual(renewed, [10]);
   await clock.run(6_000);
-  const alive = await timePassesUntil(running, member.leaseTimeToLive({ ID: 7n, keys: true }));
+  const alive = await timePassesUntil(running, member.leases.leaseTimeToLive({ ID: 7n, keys: true }));
   assert.deepEqual([alive.TTL, alive.grantedTTL, alive.keys.map((key) => textOf(key))], [4, 10, ["a"]]);
-  assert.deepEqual([...(await timePassesUntil(running, member.leaseLeases())).ids], [7n, chosen.ID]);
+  assert.deepEqual([...(await timePassesUntil(running, member.leases.leaseLeases())).ids], [7n, chosen.ID]);
   await clock.run(5_500);
-  const gone = await timePassesUntil(running, member.leaseTimeToLive({ ID: 7n, keys: true }));
+  const gone = await timePassesUntil(running, member.leases.leaseTimeToLive({ ID: 7n, keys: true }));
   assert.deepEqual([gone.TTL, gone.grantedTTL, gone.keys], [-1, 0, []]);
   assert.deepEqual([...(await contentOf(member)).keys()], ["b"]);
-  await assert.rejects(timePassesUntil(running, member.leaseRevoke({ ID: 7n })), { code: "LEASE_NOT_FOUND" });
+  await assert.rejects(timePassesUntil(running, member.leases.leaseRevoke({ ID: 7n })), { code: "LEASE_NOT_FOUND" });
   await stopMember(running);
 });
 
 test("after a restart a lease still exists and has its full TTL", async () => {
   const first = await startMember(machineOf(new SimDisk()));
-  await timePassesUntil(first, first.member.leaseGrant({ ID: -7n, TTL: 10 }));
-  await timePassesUntil(first, first.member.put(putRequest("a", "1", { lease: -7n })));
+  await timePassesUntil(first, first.member.leases.leaseGrant({ ID: -7n, TTL: 10 }));
+  await timePassesUntil(first, first.member.writes.put(putRequest("a", "1", { lease: -7n })));
   await first.clock.run(9_000);
   await stopMember(first);
   const second = await startMember(machineOf(first.disk));
@@ -281,6 +287,6 @@ test("after a restart a lease still exists and has its full TTL", async () => {
   assert.equal((await contentOf(second.member)).size, 0);
   await stopMember(second);
   const third = await startMember(machineOf(second.disk));
-  assert.equal((await timePassesUntil(third, third.member.leaseLeases())).ids.length, 0);
+  assert.equal((await timePassesUntil(third, third.member.leases.leaseLeases())).ids.length, 0);
   await stopMember(third);
 });

@@ -1,6 +1,6 @@
 /**
- * One running member. `Member` starts and stops it, and passes each call to the part that serves it; `parts.ts` has the parts and how they are
- * connected.
+ * One running member. `Member` starts and stops it, and exposes the parts that serve calls, such as `member.writes`; `parts.ts` has all parts
+ * and how they are connected.
  *
  * A member ends in one of two ways. `stop()` is the graceful one: new requests are rejected, pending writes are completed, `db` is
  * committed. After a failure (a failed sync, a violated invariant) nothing more is acknowledged, written or synced: pending requests
@@ -9,42 +9,9 @@
 import type { Credentials } from "../auth/index.js";
 import { CodedError, describeError, invariant } from "../base/errors.js";
 import { PURGE_INTERVAL_MS } from "../base/limits.js";
-import { memberIdText, type Member as ClusterMember } from "../membership/member.js";
-import { OperationCounts, type StoredPairs } from "../mvcc/index.js";
+import { memberIdText } from "../membership/member.js";
+import { OperationCounts } from "../mvcc/index.js";
 import type { Platform, Timer } from "../platform/index.js";
-import type { GetRequest, SimpleRangeRequest } from "../proto/fast/get.js";
-import type { ResponseHeader } from "../proto/generated/etcdserverpb/header.js";
-import type {
-  CompactionRequest,
-  CompactionResponse,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  TxnRequest,
-  TxnResponse,
-} from "../proto/generated/etcdserverpb/kv.js";
-import type {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseRevokeRequest,
-  LeaseRevokeResponse,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-} from "../proto/generated/etcdserverpb/lease.js";
-import type {
-  AlarmMember,
-  AlarmRequest,
-  AlarmResponse,
-  DowngradeRequest,
-  DowngradeResponse,
-  HashKVRequest,
-  HashKVResponse,
-  HashResponse,
-  StatusResponse,
-} from "../proto/generated/etcdserverpb/maintenance.js";
 import type { ConfState } from "../proto/raft.js";
 import type { RaftRole } from "../raft/index.js";
 import type { Access } from "./access/access.js";
@@ -52,30 +19,28 @@ import type { LoggedAuthCalls } from "./access/auth-calls.js";
 import { withoutPasswords } from "./access/without-passwords.js";
 import { AutoCompactor } from "./keys/auto-compaction.js";
 import { boot, type BootHooks, type Booted, type BootProgress } from "./start/boot.js";
-import {
-  type CallContext,
-  type DatabaseStream,
-  type LeaseList,
-  type MembersResponse,
-  type MemberService,
-  type EncodedRangeResponse,
-  type EncodedTxnResponse,
-  type Receiver,
-} from "./contract.js";
 import { MemberError, RequestError } from "./errors.js";
-import { FormerNames } from "./former-names.js";
 import { noMetrics, type Metrics } from "./metrics.js";
 import type { MemberOptions } from "./options.js";
 import { connectParts, type MemberParts, type PartsDependencies } from "./parts.js";
-import type { PeerTransport, PeerVersions } from "../membership/peer-transport.js";
-import type { EtcdVersion } from "../versions/index.js";
+import type { PeerTransport } from "../membership/peer-transport.js";
 import { type MemberState, stateMetrics } from "./maintenance/state-metrics.js";
 import { defragmentAtBoot } from "./start/defragment-at-boot.js";
 import { adviseDoctor } from "./start/refusal.js";
 import { recordCompaction, storageTimings } from "./start/storage-timings.js";
 import { openTables, type Tables } from "./tables/tables.js";
-import type { WatchStream, WatchStreamOptions, WatchStreamReceiver } from "./watches/watch-contract.js";
 import type { FailureHandler } from "./lifecycle.js";
+import type { KeyReads } from "./keys/key-reads.js";
+import type { KeyWrites } from "./keys/key-writes.js";
+import type { LeaseRequests } from "./leases/lease-requests.js";
+import type { WatchStreams } from "./watches/watch-streams.js";
+import type { OpenStreams } from "./watches/open-streams.js";
+import type { ClusterRequests } from "./cluster/cluster-requests.js";
+import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
+import type { LoggedRequests } from "./log/logged-requests.js";
+import type { Leadership } from "./cluster/leadership.js";
+import type { OwnVersion } from "./cluster/own-version.js";
+import type { MemberServices } from "./services.js";
 
 export interface MemberDependencies {
   readonly platform: Platform;
@@ -115,11 +80,22 @@ interface MemberContext extends Omit<PartsDependencies, "tables" | "member"> {
   readonly hooks: MemberHooks;
 }
 
-export class Member extends FormerNames implements MemberService, FailureHandler {
+export class Member implements MemberServices, FailureHandler {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly name: string;
   readonly limits: { readonly requestBytesMax: number; readonly txnOperationsMax: number };
+
+  readonly reads: KeyReads;
+  readonly writes: KeyWrites;
+  readonly leases: LeaseRequests;
+  readonly watches: WatchStreams;
+  readonly streams: OpenStreams;
+  readonly cluster: ClusterRequests;
+  readonly maintenance: MaintenanceRequests;
+  readonly requests: LoggedRequests;
+  readonly leadership: Leadership;
+  readonly ownVersion: OwnVersion;
   readonly access: Access;
   readonly auth: LoggedAuthCalls;
 
@@ -182,7 +158,6 @@ export class Member extends FormerNames implements MemberService, FailureHandler
   }
 
   private constructor(context: MemberContext, tables: Tables) {
-    super();
     const { booted, options } = context;
     const parts = connectParts({ ...context, tables, member: this });
     this.#context = context;
@@ -191,6 +166,16 @@ export class Member extends FormerNames implements MemberService, FailureHandler
     this.clusterId = booted.clusterId;
     this.name = options.name;
     this.limits = { requestBytesMax: options.requestBytesMax, txnOperationsMax: options.txnOperationsMax };
+    this.reads = parts.reads;
+    this.writes = parts.writes;
+    this.leases = parts.leases;
+    this.watches = parts.watches;
+    this.streams = parts.streams;
+    this.cluster = parts.cluster;
+    this.maintenance = parts.maintenance;
+    this.requests = parts.requests;
+    this.leadership = parts.leadership;
+    this.ownVersion = parts.own;
     this.access = parts.access;
     this.auth = parts.auth;
   }
@@ -202,11 +187,11 @@ export class Member extends FormerNames implements MemberService, FailureHandler
     const { clock, log } = platform;
     log.info("starting etcd server", {
       "local-member-id": memberIdText(this.memberId),
-      "local-server-version": this.versions().server,
+      "local-server-version": this.ownVersion.report().server,
       "cluster-id": memberIdText(this.clusterId),
       "cluster-version": membership.clusterVersion ?? "to_be_decided",
     });
-    this.#parts.own.onDatabase(current.tables.backend);
+    this.ownVersion.onDatabase(current.tables.backend);
     metrics.set("etcd_server_id", 1, { server_id: memberIdText(this.memberId) });
     metrics.set("etcd_server_quota_backend_bytes", current.quotaBytes ?? 0);
     metrics.beforeScrape(stateMetrics(metrics, () => this.#stateNow()));
@@ -277,191 +262,7 @@ export class Member extends FormerNames implements MemberService, FailureHandler
     });
   }
 
-  // ---- KV -------------------------------------------------------------------------------------------------------------
-
-  range(request: RangeRequest, context?: CallContext): Promise<RangeResponse> {
-    return this.#parts.reads.range(request, context);
-  }
-
-  readRange(request: RangeRequest, context?: CallContext): Promise<EncodedRangeResponse> {
-    return this.#parts.reads.readRange(request, context);
-  }
-
-  rangeStream(request: RangeRequest, context?: CallContext): AsyncGenerator<RangeResponse> {
-    return this.#parts.reads.rangeStream(request, context);
-  }
-
-  getWithCallback(request: GetRequest, receiver: Receiver<Uint8Array | undefined>, context?: CallContext): void {
-    this.#parts.reads.getWithCallback(request, receiver, context);
-  }
-
-  rangeWithCallback(
-    request: SimpleRangeRequest,
-    receiver: Receiver<StoredPairs | undefined>,
-    context?: CallContext,
-  ): void {
-    this.#parts.reads.rangeWithCallback(request, receiver, context);
-  }
-
-  readTxn(request: TxnRequest, context?: CallContext): Promise<EncodedTxnResponse> {
-    return this.#parts.reads.readTxn(request, context);
-  }
-
-  probe(read: "linearizable" | "serializable"): Promise<void> {
-    return this.#parts.reads.probe(read);
-  }
-
-  linearizableRead(): Promise<void> {
-    return this.#parts.reads.linearizable();
-  }
-
-  put(request: PutRequest, context?: CallContext): Promise<PutResponse> {
-    return this.#parts.writes.put(request, context);
-  }
-
-  putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
-    this.#parts.writes.putWithCallback(request, receiver, context);
-  }
-
-  deleteRange(request: DeleteRangeRequest, context?: CallContext): Promise<DeleteRangeResponse> {
-    return this.#parts.writes.deleteRange(request, context);
-  }
-
-  txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
-    return this.#parts.writes.txn(request, context);
-  }
-
-  txnWithCallback(
-    request: TxnRequest,
-    encoded: Uint8Array,
-    receiver: Receiver<TxnResponse>,
-    context?: CallContext,
-  ): void {
-    this.#parts.writes.txnWithCallback(request, encoded, receiver, context);
-  }
-
-  compact(request: CompactionRequest, context?: CallContext): Promise<CompactionResponse> {
-    return this.#parts.writes.compact(request, context);
-  }
-
-  // ---- leases and watches -----------------------------------------------------------------------------------------------
-
-  leaseGrant(request: LeaseGrantRequest, context?: CallContext): Promise<LeaseGrantResponse> {
-    return this.#parts.leases.leaseGrant(request, context);
-  }
-
-  leaseRevoke(request: LeaseRevokeRequest, context?: CallContext): Promise<LeaseRevokeResponse> {
-    return this.#parts.leases.leaseRevoke(request, context);
-  }
-
-  leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
-    this.#parts.leases.leaseKeepAliveWithCallback(id, receiver, context);
-  }
-
-  leaseTimeToLive(request: LeaseTimeToLiveRequest, context?: CallContext): Promise<LeaseTimeToLiveResponse> {
-    return this.#parts.leases.leaseTimeToLive(request, context);
-  }
-
-  leaseLeases(context?: CallContext): Promise<LeaseList> {
-    return this.#parts.leases.leaseLeases(context);
-  }
-
-  registerStream(requiresLeader: boolean, end: (error: unknown) => void): () => void {
-    return this.#parts.streams.add(requiresLeader, end);
-  }
-
-  watch(receiver: WatchStreamReceiver, options: WatchStreamOptions, context: CallContext = {}): WatchStream {
-    return this.#parts.watches.open(receiver, options, context);
-  }
-
-  // ---- maintenance --------------------------------------------------------------------------------------------------------
-
-  alarm(request: AlarmRequest): Promise<AlarmResponse> {
-    return this.#parts.maintenance.alarm(request);
-  }
-
-  alarms(): readonly AlarmMember[] {
-    return this.#parts.maintenance.alarms();
-  }
-
-  status(): StatusResponse {
-    return this.#parts.maintenance.status();
-  }
-
-  hash(): Promise<HashResponse> {
-    return this.#parts.maintenance.hash();
-  }
-
-  hashKv(request: HashKVRequest): Promise<HashKVResponse> {
-    return this.#parts.maintenance.hashKv(request);
-  }
-
-  defragment(): Promise<void> {
-    return this.#parts.maintenance.defragment();
-  }
-
-  snapshot(room?: Uint8Array): Promise<DatabaseStream> {
-    return this.#parts.maintenance.snapshot(room);
-  }
-
-  // ---- the cluster --------------------------------------------------------------------------------------------------------
-
-  memberList(linearizable: boolean): Promise<MembersResponse> {
-    return this.#parts.cluster.memberList(linearizable);
-  }
-
-  memberAdd(request: {
-    readonly peerUrls: readonly string[];
-    readonly isLearner: boolean;
-  }): Promise<MembersResponse & { member: ClusterMember }> {
-    return this.#parts.cluster.memberAdd(request);
-  }
-
-  memberRemove(id: bigint): Promise<MembersResponse> {
-    return this.#parts.cluster.memberRemove(id);
-  }
-
-  memberUpdate(id: bigint, peerUrls: readonly string[]): Promise<MembersResponse> {
-    return this.#parts.cluster.memberUpdate(id, peerUrls);
-  }
-
-  memberPromote(id: bigint, context?: CallContext): Promise<MembersResponse> {
-    return this.#parts.cluster.memberPromote(id, context);
-  }
-
-  moveLeader(target: bigint): Promise<void> {
-    return this.#parts.cluster.moveLeader(target);
-  }
-
-  downgrade(request: DowngradeRequest): Promise<DowngradeResponse> {
-    return this.#parts.cluster.downgrade(request);
-  }
-
   // ---- state -------------------------------------------------------------------------------------------------------
-
-  header(): ResponseHeader {
-    return this.#parts.requests.header();
-  }
-
-  serverVersion(): EtcdVersion {
-    return this.#parts.own.version;
-  }
-
-  versions(): PeerVersions {
-    return this.#parts.own.report();
-  }
-
-  clusterVersion(): string | undefined {
-    return this.#context.booted.membership.clusterVersion;
-  }
-
-  leader(): bigint {
-    return this.#parts.leadership.leader;
-  }
-
-  isLearner(): boolean {
-    return this.#context.booted.membership.member(this.memberId)?.isLearner ?? false;
-  }
 
   observe(): MemberObservation {
     const { node, storage } = this.#context.booted;
@@ -494,10 +295,10 @@ export class Member extends FormerNames implements MemberService, FailureHandler
       commitIndex: current.commitIndex,
       appliedIndex: current.appliedIndex,
       pendingProposals: proposals.size,
-      isLearner: this.isLearner(),
+      isLearner: this.cluster.isLearner(),
       walBytes: this.#context.booted.wal.writtenBytes,
       membership: this.#context.booted.membership,
-      serverVersion: this.versions().server,
+      serverVersion: this.ownVersion.report().server,
     };
   }
 
@@ -511,7 +312,7 @@ export class Member extends FormerNames implements MemberService, FailureHandler
 
   /** Ends all open streams, which otherwise never end. Call it before stopping the servers that wait for their streams. */
   endStreams(): void {
-    this.#parts.streams.end(new RequestError("SERVER_STOPPED", "the member is stopping"));
+    this.streams.end(new RequestError("SERVER_STOPPED", "the member is stopping"));
   }
 
   #refuseAll(detail: string): void {

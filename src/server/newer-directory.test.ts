@@ -34,7 +34,7 @@ const versionsIn = (disk: SimDisk): Promise<(string | undefined)[]> =>
 /** A directory with one key, and a last log entry that sets another cluster version. */
 async function directoryOf(version: string): Promise<SimDisk> {
   const running = await startMember(machineOf(new SimDisk()));
-  await timePassesUntil(running, running.member.put(putRequest("greeting", "hello")));
+  await timePassesUntil(running, running.member.writes.put(putRequest("greeting", "hello")));
   await stopMember(running);
   const { disk } = running;
   const machine = machineOf(disk);
@@ -69,9 +69,9 @@ test("the leader completes a downgrade when all members run the target version",
     table.put("cluster", utf8FromText("downgrade"), utf8FromText('{"target-version":"3.5.0","enabled":true}'));
   });
   const running = await startMember(machineOf(disk));
-  assert.equal(running.member.status().downgradeInfo?.enabled, true);
+  assert.equal(running.member.maintenance.status().downgradeInfo?.enabled, true);
   await running.clock.run(6_000);
-  assert.deepEqual(running.member.status().downgradeInfo, { enabled: false, targetVersion: "" });
+  assert.deepEqual(running.member.maintenance.status().downgradeInfo, { enabled: false, targetVersion: "" });
   await stopMember(running);
 });
 
@@ -79,7 +79,7 @@ test("a storage version in db that differs from the cluster version is corrected
   const disk = await directoryOf("3.5.0");
   await onDb(disk, (table) => table.put("meta", utf8FromText("storageVersion"), utf8FromText("3.6.0")));
   const running = await startMember(machineOf(disk));
-  assert.equal(running.member.status().storageVersion, "3.5.0");
+  assert.equal(running.member.maintenance.status().storageVersion, "3.5.0");
   await stopMember(running);
   assert.deepEqual(await versionsIn(disk), [undefined, "3.5.0", undefined]);
 });

@@ -79,9 +79,9 @@ test("a snapshot is logged with the message of the member's version", async () =
 test("a downgrade of a member without --emulate completes without a restart, and lasts", async () => {
   const disk = await directoryOf("3.7");
   const running = await start(disk);
-  await timePassesUntil(running, running.member.downgrade({ action: 1, version: "3.6" }));
+  await timePassesUntil(running, running.member.cluster.downgrade({ action: 1, version: "3.6" }));
   await running.clock.run(2 * VERSION_CHECK_MS);
-  assert.equal(running.member.status().downgradeInfo?.enabled, false);
+  assert.equal(running.member.maintenance.status().downgradeInfo?.enabled, false);
   await stopMember(running);
   await assertRunsAs("3.6", disk);
 });
@@ -95,14 +95,14 @@ test("a canceled downgrade returns the cluster to its version: at once, after it
   ] as const) {
     const disk = await directoryOf("3.6");
     const running = await start(disk, { downgradeCheckMs: 2 * VERSION_CHECK_MS });
-    await timePassesUntil(running, running.member.downgrade({ action: 1, version: "3.5" }));
+    await timePassesUntil(running, running.member.cluster.downgrade({ action: 1, version: "3.5" }));
     await running.clock.run(waitMs);
-    assert.equal(running.member.clusterVersion(), waitMs === 0 ? "3.6.0" : "3.5.0");
-    await timePassesUntil(running, running.member.downgrade({ action: 2, version: "" }));
-    assert.deepEqual(running.member.status().downgradeInfo, { enabled: false, targetVersion: "" });
+    assert.equal(running.member.cluster.clusterVersion(), waitMs === 0 ? "3.6.0" : "3.5.0");
+    await timePassesUntil(running, running.member.cluster.downgrade({ action: 2, version: "" }));
+    assert.deepEqual(running.member.maintenance.status().downgradeInfo, { enabled: false, targetVersion: "" });
     if (!restarts) {
       await running.clock.run(VERSION_CHECK_MS);
-      assert.equal(running.member.clusterVersion(), "3.6.0");
+      assert.equal(running.member.cluster.clusterVersion(), "3.6.0");
     }
     await stopMember(running);
     await assertRunsAs("3.6", disk);
@@ -114,22 +114,24 @@ test("a canceled downgrade returns the cluster to its version: at once, after it
 
 test("a downgrade that is complete cannot be canceled after a restart", async () => {
   const first = await start(await directoryOf("3.6"));
-  await timePassesUntil(first, first.member.downgrade({ action: 1, version: "3.5" }));
+  await timePassesUntil(first, first.member.cluster.downgrade({ action: 1, version: "3.5" }));
   await first.clock.run(2 * VERSION_CHECK_MS);
   await stopMember(first);
   const running = await start(first.disk);
-  const canceled = timePassesUntil(running, running.member.downgrade({ action: 2, version: "" }));
+  const canceled = timePassesUntil(running, running.member.cluster.downgrade({ action: 2, version: "" }));
   await assert.rejects(canceled, { code: "SERVER_NO_DOWNGRADE" });
   await stopMember(running);
 });
 
 async function addLearner(running: RunningMember, port: number): Promise<bigint> {
   const request = { peerUrls: [`http://127.0.0.1:${port}`], isLearner: true };
-  return (await timePassesUntil(running, running.member.memberAdd(request))).member.id;
+  return (await timePassesUntil(running, running.member.cluster.memberAdd(request))).member.id;
 }
 
 async function learnersOf(running: RunningMember): Promise<bigint[]> {
-  return (await running.member.memberList(false)).members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
+  return (await running.member.cluster.memberList(false)).members
+    .filter(({ isLearner }) => isLearner)
+    .map(({ id }) => id);
 }
 
 test("another --max-learners does not change the outcome of earlier entries", async () => {
@@ -142,7 +144,7 @@ test("another --max-learners does not change the outcome of earlier entries", as
 
   const raised = await start(disk, { learnersMax: 3 });
   assert.deepEqual(new Set(await learnersOf(raised)), new Set([removed, kept]));
-  await timePassesUntil(raised, raised.member.memberRemove(removed));
+  await timePassesUntil(raised, raised.member.cluster.memberRemove(removed));
   await stopMember(raised);
 
   const lowered = await start(disk);
@@ -176,7 +178,7 @@ test("from 3.6 on, a learner is still one after a change of its URLs", async () 
   for (const version of ETCD_VERSIONS) {
     const running = await start(await directoryOf(version));
     const id = await addLearner(running, 1);
-    await timePassesUntil(running, running.member.memberUpdate(id, ["http://127.0.0.1:2"]));
+    await timePassesUntil(running, running.member.cluster.memberUpdate(id, ["http://127.0.0.1:2"]));
     counts.push((await learnersOf(running)).length);
     await stopMember(running);
   }

@@ -42,8 +42,8 @@ export async function advanceAll(all: readonly Timed[], ms: number): Promise<voi
 /** Resolves when the members have applied everything that they have proposed. */
 async function settled(all: readonly Timed[]): Promise<void> {
   // Followers have to hear from their leader before more time passes.
-  const leader = all.find(({ member }) => member.leader() === member.memberId);
-  if (all.length > 1) for (let round = 0; round < 3; round++) await leader?.member.linearizableRead();
+  const leader = all.find(({ member }) => member.leadership.leader === member.memberId);
+  if (all.length > 1) for (let round = 0; round < 3; round++) await leader?.member.reads.linearizable();
   let seen = "";
   for (let quiet = 0; quiet < QUIET_TURNS; quiet++) {
     await nextTurn();

@@ -56,7 +56,7 @@ export class TestMember {
   /** Whether this member leads the cluster, as far as it knows. */
   get isLeader(): boolean {
     const member = this.#running?.member;
-    return member !== undefined && member.leader() === member.memberId;
+    return member !== undefined && member.leadership.leader === member.memberId;
   }
 
   /** @internal */

@@ -133,9 +133,9 @@ export class TestCluster extends FaultyCalls {
   get #isLed(): boolean {
     const running = this.#running;
     if (running.length <= this.members.length / 2) return true;
-    const leader = running[0]!.member.leader();
+    const leader = running[0]!.member.leadership.leader;
     return (
-      running.every(({ member }) => member.leader() === leader) &&
+      running.every(({ member }) => member.leadership.leader === leader) &&
       running.some(({ member }) => member.memberId === leader)
     );
   }

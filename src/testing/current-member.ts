@@ -9,7 +9,7 @@ import type { RevisionRange, Watcher, WatchEvents } from "../mvcc/index.js";
 import { setImmediate } from "../platform/node/real-time.js";
 import type {
   CallContext,
-  MemberService,
+  MemberServices,
   WatchCreation,
   WatchNotice,
   WatchStream,
@@ -21,25 +21,37 @@ import type {
 const RESET = new GrpcError(GrpcStatus.aborted, "walnut/testing: the server was reset");
 
 export class CurrentMember {
-  #member: MemberService;
+  #member: MemberServices;
   readonly #watches = new Set<ForwardedWatch>();
   readonly #streams = new Set<ForwardedStream>();
   /** For the client port. */
-  readonly service: MemberService;
+  readonly service: MemberServices;
 
-  constructor(member: MemberService) {
+  constructor(member: MemberServices) {
     this.#member = member;
-    const own: Partial<MemberService> = {
-      access: forwardTo(() => this.#member.access),
+    // The API may keep a part, so each one follows the member. The other fields are the same for all members.
+    this.service = {
+      memberId: member.memberId,
+      clusterId: member.clusterId,
+      name: member.name,
+      limits: member.limits,
+      reads: forwardTo(() => this.#member.reads),
+      writes: forwardTo(() => this.#member.writes),
+      leases: forwardTo(() => this.#member.leases),
+      cluster: forwardTo(() => this.#member.cluster),
+      maintenance: forwardTo(() => this.#member.maintenance),
       auth: forwardTo(() => this.#member.auth),
-      watch: (receiver, options, context) => this.#watch(receiver, options, context),
-      registerStream: (requiresLeader, end) => this.#registerStream(requiresLeader, end),
+      access: forwardTo(() => this.#member.access),
+      requests: forwardTo(() => this.#member.requests),
+      leadership: forwardTo(() => this.#member.leadership),
+      ownVersion: forwardTo(() => this.#member.ownVersion),
+      watches: { open: (receiver, options, context) => this.#watch(receiver, options, context) },
+      streams: { add: (requiresLeader, end) => this.#registerStream(requiresLeader, end) },
     };
-    this.service = forwardTo(() => this.#member, own);
   }
 
   /** Another member with the same IDs takes over. @param data `same`: streams end, as when a member restarts; `other`: they stay open */
-  replace(member: MemberService, data: "same" | "other"): void {
+  replace(member: MemberServices, data: "same" | "other"): void {
     this.#member = member;
     if (data === "same") return; // the end of the old member ends them
     for (const stream of this.#streams) stream.join(member);
@@ -72,24 +84,25 @@ export class CurrentMember {
   }
 }
 
-/** An object whose members are those of `target()` at the time of each use, except for its own ones. */
-function forwardTo<Target extends object>(target: () => Target, own: Partial<Target> = {}): Target {
-  return new Proxy(own, {
-    get(_own, name) {
-      const mine: unknown = Reflect.get(own, name);
-      if (mine !== undefined) return mine;
-      const object = target();
-      const value: unknown = Reflect.get(object, name, object);
-      return typeof value === "function" ? (value.bind(object) as unknown) : value;
+/** An object whose members are those of `target()` at the time of each use. */
+function forwardTo<Target extends object>(target: () => Target): Target {
+  return new Proxy(
+    {},
+    {
+      get(_none, name) {
+        const object = target();
+        const value: unknown = Reflect.get(object, name, object);
+        return typeof value === "function" ? (value.bind(object) as unknown) : value;
+      },
     },
-  }) as Target;
+  ) as Target;
 }
 
 /** A stream of lease renewals. */
 class ForwardedStream {
   readonly #requiresLeader: boolean;
   readonly #end: (error: unknown) => void;
-  #member: MemberService | undefined;
+  #member: MemberServices | undefined;
   leave = (): void => undefined;
 
   constructor(requiresLeader: boolean, end: (error: unknown) => void) {
@@ -97,10 +110,10 @@ class ForwardedStream {
     this.#end = end;
   }
 
-  join(member: MemberService): void {
+  join(member: MemberServices): void {
     this.leave();
     this.#member = member;
-    this.leave = member.registerStream(this.#requiresLeader, (error) => {
+    this.leave = member.streams.add(this.#requiresLeader, (error) => {
       if (this.#member === member) this.#end(error);
     });
   }
@@ -128,16 +141,16 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
     this.#onOver = onOver;
   }
 
-  join(member: MemberService): void {
+  join(member: MemberServices): void {
     this.#stream?.close();
     const canceled = [...this.#ids];
     this.#ids.clear();
-    const { revision } = member.header();
+    const { revision } = member.requests.header();
     for (const watchId of canceled) {
       const notice = { revision, watchId, created: false, canceled: true, compactRevision: 0, refusal: RESET };
       this.#receiver.onNotice(notice);
     }
-    this.#stream = member.watch(this, this.#options, this.#context);
+    this.#stream = member.watches.open(this, this.#options, this.#context);
   }
 
   mute(): void {

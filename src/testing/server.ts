@@ -161,9 +161,9 @@ export class TestEtcd extends FaultyCalls {
       const { member } = this.#running;
       this.#currentMember.muteWatches();
       try {
-        await member.put({ ...PutRequest.create(), key: OWN_KEY });
-        const { header } = await member.deleteRange({ ...DeleteRangeRequest.create(), key: OWN_KEY });
-        await member.compact({ revision: header!.revision, physical: true });
+        await member.writes.put({ ...PutRequest.create(), key: OWN_KEY });
+        const { header } = await member.writes.deleteRange({ ...DeleteRangeRequest.create(), key: OWN_KEY });
+        await member.writes.compact({ revision: header!.revision, physical: true });
       } finally {
         this.faults.cutWatches();
       }
@@ -194,7 +194,7 @@ export class TestEtcd extends FaultyCalls {
 
   async #setSpaceAlarm(action: AlarmAction): Promise<void> {
     const { member } = this.#running;
-    await member.alarm({ action, memberID: member.memberId, alarm: AlarmType.NOSPACE });
+    await member.maintenance.alarm({ action, memberID: member.memberId, alarm: AlarmType.NOSPACE });
   }
 
   #change<Result>(run: () => Promise<Result>): Promise<Result> {

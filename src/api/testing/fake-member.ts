@@ -51,11 +51,11 @@ import type {
   DatabaseStream,
   LeaseList,
   MembersResponse,
-  MemberService,
   EncodedRangeResponse,
   EncodedTxnResponse,
   Receiver,
 } from "../../server/contract.js";
+import type { MemberServices } from "../../server/services.js";
 import type {
   WatchCreation,
   WatchStream,
@@ -63,8 +63,9 @@ import type {
   WatchStreamReceiver,
 } from "../../server/watches/watch-contract.js";
 import { RequestError } from "../../server/errors.js";
+import type { PeerVersions } from "../../membership/peer-transport.js";
 
-export class FakeMember implements MemberService {
+export class FakeMember implements MemberServices {
   readonly memberId = 0x8e9e05c52164694dn;
   readonly clusterId = 0xcdf818194e3a8c32n;
   readonly name = "default";
@@ -85,17 +86,31 @@ export class FakeMember implements MemberService {
   };
   readonly limits = { requestBytesMax: 1_572_864, txnOperationsMax: 128 };
 
+  readonly leadership = { leader: this.memberId };
+  readonly ownVersion: { version: EtcdVersion; report(): PeerVersions } = {
+    version: "3.5",
+    report: () => ({ server: SERVERS[this.ownVersion.version].release, cluster: this.version ?? "not_decided" }),
+  };
+  // It serves all other calls itself.
+  readonly reads = this;
+  readonly writes = this;
+  readonly leases = this;
+  readonly watches = this;
+  readonly streams = this;
+  readonly cluster = this;
+  readonly maintenance = this;
+  readonly requests = this;
+
   /** Error of the next call. */
   failWith: Error | undefined;
-  leaderId = this.memberId;
   learner = false;
   version: string | undefined = "3.5.0";
-  emulated: EtcdVersion = "3.5";
   /** The other members. */
   others: Member[] = [];
   raised: AlarmMember[] = [];
   database = new Uint8Array(100_000).fill(7);
-  readonly leases = new Map<bigint, number>();
+  /** The TTLs of the leases, by ID. */
+  readonly ttls = new Map<bigint, number>();
   openStreams = 0;
   loseLeader: () => void = () => undefined;
   readonly contexts: CallContext[] = [];
@@ -193,11 +208,11 @@ export class FakeMember implements MemberService {
   }
 
   /** The streams that were opened. */
-  readonly watches: FakeWatch[] = [];
+  readonly opened: FakeWatch[] = [];
 
-  watch(receiver: WatchStreamReceiver, options: WatchStreamOptions): WatchStream {
+  open(receiver: WatchStreamReceiver, options: WatchStreamOptions): WatchStream {
     const watch = new FakeWatch(receiver, options);
-    this.watches.push(watch);
+    this.opened.push(watch);
     return watch;
   }
 
@@ -207,14 +222,14 @@ export class FakeMember implements MemberService {
 
   leaseGrant({ ID, TTL }: LeaseGrantRequest, context?: CallContext): Promise<LeaseGrantResponse> {
     return this.#answer(context, () => {
-      this.leases.set(ID, TTL);
+      this.ttls.set(ID, TTL);
       return { header: this.header(), ID, TTL, error: "" };
     });
   }
 
   leaseRevoke({ ID }: LeaseRevokeRequest, context?: CallContext): Promise<LeaseRevokeResponse> {
     return this.#answer(context, () => {
-      if (!this.leases.delete(ID)) throw new LeaseError("LEASE_NOT_FOUND", `no lease ${ID}`);
+      if (!this.ttls.delete(ID)) throw new LeaseError("LEASE_NOT_FOUND", `no lease ${ID}`);
       return { header: this.header() };
     });
   }
@@ -223,13 +238,13 @@ export class FakeMember implements MemberService {
   leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
     if (context !== undefined) this.contexts.push(context);
     if (this.failWith !== undefined) throw this.failWith;
-    const ttl = this.leases.get(id);
+    const ttl = this.ttls.get(id);
     if (ttl === 0) this.#expiring.push(receiver);
     else if (ttl === undefined) receiver.reject(new LeaseError("LEASE_NOT_FOUND", `no lease ${id}`));
     else receiver.resolve(ttl);
   }
 
-  registerStream(requiresLeader: boolean, end: (error: unknown) => void): () => void {
+  add(requiresLeader: boolean, end: (error: unknown) => void): () => void {
     if (requiresLeader) this.loseLeader = () => end(new RequestError("SERVER_NO_LEADER", "no leader"));
     this.openStreams++;
     return () => void this.openStreams--;
@@ -241,7 +256,7 @@ export class FakeMember implements MemberService {
 
   leaseTimeToLive({ ID, keys }: LeaseTimeToLiveRequest, context?: CallContext): Promise<LeaseTimeToLiveResponse> {
     return this.#answer(context, () => {
-      const ttl = this.leases.get(ID);
+      const ttl = this.ttls.get(ID);
       if (ttl === undefined) return { header: this.header(), ID, TTL: -1, grantedTTL: 0, keys: [] };
       const attached = this.#keys.filter(({ lease }) => keys && lease === ID).map(({ key }) => key);
       return { header: this.header(), ID, TTL: ttl - 1, grantedTTL: ttl, keys: attached };
@@ -249,7 +264,7 @@ export class FakeMember implements MemberService {
   }
 
   leaseLeases(): Promise<LeaseList> {
-    return this.#answer(undefined, () => ({ header: this.header(), ids: BigInt64Array.from(this.leases.keys()) }));
+    return this.#answer(undefined, () => ({ header: this.header(), ids: BigInt64Array.from(this.ttls.keys()) }));
   }
 
   alarm(request: AlarmRequest, context?: CallContext): Promise<AlarmResponse> {
@@ -261,7 +276,12 @@ export class FakeMember implements MemberService {
   }
 
   status(): StatusResponse {
-    return StatusResponse.create({ header: this.header(), version: "3.5.30", dbSize: 20_480, leader: this.leaderId });
+    return StatusResponse.create({
+      header: this.header(),
+      version: "3.5.30",
+      dbSize: 20_480,
+      leader: this.leadership.leader,
+    });
   }
 
   downgrade({ version }: DowngradeRequest): Promise<DowngradeResponse> {
@@ -340,27 +360,15 @@ export class FakeMember implements MemberService {
   }
 
   moveLeader(target: bigint, context?: CallContext): Promise<void> {
-    return this.#answer(context, () => void (this.leaderId = target));
+    return this.#answer(context, () => void (this.leadership.leader = target));
   }
 
   header(): ResponseHeader {
     return { clusterId: this.clusterId, memberId: this.memberId, revision: this.#revision, raftTerm: 2 };
   }
 
-  serverVersion(): EtcdVersion {
-    return this.emulated;
-  }
-
-  versions(): ReturnType<MemberService["versions"]> {
-    return { server: SERVERS[this.emulated].release, cluster: this.version ?? "not_decided" };
-  }
-
   clusterVersion(): string | undefined {
     return this.version;
-  }
-
-  leader(): bigint {
-    return this.leaderId;
   }
 
   isLearner(): boolean {

@@ -16,7 +16,7 @@ import { whyNotFixed } from "./doctor-fix.js";
 
 test("--fix gives a reason for each directory that it leaves, except a healthy one", async () => {
   const running = await startMember(machineOf(new SimDisk()));
-  await timePassesUntil(running, running.member.put(putRequest("k", "v")));
+  await timePassesUntil(running, running.member.writes.put(putRequest("k", "v")));
   await stopMember(running);
   const reason = async (disk: SimDisk): Promise<string | null> => {
     const facts = await readDirectory(machineOf(disk).platform, DATA_DIR, { segmentBytes: tinyOptions.segmentBytes });

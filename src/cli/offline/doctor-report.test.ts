@@ -17,7 +17,8 @@ import { verdictText } from "./doctor-report.js";
 
 test("doctor says so where Walnut starts, but etcd does not", async () => {
   const running = await startMember(machineOf(new SimDisk()));
-  for (let i = 0; i < 30; i++) await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
+  for (let i = 0; i < 30; i++)
+    await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "v".repeat(80))));
   await stopMember(running);
   const { disk } = running;
   const examine = async (): Promise<string> => {

@@ -60,14 +60,13 @@ export interface ConcurrencyFixture {
   readonly stop: () => Promise<void>;
 }
 
-/** A member with some requests replaced. */
+/** A member with some parts replaced. */
 export const withOverrides = (member: Member, change: Partial<Requests>): Requests => ({
-  txn: (...args) => member.txn(...args),
-  range: (...args) => member.range(...args),
-  deleteRange: (...args) => member.deleteRange(...args),
-  leaseGrant: (...args) => member.leaseGrant(...args),
-  watch: (...args) => member.watch(...args),
-  header: () => member.header(),
+  reads: member.reads,
+  writes: member.writes,
+  leases: member.leases,
+  watches: member.watches,
+  requests: member.requests,
   ...change,
 });
 
@@ -102,15 +101,15 @@ export async function concurrencyFixture(
     elections: new Elections(requests),
     settled,
     lease: async (id, seconds = 1_000_000) => {
-      await timePassesUntil(running, member.leaseGrant({ ID: id, TTL: seconds }));
+      await timePassesUntil(running, member.leases.leaseGrant({ ID: id, TTL: seconds }));
       return id;
     },
-    revoke: async (id) => void (await timePassesUntil(running, member.leaseRevoke({ ID: id }))),
+    revoke: async (id) => void (await timePassesUntil(running, member.leases.leaseRevoke({ ID: id }))),
     deleteKey: async (key) => {
-      await timePassesUntil(running, member.deleteRange({ ...DeleteRangeRequest.create(), key: bytesOf(key) }));
+      await timePassesUntil(running, member.writes.deleteRange({ ...DeleteRangeRequest.create(), key: bytesOf(key) }));
     },
     keys: async () => {
-      const { kvs } = await member.range(rangeRequest("\0", { rangeEnd: bytesOf("\0"), serializable: true }));
+      const { kvs } = await member.reads.range(rangeRequest("\0", { rangeEnd: bytesOf("\0"), serializable: true }));
       return kvs.map(({ key, value }) => `${textOf(key)}=${textOf(value)}`);
     },
     timePasses: async (ms) => {

@@ -74,6 +74,17 @@ export class ClusterRequests {
     this.#d = d;
   }
 
+  /** For example `3.5.0`; undefined until the cluster has decided. */
+  clusterVersion(): string | undefined {
+    return this.#d.membership.clusterVersion;
+  }
+
+  /** Whether this member is a learner, as of the applied log. */
+  isLearner(): boolean {
+    const { membership, local } = this.#d;
+    return membership.member(local.memberId)?.isLearner ?? false;
+  }
+
   // ---- members --------------------------------------------------------------------------------------------------------
 
   async memberList(linearizable: boolean): Promise<MembersResponse> {

@@ -60,6 +60,7 @@ export class KeyReads {
     await this.#d.confirmations.wait();
   }
 
+  /** Runs a read as a client would, without permission checks; for health checks. */
   async probe(read: "linearizable" | "serializable"): Promise<void> {
     const { lifecycle, confirmations, stall, current, times } = this.#d;
     await times.whileReading("Range", async () => {
@@ -83,6 +84,7 @@ export class KeyReads {
     );
   }
 
+  /** Like `range`, with the pairs in packed bytes, ready to be sent. */
   readRange(request: RangeRequest, context?: CallContext): Promise<EncodedRangeResponse> {
     const { slow, clock } = this.#d;
     return slow.whileRanging(request, async () =>
@@ -185,6 +187,7 @@ export class KeyReads {
 
   // ---- reads in one turn of the event loop -------------------------------------------------------------------------
 
+  /** The newest pair of one key as an encoded `KeyValue`, or undefined. The callback may run before this returns. May also throw. */
   getWithCallback(request: GetRequest, receiver: Receiver<Uint8Array | undefined>, context?: CallContext): void {
     const { bytes, keyStart, keyEnd } = request;
     const { confirmations, slow, times } = this.#d;
@@ -201,6 +204,7 @@ export class KeyReads {
     });
   }
 
+  /** Like `getWithCallback`, for a key range; undefined when there are too many pairs to read at once. */
   rangeWithCallback(
     request: SimpleRangeRequest,
     receiver: Receiver<StoredPairs | undefined>,

@@ -45,6 +45,7 @@ export class KeyWrites {
     return new Promise((resolve, reject) => this.putWithCallback(request, { resolve, reject }, context));
   }
 
+  /** `put` with a callback; may also throw the errors that `put` rejects with. */
   putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
     const { current, requests, access } = this.#d;
     if (!current.fitsQuota(costOfPut(request))) {
@@ -75,6 +76,7 @@ export class KeyWrites {
     return requests.withHeader(response as TxnResponse);
   }
 
+  /** `txn` with a callback; may also throw. @param encoded the encoded request, as accepted by `decodeTxn` */
   txnWithCallback(
     request: TxnRequest,
     encoded: Uint8Array,

@@ -100,7 +100,7 @@ test("pieces are read only when the client requests them", async () => {
 async function memberWithKeys(count: number): Promise<RunningMember> {
   const m = await startMember(machineOf(new SimDisk()));
   for (let i = 0; i < count; i++) {
-    await timePassesUntil(m, m.member.put(putRequest(`k${String(i).padStart(3, "0")}`, "1")));
+    await timePassesUntil(m, m.member.writes.put(putRequest(`k${String(i).padStart(3, "0")}`, "1")));
   }
   return m;
 }
@@ -109,14 +109,14 @@ const ALL = rangeRequest("k", { rangeEnd: bytesOf("l") });
 
 test("a stream returns a single revision despite concurrent writes", async () => {
   const m = await memberWithKeys(40);
-  const stream = m.member.rangeStream(ALL);
+  const stream = m.member.reads.rangeStream(ALL);
   const pieces: RangeResponse[] = [];
   for (;;) {
     const { done, value } = await timePassesUntil(m, stream.next());
     if (done === true) break;
     pieces.push(value);
-    await timePassesUntil(m, m.member.put(putRequest("k039", "2")));
-    await timePassesUntil(m, m.member.put(putRequest(`k999${pieces.length}`, "new")));
+    await timePassesUntil(m, m.member.writes.put(putRequest("k039", "2")));
+    await timePassesUntil(m, m.member.writes.put(putRequest(`k999${pieces.length}`, "new")));
   }
   assert.ok(pieces.length > 1, `${pieces.length} pieces`);
   const kvs = pieces.flatMap((piece) => piece.kvs);
@@ -130,17 +130,17 @@ test("a stream returns a single revision despite concurrent writes", async () =>
 
 test("a stream fails when its revision is compacted", async () => {
   const m = await memberWithKeys(40);
-  const stream = m.member.rangeStream(ALL);
+  const stream = m.member.reads.rangeStream(ALL);
   await timePassesUntil(m, stream.next());
-  await timePassesUntil(m, m.member.put(putRequest("k000", "2")));
-  await timePassesUntil(m, m.member.compact({ revision: 42, physical: false }));
+  await timePassesUntil(m, m.member.writes.put(putRequest("k000", "2")));
+  await timePassesUntil(m, m.member.writes.compact({ revision: 42, physical: false }));
   await assert.rejects(timePassesUntil(m, stream.next()), { code: "MVCC_COMPACTED" });
   await stopMember(m);
 });
 
 test("a stream ends when the member stops", async () => {
   const m = await memberWithKeys(40);
-  const stream = m.member.rangeStream(ALL);
+  const stream = m.member.reads.rangeStream(ALL);
   await timePassesUntil(m, stream.next());
   await stopMember(m);
   await assert.rejects(stream.next(), { code: "SERVER_STOPPED" });

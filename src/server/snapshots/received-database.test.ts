@@ -11,9 +11,9 @@ const { dbPath } = layoutOf(DATA_DIR);
 async function databaseOf(disk: SimDisk): Promise<{ bytes: Uint8Array; index: number }> {
   const running = await startMember(machineOf(disk));
   for (let i = 0; i < 50; i++) {
-    await timePassesUntil(running, running.member.put(putRequest(`key-${i}`, "x".repeat(200))));
+    await timePassesUntil(running, running.member.writes.put(putRequest(`key-${i}`, "x".repeat(200))));
   }
-  const index = running.member.status().raftAppliedIndex;
+  const index = running.member.maintenance.status().raftAppliedIndex;
   await stopMember(running);
   return { bytes: disk.tree().get(dbPath)!, index };
 }

@@ -20,7 +20,8 @@ const DB = `${DATA_DIR}/member/snap/db`;
 /** A directory with data, a snapshot and several log segments. */
 async function usedDirectory(options: Partial<MemberOptions> = {}): Promise<SimDisk> {
   const running = await startMember(machineOf(new SimDisk()), options);
-  for (let i = 0; i < 60; i++) await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "x".repeat(80))));
+  for (let i = 0; i < 60; i++)
+    await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "x".repeat(80))));
   await stopMember(running);
   return running.disk;
 }
@@ -57,11 +58,12 @@ async function purgeFirstSegment(disk: SimDisk): Promise<void> {
 
 test("a db that is missing, empty or older than the snapshots is rebuilt from the log, if the log has all entries", async () => {
   const running = await startMember(machineOf(new SimDisk()));
-  await timePassesUntil(running, running.member.put(putRequest("early", "1")));
+  await timePassesUntil(running, running.member.writes.put(putRequest("early", "1")));
   await stopMember(running);
   const old = running.disk.readAll(DB);
   const again = await startMember(machineOf(running.disk));
-  for (let i = 0; i < 60; i++) await timePassesUntil(again, again.member.put(putRequest(`k${i}`, "x".repeat(80))));
+  for (let i = 0; i < 60; i++)
+    await timePassesUntil(again, again.member.writes.put(putRequest(`k${i}`, "x".repeat(80))));
   const content = await contentOf(again.member);
   await stopMember(again);
   for (const db of [undefined, new Uint8Array(0), old]) {
@@ -116,7 +118,7 @@ test("a snapshot file of another cluster is set aside, and the start uses an old
   const newest = (await disk.list(folder)).findLast(({ name }) => name.endsWith(".snap"))!.name;
   disk.writeAll(`${folder}/${newest}`, other.readAll(`${folder}/${newest}`));
   const running = await startMember(machineOf(disk));
-  await timePassesUntil(running, running.member.put(putRequest("after", "1")));
+  await timePassesUntil(running, running.member.writes.put(putRequest("after", "1")));
   assert.equal((await contentOf(running.member)).size, 61);
   await stopMember(running);
   assert.deepEqual(disk.readAll(`${folder}/${newest}.broken`), other.readAll(`${folder}/${newest}`));
@@ -125,7 +127,7 @@ test("a snapshot file of another cluster is set aside, and the start uses an old
 test("a log with the db of another cluster is rejected", async () => {
   const disk = await usedDirectory();
   const other = await startMember(machineOf(new SimDisk()), { initialClusterToken: "another" });
-  await timePassesUntil(other, other.member.put(putRequest("a", "1")));
+  await timePassesUntil(other, other.member.writes.put(putRequest("a", "1")));
   await stopMember(other);
   disk.writeAll(DB, other.disk.readAll(DB));
   // The consistent index must not cause the rejection.
@@ -151,7 +153,7 @@ test("a member starts again after a crash while it applied entries from before i
     backend.put("meta", utf8FromText("consistent_index"), new Uint8Array(8));
   });
   const again = await startMember(machineOf(disk));
-  const { members } = await again.member.memberList(false);
+  const { members } = await again.member.cluster.memberList(false);
   assert.ok(members.some(({ id }) => id === again.member.memberId));
   await stopMember(again);
 });
@@ -239,7 +241,7 @@ test("after a first start is killed at any folder sync, the next start makes all
     if (killed === undefined) break;
     kills++;
     const running = await startMember(machineOf(killed));
-    await timePassesUntil(running, running.member.put(putRequest("key", "acknowledged")));
+    await timePassesUntil(running, running.member.writes.put(putRequest("key", "acknowledged")));
     const left = running.disk.crash({ mode: "lost", random: new SeededRandom(nth) });
     const again = await startMember(machineOf(left));
     assert.equal((await contentOf(again.member)).get("key")?.value, "acknowledged", `killed at folder sync ${nth}`);

@@ -119,7 +119,7 @@ export const txnRequest = (fields: Partial<TxnRequest>): TxnRequest => ({
 /** Every key with its value and mod revision, from a serializable read. */
 export async function contentOf(member: Member): Promise<Map<string, { value: string; revision: number }>> {
   const all = rangeRequest("\0", { rangeEnd: bytesOf("\0"), serializable: true });
-  const { kvs } = await member.range(all);
+  const { kvs } = await member.reads.range(all);
   return new Map(kvs.map((kv) => [textOf(kv.key), { value: textOf(kv.value), revision: kv.modRevision }]));
 }
 

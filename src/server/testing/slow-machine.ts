@@ -11,7 +11,7 @@ export const DB_PATH = layoutOf(DATA_DIR, undefined).dbPath;
 /** A stopped member's machine, on which a slice is over at the first look at the clock. */
 export async function slowMachine(): Promise<Platform> {
   const running = await startMember(machineOf(new SimDisk()));
-  const puts = Array.from({ length: PUTS }, (_, i) => running.member.put(putRequest(`key/${i}`, "value")));
+  const puts = Array.from({ length: PUTS }, (_, i) => running.member.writes.put(putRequest(`key/${i}`, "value")));
   await timePassesUntil(running, Promise.all(puts));
   await stopMember(running);
   let now = 0;

@@ -34,7 +34,7 @@ export function start(disk: SimDisk, options: Partial<MemberOptions> = {}): Prom
 
 export async function putKeys(running: RunningMember, count: number): Promise<void> {
   for (let i = 0; i < count; i++)
-    await timePassesUntil(running, running.member.put(putRequest(`k${i}`, "v".repeat(80))));
+    await timePassesUntil(running, running.member.writes.put(putRequest(`k${i}`, "v".repeat(80))));
 }
 
 export async function directoryOf(emulate: EtcdVersion, keys = 1): Promise<SimDisk> {
@@ -73,7 +73,10 @@ export async function assertRunsAs(
 ): Promise<void> {
   const running = await start(disk, options);
   await running.clock.run(VERSION_CHECK_MS);
-  assert.deepEqual([running.member.serverVersion(), running.member.clusterVersion()], [version, `${version}.0`]);
+  assert.deepEqual(
+    [running.member.ownVersion.version, running.member.cluster.clusterVersion()],
+    [version, `${version}.0`],
+  );
   await stopMember(running);
   const stored = await onDb(disk, (table) => [readClusterVersion(table), readStorageVersion(table)]);
   assert.deepEqual(stored, [`${version}.0`, version === "3.5" ? undefined : `${version}.0`]);

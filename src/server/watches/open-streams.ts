@@ -16,7 +16,11 @@ export class OpenStreams {
     this.#leaderLoss = leaderLoss;
   }
 
-  /** See `MemberService.registerStream`. */
+  /**
+   * Registers a stream that never ends on its own, such as one of renewals. `end` is called once, possibly before this returns.
+   *
+   * @returns a function that removes the callback
+   */
   add(requiresLeader: boolean, end: (error: unknown) => void): () => void {
     if (this.#closed !== undefined) {
       end(this.#closed);

@@ -280,9 +280,9 @@ test("a member sends applied changes to its watchers, and ends their streams whe
   const running = await startMember(machineOf(new SimDisk()));
   const { member, clock } = running;
   const received = new RecordingReceiver();
-  const stream = member.watch(received, { requiresLeader: true });
+  const stream = member.watches.open(received, { requiresLeader: true });
   stream.create(creation({ startRevision: 1, reportsProgress: true }));
-  for (const value of ["1", "2"]) await timePassesUntil({ clock }, member.put(putRequest("a", value)));
+  for (const value of ["1", "2"]) await timePassesUntil({ clock }, member.writes.put(putRequest("a", value)));
   await settle();
   assert.deepEqual(received.lines, ["0 created @1", "0 +a@2 @2", "0 +a@3 @3"]);
   await stopMember(running);
@@ -293,12 +293,12 @@ test("a watcher that resumes after a restart misses no events", async () => {
   const disk = new SimDisk();
   const first = await startMember(machineOf(disk));
   for (const value of ["1", "2", "3"]) {
-    await timePassesUntil(first, first.member.put(putRequest("a", value)));
+    await timePassesUntil(first, first.member.writes.put(putRequest("a", value)));
   }
   await stopMember(first);
   const second = await startMember(machineOf(disk, 2));
   const received = new RecordingReceiver();
-  second.member.watch(received, { requiresLeader: false }).create(creation({ startRevision: 3 }));
+  second.member.watches.open(received, { requiresLeader: false }).create(creation({ startRevision: 3 }));
   await settle();
   assert.deepEqual(received.lines, ["0 created @4", "0 +a@3 +a@4 @4"]);
   await stopMember(second);

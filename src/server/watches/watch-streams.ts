@@ -127,7 +127,8 @@ export class WatchStreams {
     this.#watchers.detach();
   }
 
-  open(receiver: WatchStreamReceiver, options: WatchStreamOptions, context: CallContext): WatchStream {
+  /** Opens a stream of watchers. The receiver may be notified of its end before this returns. */
+  open(receiver: WatchStreamReceiver, options: WatchStreamOptions, context: CallContext = {}): WatchStream {
     const stream = new Stream(receiver, this.#watchers, context, this.#callbacks);
     if (this.#closed !== undefined) {
       stream.end(this.#closed);

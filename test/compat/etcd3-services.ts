@@ -179,8 +179,8 @@ async function work(client: npm.Etcd3, prefix: string, isAlive: () => boolean, i
             .and(job, "Create", ">", 0)
             .then(claim)
             .commit();
-          if (!succeeded) continue;
-          if (isStuck()) return;
+          if (succeeded && isStuck()) return;
+          // Also after a failed claim: `etcd3` repeats one whose answer was lost, and it then fails on its own key.
           // oxlint-disable-next-line promise/valid-params -- it is a transaction, not a promise
           await space
             .if(`claims/${name}`, "Lease", "==", id)

@@ -7,7 +7,7 @@ const realNow = performance.now.bind(performance);
 export interface UntilOptions {
   /** Default: 60,000, so that only a hang reaches it, also on a loaded host. */
   readonly withinMs?: number;
-  /** Pause between two checks. Default: 2. */
+  /** Pause between two checks. Default: 5. */
   readonly everyMs?: number;
 }
 
@@ -20,7 +20,7 @@ export interface UntilOptions {
 export async function until<Found>(
   check: () => Found | false | undefined | Promise<Found | false | undefined>,
   what: string | (() => string | Promise<string>) = check.toString(),
-  { withinMs = 60_000, everyMs = 2 }: UntilOptions = {},
+  { withinMs = 60_000, everyMs = 5 }: UntilOptions = {},
 ): Promise<Found> {
   const deadline = realNow() + withinMs;
   for (;;) {

@@ -21,9 +21,9 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Calls `run` after the current turn of the event loop. */
 export const afterTurn: (run: () => void) => void = setImmediate;
 
-/** Starts a timer that keeps the process alive. Longer delays than Node supports are cut. */
+/** Starts a timer that keeps the process alive. Negative delays, and longer ones than Node supports, are cut. */
 export function startTimer(delayMs: number, run: () => void): NodeJS.Timeout {
-  return setTimeout(run, Math.min(delayMs, TIMER_MS_MAX));
+  return setTimeout(run, Math.min(Math.max(delayMs, 0), TIMER_MS_MAX));
 }
 
 export const stopTimer: (timer: NodeJS.Timeout | undefined) => void = clearTimeout;

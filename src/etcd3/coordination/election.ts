@@ -1,6 +1,6 @@
 /**
  * Elections: candidates create keys with their leases, and the oldest key leads. Clients of npm `etcd3` can take part in
- * the same elections.
+ * the same elections. For the Election service and `walnut/client`, their name is `election/NAME`.
  */
 import { Campaign } from "./campaign.js";
 import { ElectionObserver } from "./election-observer.js";

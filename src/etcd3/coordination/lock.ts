@@ -1,6 +1,6 @@
 /**
  * A lock that one client at a time can hold: a key that its holder creates with a lease. Clients of npm `etcd3` use the
- * same key.
+ * same key. It does not exclude the locks of the Lock service and of `walnut/client`, which are queues below `NAME/`.
  *
  * Invariant: after a failed `acquire` the lock is free, or held by someone else. If the server did not answer, the lease
  * is revoked; at the latest it ends with its TTL.

@@ -2,7 +2,7 @@
 export { Channel, type ChannelOptions, CLOSED_TEXT } from "./channel.js";
 export type { Security } from "./dial.js";
 export type { Environment } from "./proxy.js";
-export { monotonicNow, realClock, startTimer, stopTimer } from "./real-time.js";
+export { afterTurn, monotonicNow, realClock, startTimer, stopTimer } from "./real-time.js";
 export type { Metadata } from "./request-heads.js";
 export type { StreamCall, StreamRequest } from "./stream-call.js";
 export type { UnaryCall, UnaryRequest } from "./unary-call.js";

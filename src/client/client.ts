@@ -9,15 +9,7 @@
  * - The first call of a client with a password requests a token. An invalid token, or one from before a change of
  *   users or roles, is renewed and the call is retried: a server that rejects a token has not executed the call.
  */
-import {
-  Channel,
-  type Metadata,
-  monotonicNow,
-  type Security,
-  startTimer,
-  stopTimer,
-  type StreamCall,
-} from "../channel/index.js";
+import { Channel, type Metadata, type Security, type StreamCall } from "../channel/index.js";
 import { GrpcError, GrpcStatus } from "../grpc/status.js";
 import type { BinaryWriter } from "../proto/binary.js";
 import {
@@ -64,11 +56,14 @@ import {
 } from "../proto/index.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
 import { isTransient, LoginError, RpcError } from "./errors.js";
+import { renewOnStream } from "./lease-renewal.js";
 import { checkRequest, checkResponse, limitedStream, type MessageLimits } from "./message-limits.js";
 import { checkOptions } from "./options.js";
 import type { ClientTls } from "./secure-credentials.js";
+import { monotonicNow } from "./timers.js";
 import { type Attempt, UnreachableError } from "./unreachable.js";
-import { Watch, type WatchCall, type WatchObserver, type WatchStreams } from "./watch.js";
+import { Watch, type WatchObserver } from "./watch.js";
+import type { WatchCall, WatchStreams } from "./watch-stream.js";
 
 /** The options of a client. Times are in milliseconds. */
 export interface ClientOptions extends MessageLimits {
@@ -235,24 +230,17 @@ export class Client {
     const { path, encode, decode } = wire(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive, this.#options);
     const stream = await this.#openStream(channel, path);
     const cancel = (): void => stream.cancel();
-    let timer: NodeJS.Timeout | undefined;
     try {
       signal?.throwIfAborted();
       signal?.addEventListener("abort", cancel);
-      stream.write(encode({ ID: id }));
-      for await (const bytes of stream) {
-        const response = decode(bytes);
-        if (response.TTL <= 0) return;
-        yield response;
-        timer = startTimer((response.TTL * 1000) / 3, () => void stream.write(encode({ ID: id })));
-      }
+      const send = (): void => void stream.write(encode({ ID: id }));
+      yield* renewOnStream(send, decodeEach(stream, decode), ({ TTL }) => TTL);
     } catch (thrown) {
       signal?.throwIfAborted();
       const error = asRpcError(thrown);
       if (isTransient(error)) this.#markUnavailable(channel);
       throw error;
     } finally {
-      stopTimer(timer);
       signal?.removeEventListener("abort", cancel);
       cancel();
     }
@@ -364,8 +352,7 @@ export class Client {
 
   /** Starts to watch when its answers are read. @param observer is notified of each connection and of its loss */
   watch(request: WatchCreateRequest, observer?: WatchObserver): Watch {
-    const { open, asError } = this.watchStreams();
-    return new Watch(request, open, asError, observer);
+    return new Watch(request, this.watchStreams(), observer);
   }
 
   /** Streams for watch requests, of which one at a time is open. Their answers are encoded `WatchResponse`s. */
@@ -658,6 +645,13 @@ function wire<Request, Response>(
     encode: (message) => checkRequest(method.requestType.encode(message).finish(), limits),
     decode: (bytes) => method.responseType.decode(checkResponse(bytes, limits)),
   };
+}
+
+async function* decodeEach<Response>(
+  stream: StreamCall,
+  decode: (bytes: Buffer) => Response,
+): AsyncGenerator<Response> {
+  for await (const bytes of stream) yield decode(bytes);
 }
 
 function asRpcError(error: unknown): Error {

@@ -1,7 +1,7 @@
 /** Limits on the size of each message that a client sends and receives, with gRPC's errors. */
 import { GrpcStatus } from "../grpc/status.js";
 import { RpcError } from "./errors.js";
-import type { WatchCall } from "./watch.js";
+import type { WatchCall } from "./watch-stream.js";
 
 /** Largest request that etcd's client sends. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;

@@ -2,19 +2,15 @@
  * A lease that is renewed as long as its holder lives. Keys attached to it are deleted when the process ends, or when
  * it is cut off for longer than the TTL.
  *
- * Invariants:
- * - The lease is renewed after each third of its TTL, through any endpoint that answers; a lost stream is reopened.
- * - Without a renewal for a whole TTL the session has ended, whatever the server's state: others may hold the lock by
- *   then. `ended` resolves once and is final.
+ * Invariant: without a renewal for a whole TTL the session has ended. `ended` resolves once and is final.
  */
-import { startTimer, stopTimer } from "../channel/index.js";
 import type { Client } from "./client.js";
 import { isTransient } from "./errors.js";
+import { LeaseRenewal } from "./lease-renewal.js";
+import { monotonicNow } from "./timers.js";
 
 /** The default of etcd's client. */
 const TTL_SECONDS_DEFAULT = 60;
-/** Pause before a stream of renewals is reopened. */
-const RETRY_MS = 200;
 
 /** The lease of a session: a new one by default. */
 export interface SessionOptions {
@@ -32,9 +28,12 @@ export class Session {
   /** Resolves when the lease has ended, or is no longer renewed. */
   readonly ended: Promise<void>;
   readonly #ttlSeconds: number;
-  readonly #stop = new AbortController();
+  readonly #renewal = new LeaseRenewal({
+    renewals: (signal) => this.#renewals(signal),
+    onFailure: isTransient,
+    onLoss: () => this.#end(),
+  });
   #end: () => void = () => undefined;
-  #timer: NodeJS.Timeout | undefined;
 
   private constructor(client: Client, leaseId: bigint, ttlSeconds: number) {
     this.client = client;
@@ -50,18 +49,18 @@ export class Session {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
     const granted = leaseId === undefined ? await client.leaseGrant({ ID: 0n, TTL: ttl }, call) : undefined;
     const session = new Session(client, granted?.ID ?? leaseId!, granted?.TTL ?? ttl);
-    void session.#renew();
+    session.#renewal.expireAt(monotonicNow() + session.#ttlSeconds * 1000);
+    void session.#renewal.run();
     return session;
   }
 
   get isOver(): boolean {
-    return this.#stop.signal.aborted;
+    return this.#renewal.isOver;
   }
 
   /** Stops the renewals. The lease and the keys attached to it remain until its TTL has passed. */
   orphan(): void {
-    stopTimer(this.#timer);
-    this.#stop.abort();
+    this.#renewal.stop();
     this.#end();
   }
 
@@ -74,24 +73,7 @@ export class Session {
     await this.client.leaseRevoke(this.leaseId, { timeoutMs: this.#ttlSeconds * 1000 });
   }
 
-  async #renew(): Promise<void> {
-    const { signal } = this.#stop;
-    this.#restartTimer(this.#ttlSeconds);
-    while (!signal.aborted) {
-      try {
-        for await (const { TTL } of this.client.leaseKeepAlive(this.leaseId, signal)) this.#restartTimer(TTL);
-        break; // the lease does not exist
-      } catch (error) {
-        if (!isTransient(error)) break;
-      }
-      await new Promise<void>((resolve) => void startTimer(RETRY_MS, resolve));
-    }
-    this.orphan();
-  }
-
-  #restartTimer(ttlSeconds: number): void {
-    stopTimer(this.#timer);
-    if (this.isOver) return;
-    this.#timer = startTimer(ttlSeconds * 1000, () => this.orphan());
+  async *#renewals(signal: AbortSignal): AsyncGenerator<number> {
+    for await (const { TTL } of this.client.leaseKeepAlive(this.leaseId, signal)) yield monotonicNow() + TTL * 1000;
   }
 }

@@ -1,7 +1,10 @@
-/** Waiting, with timers that keep working when a test replaces the global ones. */
-import { monotonicNow, startTimer, stopTimer } from "../channel/index.js";
+/** The timers of `walnut/client` and `walnut/etcd3`, which keep working when a test replaces the global ones. */
+import { afterTurn, monotonicNow, startTimer, stopTimer } from "../channel/index.js";
 
-export { monotonicNow, startTimer, stopTimer };
+export { afterTurn, monotonicNow, startTimer, stopTimer };
+
+/** A running timer. */
+export type Timer = ReturnType<typeof startTimer>;
 
 /** Resolves after a time, or immediately when the signal is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {

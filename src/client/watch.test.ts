@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { GrpcStatus } from "../grpc/index.js";
 import { WatchCreateRequest, WatchRequest, WatchResponse } from "../proto/index.js";
 import { RpcError } from "./errors.js";
 import { decodeWatchResponse } from "./watch-response.js";
-import { Watch, type WatchCall } from "./watch.js";
+import { type Subscription, type WatchCall, WatchStream } from "./watch-stream.js";
+import { Watch } from "./watch.js";
 
 /** An answer with changes of keys at revisions. */
 function answer(revision: number, changes: readonly (readonly [key: string, revision: number])[], fragment = false) {
@@ -43,11 +44,10 @@ test("a stream that fails between fragments: all events arrive once, from the ne
     [created, answer(6, [["d", 6]]), WatchResponse.fromPartial({ canceled: true })],
   ];
   const request = WatchCreateRequest.fromPartial({ key: Buffer.from("a"), fragment: true });
-  const watch = new Watch(
-    request,
-    () => Promise.resolve(stream(streams.shift()!, asked)),
-    (error) => error as Error,
-  );
+  const watch = new Watch(request, {
+    open: () => Promise.resolve(stream(streams.shift()!, asked)),
+    asError: (error) => error as Error,
+  });
 
   const seen: string[][] = [];
   for await (const { events } of watch.answers()) seen.push(events.map(({ kv }) => Buffer.from(kv!.key).toString()));
@@ -58,6 +58,54 @@ test("a stream that fails between fragments: all events arrive once, from the ne
     [0, 5, 6],
   );
   assert.equal(streams.length, 0);
+});
+
+test("watches that share a stream get their own answers; one that is removed early is canceled when it has an ID", async () => {
+  const asked: (string | number)[] = [];
+  const server = new PassThrough({ objectMode: true });
+  const call: WatchCall = {
+    [Symbol.asyncIterator]: () => server[Symbol.asyncIterator](),
+    cancel: () => void server.destroy(),
+    write: (bytes) => {
+      const request = WatchRequest.decode(bytes).requestUnion!;
+      if (request.$case === "createRequest") asked.push(Buffer.from(request.value.key).toString());
+      if (request.$case === "cancelRequest") asked.push(request.value.watchId);
+      return true;
+    },
+  };
+  const shared = new WatchStream(
+    { open: () => Promise.resolve(call), asError: (error) => error as Error },
+    assert.ifError,
+  );
+  const [a, b, c, d] = ["a", "b", "c", "d"].map((key): Subscription => {
+    const subscription = { request: WatchCreateRequest.fromPartial({ key: Buffer.from(key) }), next: 0 };
+    shared.add(subscription);
+    return subscription;
+  });
+  const answers = shared.answers();
+  const receiverOf = async (...sent: readonly Partial<WatchResponse>[]): Promise<Subscription> => {
+    for (const each of sent) server.write(WatchResponse.encode({ ...answer(4, []), ...each }).finish());
+    return ((await answers.next()).value as [Subscription])[0];
+  };
+
+  assert.equal(await receiverOf({ created: true, watchId: 0 }), a);
+  shared.remove(b!);
+  const ofRemoved = [
+    { created: true, watchId: 1 },
+    { ...answer(5, [["b", 5]]), watchId: 1 },
+  ];
+  assert.equal(await receiverOf(...ofRemoved, { created: true, canceled: true, watchId: -1 }), c);
+  shared.remove(c!);
+  assert.equal(await receiverOf({ created: true, watchId: 2 }), d);
+  assert.equal(await receiverOf({ ...answer(7, [["d", 6]]), watchId: 2 }), d);
+  assert.deepEqual([a!.next, d!.next], [5, 7]);
+
+  assert.deepEqual([await receiverOf({ ...answer(9, []), watchId: -1 }), await receiverOf()], [a, d]);
+  assert.deepEqual([a!.next, d!.next], [10, 10]);
+  shared.remove(a!);
+  shared.remove(d!);
+  assert.equal((await answers.next()).done, true);
+  assert.deepEqual(asked, ["a", "b", "c", "d", 1, 0]);
 });
 
 test("a large answer is decoded correctly and does not block the event loop", async () => {

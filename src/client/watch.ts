@@ -2,26 +2,12 @@
  * A watch that survives reconnects: when its stream is lost, it continues at the same revision on any endpoint that
  * answers.
  *
- * Invariants: events arrive in order, without gaps and without duplicates; a watch that the server cancels is not
- * reopened. Fragments are joined into one answer, because the stream may be lost between them and all of them are
- * then sent again.
+ * Invariants: it has a stream of its own; events arrive in order, without gaps and without duplicates; a watch that the
+ * server cancels is not reopened.
  */
-import { startTimer, type StreamCall } from "../channel/index.js";
-import { GrpcStatus } from "../grpc/status.js";
-import { type WatchCreateRequest, WatchRequest, type WatchResponse } from "../proto/index.js";
-import { isClosed, isTransient, RpcError } from "./errors.js";
-import { decodeWatchResponse } from "./watch-response.js";
-
-/** A stream of encoded `WatchResponse`s. */
-export type WatchCall = Pick<StreamCall, "write" | "cancel"> & AsyncIterable<Uint8Array>;
-
-/** Opens streams for watch requests. */
-export interface WatchStreams {
-  /** Opens a stream to any endpoint that answers. */
-  readonly open: () => Promise<WatchCall>;
-  /** The error that has ended the last stream, or prevented it, as an `RpcError`. */
-  readonly asError: (thrown: unknown) => Error;
-}
+import type { WatchCreateRequest, WatchResponse } from "../proto/index.js";
+import { isClosed } from "./errors.js";
+import { type Subscription, WatchStream, type WatchStreams } from "./watch-stream.js";
 
 /** Called at each connection, when the server has confirmed the watch, and when the connection is lost. */
 export interface WatchObserver {
@@ -29,31 +15,16 @@ export interface WatchObserver {
   disconnected(error: Error): void;
 }
 
-/** Pause before the stream is reopened. */
-const RETRY_MS = 100;
-
 export class Watch {
-  readonly #request: WatchCreateRequest;
-  readonly #open: () => Promise<WatchCall>;
-  readonly #asError: (error: unknown) => Error;
+  readonly #stream: WatchStream<Subscription>;
+  readonly #subscription: Subscription;
   readonly #observer: WatchObserver | undefined;
-  #call: WatchCall | undefined;
-  /** The revision to continue at; 0 until the server has reported its revision. */
-  #next: number;
   #closed = false;
 
-  /** @param open opens a stream to any endpoint that answers */
-  constructor(
-    request: WatchCreateRequest,
-    open: () => Promise<WatchCall>,
-    asError: (error: unknown) => Error,
-    observer?: WatchObserver,
-  ) {
-    this.#request = request;
-    this.#open = open;
-    this.#asError = asError;
+  constructor(request: WatchCreateRequest, streams: WatchStreams, observer?: WatchObserver) {
+    this.#stream = new WatchStream(streams, (error) => observer?.disconnected(error));
+    this.#subscription = { request, next: request.startRevision };
     this.#observer = observer;
-    this.#next = request.startRevision;
   }
 
   /**
@@ -63,60 +34,29 @@ export class Watch {
    * @throws RpcError when the stream fails with an error that a retry cannot fix
    */
   async *answers(): AsyncGenerator<WatchResponse> {
-    while (!this.#closed) {
-      try {
-        let fragments: WatchResponse["events"] = [];
-        for await (const message of await this.#openStream()) {
-          const answer = await decodeWatchResponse(message);
-          if (this.#closed) return;
-          const { created, canceled, fragment } = answer;
-          fragments = fragments.concat(answer.events);
-          if (fragment) continue;
-          answer.events = fragments;
-          fragments = [];
-          this.#advance(answer);
-          if (created && !canceled) this.#observer?.connected(answer);
-          if (!created || canceled) yield answer;
-          if (canceled) return;
-        }
-        throw new RpcError(GrpcStatus.unavailable, "the server ended the stream");
-      } catch (thrown) {
-        const error = this.#asError(thrown);
-        if (this.#closed || isClosed(error)) return;
-        if (!isTransient(error)) throw error;
-        this.#observer?.disconnected(error);
-      } finally {
-        this.#call?.cancel();
-        this.#call = undefined;
+    if (this.#closed) return;
+    this.#stream.add(this.#subscription);
+    try {
+      for await (const [, answer] of this.#stream.answers()) {
+        if (this.#closed) return;
+        if (answer.created && !answer.canceled) this.#observer?.connected(answer);
+        else yield answer;
+        if (answer.canceled) return;
       }
-      await new Promise<void>((resolve) => void startTimer(RETRY_MS, resolve));
+    } catch (error) {
+      if (!isClosed(error)) throw error;
+    } finally {
+      this.#stream.remove(this.#subscription);
     }
   }
 
   /** Requests the revision up to which all events were sent; it arrives as an answer if the stream is open. */
   requestProgress(): void {
-    this.#call?.write(WatchRequest.encode({ requestUnion: { $case: "progressRequest", value: {} } }).finish());
+    this.#stream.requestProgress();
   }
 
   close(): void {
     this.#closed = true;
-    this.#call?.cancel();
-  }
-
-  async #openStream(): Promise<WatchCall> {
-    const call = await this.#open();
-    this.#call = call;
-    if (this.#closed) call.cancel();
-    const value = { ...this.#request, startRevision: this.#next };
-    call.write(WatchRequest.encode({ requestUnion: { $case: "createRequest", value } }).finish());
-    return call;
-  }
-
-  #advance({ header, created, canceled, events }: WatchResponse): void {
-    const revision = header?.revision ?? 0;
-    const last = events.at(-1)?.kv?.modRevision;
-    if (canceled) return;
-    if (last !== undefined) this.#next = last + 1;
-    else if (!created || this.#next === 0) this.#next = Math.max(this.#next, revision + 1);
+    this.#stream.remove(this.#subscription);
   }
 }

@@ -1,9 +1,18 @@
 /** What the adapter does without a server: requests, errors, options and timers. */
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import test from "node:test";
 import { messageType } from "../proto/descriptors.js";
 import { PutRequest, TxnResponse } from "../proto/index.js";
-import { Etcd3, GRPCUnavailableError, type ILeaseKeepAliveResponse, isRecoverableError, Range } from "./index.js";
+import {
+  Etcd3,
+  GRPCUnavailableError,
+  type ILeaseKeepAliveResponse,
+  isRecoverableError,
+  type ITxnRequest,
+  type IWatchRequest,
+  Range,
+} from "./index.js";
 import { decodeMessage, encodeMessage } from "./rpc/codec.js";
 
 test("a request has the fields that were given, whatever form integers and bytes have", () => {
@@ -103,5 +112,90 @@ test("leases are renewed while a test replaces the global timers", async (t) => 
     });
   });
   lease.release();
+  client.close();
+});
+
+/** A client whose streams are mocks. @param answers what a stream does with each request, one after the other */
+function withMockStreams(answers: ((stream: EventEmitter, request: unknown) => void)[]): Etcd3 {
+  const client = new Etcd3();
+  client.mock({
+    exec: () => Promise.resolve({ ID: "7", TTL: "60" }) as never,
+    withConnection: () => {
+      const stream = new EventEmitter();
+      const write = (request: unknown): void => answers.shift()!(stream, request);
+      return Promise.resolve(Object.assign(stream, { write, cancel: () => undefined })) as never;
+    },
+  });
+  return client;
+}
+
+test("a lease opens another stream after a failure, and is lost when the server does not have it", async () => {
+  const client = withMockStreams([
+    (stream) => stream.emit("error", new GRPCUnavailableError("away")),
+    (stream) => {
+      stream.emit("data", { ID: "7", TTL: "60" });
+      stream.emit("error", new GRPCUnavailableError("away"));
+    },
+    (stream) => stream.emit("data", { ID: "7", TTL: "0" }),
+  ]);
+  const lease = client.lease(60);
+  const seen: string[] = [];
+  for (const step of ["Established", "Fired", "Succeeded", "Failed"]) {
+    (lease as EventEmitter).on(`keepalive${step}`, () => seen.push(step));
+  }
+  const [error] = (await once(lease, "lost")) as [Error];
+  assert.equal(seen.join(" "), "Established Fired Failed Established Fired Succeeded Failed Established Fired");
+  assert.equal(error.name, "EtcdLeaseInvalidError");
+  assert.ok(lease.revoked());
+  client.close();
+});
+
+test("a watch continues at its revision after its stream has failed", async () => {
+  const created = { created: true, watch_id: "0", header: { revision: "4" } };
+  const requests: unknown[] = [];
+  const client = withMockStreams([
+    (stream) => {
+      stream.emit("data", created);
+      stream.emit("error", new GRPCUnavailableError("away"));
+    },
+    (stream, request) => {
+      requests.push((request as IWatchRequest).create_request!.start_revision);
+      stream.emit("data", created);
+    },
+  ]);
+  const watcher = client.watch().key("a").watcher();
+  await once(watcher, "disconnected");
+  await once(watcher, "connected");
+  assert.deepEqual(requests, [5]);
+  await watcher.cancel();
+  client.close();
+});
+
+test("a software transaction commits the last write of each key, with one condition for each", async () => {
+  const client = new Etcd3();
+  const requests: unknown[] = [];
+  client.mock({
+    exec: (_service, _method, request) => {
+      requests.push(request);
+      return Promise.resolve({ header: { revision: "9" }, kvs: [], succeeded: true }) as never;
+    },
+  });
+  await client.stm().transact(async (tx) => {
+    await Promise.all([tx.get("a"), tx.get("b"), tx.get("a")]);
+    for (const key of ["a", "c", "dir/1", "a"]) await tx.put(key).value(key);
+    await tx.delete().prefix("dir/");
+    assert.deepEqual([await tx.get("c"), await tx.get("dir/1")], ["c", null]);
+    await assert.rejects(tx.put("dir/2").value("").exec(), /deletes a range and then puts "dir\/2" in it/);
+  });
+  const [first, second, { compare, success }] = requests as [unknown, unknown, Required<ITxnRequest>];
+  assert.deepEqual([first, second], [{ key: Buffer.from("a") }, { key: Buffer.from("b"), revision: "9" }]);
+  assert.deepEqual(
+    compare.map(({ key, range_end: end, mod_revision: revision }) => [key, end, revision].join(" ")),
+    ["a  0", "b  0", "c  10", "dir/ dir0 10"],
+  );
+  assert.deepEqual(
+    success.map((step) => String((step.request_put ?? step.request_delete_range)!.key)),
+    ["c", "a", "dir/"],
+  );
   client.close();
 });

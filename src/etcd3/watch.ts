@@ -5,19 +5,17 @@
  * a connection. After `error` or `end` nothing more arrives.
  */
 import { EventEmitter } from "node:events";
-import { callListeners, pause, startTimer } from "./clock.js";
+import { startTimer } from "../client/timers.js";
+import { WATCH_RETRY_MS } from "../client/watch-stream.js";
+import { callListeners, reportError } from "./listeners.js";
 import { castGrpcErrorMessage } from "./errors/casts.js";
 import { ClientClosedError, type EtcdError } from "./errors/errors.js";
 import { type KeySpace, toBuffer } from "./keys.js";
 import { type Rangable, Range } from "./range.js";
-import { reportError } from "./report-error.js";
 import type { IDuplexStream } from "./rpc/callable.js";
 import { FilterType } from "./rpc/enums.js";
 import type { IKeyValue, IWatchCreateRequest, IWatchRequest, IWatchResponse } from "./rpc/messages.js";
 import type { WatchClient } from "./rpc/services.js";
-
-/** Pause before a stream of a mock is opened again; the client's own streams reconnect by themselves. */
-const RETRY_MS = 100;
 
 type Operation = "put" | "delete";
 
@@ -154,17 +152,19 @@ export class Watcher extends EventEmitter {
   }
 
   async #open(): Promise<void> {
-    while (!this.#over) {
-      try {
-        const stream = await this.#client.watch();
-        this.#listen(stream);
-        return;
-      } catch (error) {
-        if (error instanceof ClientClosedError) this.#end(() => reportError(this, error));
-        else this.#disconnected(error as Error);
-      }
-      await pause(RETRY_MS);
+    if (this.#over) return;
+    try {
+      this.#listen(await this.#client.watch());
+    } catch (error) {
+      if (error instanceof ClientClosedError) this.#end(() => reportError(this, error));
+      else this.#reopen(error as Error);
     }
+  }
+
+  /** For the stream of a mock. Those of the client do not fail: `client/watch-stream.ts` reconnects below them. */
+  #reopen(error: Error): void {
+    this.#disconnected(error);
+    startTimer(WATCH_RETRY_MS, () => void this.#open());
   }
 
   #listen(stream: Stream): void {
@@ -174,10 +174,7 @@ export class Watcher extends EventEmitter {
     emitter.on("data", (response: IWatchResponse) => this.#receive(response));
     emitter.on("disconnected", (error: Error) => this.#disconnected(error));
     emitter.on("end", () => this.#end(() => this.emit("end")));
-    emitter.on("error", (error: Error) => {
-      this.#disconnected(error);
-      startTimer(RETRY_MS, () => void this.#open());
-    });
+    emitter.on("error", (error: Error) => this.#reopen(error));
     callListeners(() => void this.emit("connecting", this.request));
     const next = this.#lastRevision === null ? {} : { start_revision: this.#lastRevision + 1 };
     stream.write({ create_request: { ...this.request, ...next } });

@@ -10,7 +10,7 @@ import type { CallOptions, Client } from "../client.js";
 import { checkOptions } from "../options.js";
 import { monotonicNow, pause } from "../timers.js";
 import { asEtcdError, EtcdError, isWorthRepeating } from "./errors.js";
-import { WatchStream } from "./watch-stream.js";
+import { SharedWatches } from "./shared-watches.js";
 
 export type { CallOptions } from "../client.js";
 
@@ -34,7 +34,7 @@ type Call<Result> = (client: Client, options: { timeoutMs: number; signal?: Abor
 export class Connection {
   readonly client: Client;
   readonly timeoutMs: number;
-  readonly watches: WatchStream;
+  readonly watches: SharedWatches;
   /** Called by `close`, before the connection is closed. */
   readonly releases = new Set<() => Promise<void>>();
   #isClosed = false;
@@ -42,7 +42,7 @@ export class Connection {
   constructor(client: Client, timeoutMs: number) {
     this.client = client;
     this.timeoutMs = timeoutMs;
-    this.watches = new WatchStream(client);
+    this.watches = new SharedWatches(client);
   }
 
   /** @throws EtcdError `CLIENT_CLOSED` */

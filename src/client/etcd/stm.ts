@@ -4,11 +4,11 @@
  * All reads of an attempt see one revision. The writes are sent in one transaction, on the condition that no key that
  * was read or is written has changed since; if one has, the function is called again.
  */
-import { latin1FromBytes } from "../../base/text.js";
-import { type KeyValue, RangeRequest, type RangeResponse } from "../../proto/index.js";
+import { RangeRequest, type RangeResponse } from "../../proto/index.js";
+import { Isolation, StmAttempt, type StmStore, type StmWrite } from "../stm-attempt.js";
 import { monotonicNow } from "../timers.js";
 import type { CallOptions, Connection } from "./connection.js";
-import type { View } from "./entries.js";
+import { View } from "./entries.js";
 import { EtcdError } from "./errors.js";
 import { Transaction } from "./transaction.js";
 
@@ -22,79 +22,63 @@ export interface Stm<Value> {
   delete(key: string | Uint8Array): void;
 }
 
-interface Write<Value> {
-  readonly key: string | Uint8Array;
-  /** Undefined for a deletion. */
-  readonly put: { readonly value: Value } | undefined;
-}
+type Write<Value> = StmWrite & ({ readonly kind: "put"; readonly value: Value } | { readonly kind: "delete" });
 
-/** One call of the function. */
+/** One call of the function, with the keys and values of a namespace. */
 class Attempt<Value> implements Stm<Value> {
   readonly #connection: Connection;
   readonly #view: View<Value>;
   readonly #options: CallOptions;
-  /** The revision of all reads: that of the first, for which the others wait. */
-  #revision: Promise<number> | undefined;
-  readonly #reads = new Map<string, { readonly key: string | Uint8Array; readonly kv: KeyValue | undefined }>();
-  readonly #writes = new Map<string, Write<Value>>();
+  readonly #attempt: StmAttempt<RangeResponse, Write<Value>>;
 
   constructor(connection: Connection, view: View<Value>, options: CallOptions) {
     this.#connection = connection;
     this.#view = view;
     this.#options = options;
+    this.#attempt = new StmAttempt(storeOf(connection, options), Isolation.SerializableSnapshot);
   }
 
   async get(key: string | Uint8Array): Promise<Value | undefined> {
-    const id = this.#idOf(key);
-    const written = this.#writes.get(id);
-    if (written !== undefined) return written.put?.value;
-    let read = this.#reads.get(id);
-    if (read === undefined) {
-      read = { key, kv: (await this.#range(this.#view.key(key))).kvs[0] };
-      this.#reads.set(id, read);
-    }
-    return read.kv === undefined ? undefined : this.#view.value(read.kv);
+    const stored = this.#view.key(key);
+    const written = this.#attempt.written(stored);
+    if (written !== undefined) return written.kind === "put" ? written.value : undefined;
+    const { kvs } = await this.#attempt.read(stored).catch((error: unknown) => {
+      this.#attempt.forget(stored); // the function may go on without the key
+      throw error;
+    });
+    return kvs[0] === undefined ? undefined : this.#view.value(kvs[0]);
   }
 
   put(key: string | Uint8Array, value: Value): void {
-    this.#writes.set(this.#idOf(key), { key, put: { value } });
+    this.#attempt.write({ kind: "put", key: this.#view.key(key), value });
   }
 
   delete(key: string | Uint8Array): void {
-    this.#writes.set(this.#idOf(key), { key, put: undefined });
+    this.#attempt.write({ kind: "delete", key: this.#view.key(key) });
   }
 
   /** @returns whether the writes were made; without any, the reads were of one revision and nothing is left to do */
   async commit(): Promise<boolean> {
-    if (this.#writes.size === 0) return true;
-    const revision = await this.#revision;
-    let transaction = new Transaction<Value, unknown[]>(this.#connection, this.#view);
-    for (const { key, kv } of this.#reads.values()) {
-      transaction = transaction.if(key, "modRevision", "=", kv?.modRevision ?? 0);
+    if (this.#attempt.writes.length === 0) return true;
+    const withoutPrefix = new View(new Uint8Array(0), this.#view.format); // the keys have it already
+    let transaction = new Transaction<Value, unknown[]>(this.#connection, withoutPrefix);
+    for (const { key, operator, modRevision } of await this.#attempt.conditions()) {
+      transaction = transaction.if(key, "modRevision", operator, modRevision);
     }
-    for (const [id, { key, put }] of this.#writes) {
-      if (revision !== undefined && !this.#reads.has(id)) {
-        transaction = transaction.if(key, "modRevision", "<", revision + 1);
-      }
-      transaction = put === undefined ? transaction.delete(key) : transaction.put(key, put.value);
+    for (const write of this.#attempt.writes) {
+      transaction = write.kind === "put" ? transaction.put(write.key, write.value) : transaction.delete(write.key);
     }
     return (await transaction.commit(this.#options)).succeeded;
   }
+}
 
-  async #range(key: Uint8Array): Promise<RangeResponse> {
-    const revision = this.#revision === undefined ? 0 : await this.#revision;
-    const request = { ...RangeRequest.create(), key, revision };
-    const reading = this.#connection.read((client, limits) => client.range(request, limits), this.#options);
-    if (this.#revision === undefined) {
-      this.#revision = reading.then(({ header }) => header!.revision);
-      this.#revision.catch(() => undefined); // the first reader gets the error
-    }
-    return reading;
-  }
-
-  #idOf(key: string | Uint8Array): string {
-    return latin1FromBytes(this.#view.key(key));
-  }
+function storeOf(connection: Connection, options: CallOptions): StmStore<RangeResponse> {
+  return {
+    range: (key, revision = 0) =>
+      connection.read((client, limits) => client.range({ ...RangeRequest.create(), key, revision }, limits), options),
+    revisionOf: ({ header }) => header!.revision,
+    modRevisionOf: ({ kvs }) => kvs[0]?.modRevision ?? 0,
+  };
 }
 
 /** Calls a function until its writes were made without a conflict. @throws EtcdError `STM_CONFLICT` after the timeout */

@@ -5,7 +5,7 @@ import type { CallOptions, Connection } from "./connection.js";
 import type { Entry, KeyRange, View } from "./entries.js";
 import { EtcdError } from "./errors.js";
 import { textOf } from "./values.js";
-import type { Subscription } from "./watch-stream.js";
+import type { SharedWatch } from "./shared-watches.js";
 
 /** A key was put: its new value, as in `Entry`. */
 export interface PutChange<Value> extends Entry<Value> {
@@ -56,7 +56,7 @@ const UNREAD_MAX = 10_000;
 export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   readonly #connection: Connection;
   readonly #view: View<Value>;
-  readonly #subscription: Subscription;
+  readonly #subscription: SharedWatch;
   #unread: Event[] = [];
   #read = 0;
   #isPaused = false;
@@ -161,6 +161,7 @@ export class Watcher<Value> implements AsyncIterableIterator<Change<Value>> {
   }
 
   #deliver(events: readonly Event[]): void {
+    if (this.#end !== undefined) return;
     for (const event of events) this.#unread.push(event);
     this.#wakeAll();
     if (this.#unread.length - this.#read <= UNREAD_MAX) return;

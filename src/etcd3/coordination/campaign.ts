@@ -6,10 +6,10 @@
  * - A lost connection does not end a candidacy: its steps can be repeated without harm until the lease ends.
  */
 import { EventEmitter } from "node:events";
-import { callListeners, pause } from "../clock.js";
+import { pause } from "../../client/timers.js";
+import { callListeners, reportError } from "../listeners.js";
 import { ClientClosedError, isRecoverableError, NotCampaigningError } from "../errors/errors.js";
 import { toBuffer } from "../keys.js";
-import { reportError } from "../report-error.js";
 import type { ElectionStore } from "./election-store.js";
 import type { Lease } from "./lease.js";
 

@@ -5,9 +5,9 @@
  * the leader is the candidate whose key is the oldest.
  */
 import { EventEmitter } from "node:events";
-import { callListeners, pause } from "../clock.js";
+import { pause } from "../../client/timers.js";
+import { callListeners, reportError } from "../listeners.js";
 import { ClientClosedError, isRecoverableError } from "../errors/errors.js";
-import { reportError } from "../report-error.js";
 import type { IKeyValue } from "../rpc/messages.js";
 import type { Watcher } from "../watch.js";
 import type { ElectionStore } from "./election-store.js";

@@ -2,21 +2,22 @@
  * A lease that is renewed as long as the program runs.
  *
  * Invariants:
- * - It is renewed after each third of its TTL. Without a renewal for a whole TTL it is lost, whatever the server's state:
- *   others may hold a lock that depends on it by then.
+ * - Its TTL counts from when a renewal was sent, so that it is lost here before it expires at the server.
  * - `lost` is emitted once, and not after `revoke`, `release` or the closing of the client.
  */
 import { EventEmitter } from "node:events";
+import { type LeaseLoss, LeaseRenewal, renewOnStream } from "../../client/lease-renewal.js";
+import { monotonicNow } from "../../client/timers.js";
 import { PutBuilder } from "../builders/write-builders.js";
-import { callListeners, elapsedMs, startTimer, stopTimer, type Timer } from "../clock.js";
+import { callListeners } from "../listeners.js";
 import { type EtcdError, EtcdLeaseInvalidError, GRPCCancelledError } from "../errors/errors.js";
 import type { KeySpace } from "../keys.js";
 import type { ICallOptions } from "../options.js";
 import type { ICallable } from "../rpc/callable.js";
 import type { ConnectionPool } from "../rpc/connection-pool.js";
-import type { ILeaseKeepAliveRequest, ILeaseKeepAliveResponse } from "../rpc/messages.js";
+import type { ILeaseKeepAliveResponse } from "../rpc/messages.js";
 import { KVClient, LeaseClient } from "../rpc/services.js";
-import type { IDuplexStream } from "../rpc/callable.js";
+import { LeaseResponses } from "./lease-responses.js";
 
 /** States of a lease. */
 export const LeaseState = { Pending: 0, Alive: 1, Revoked: 2 } as const;
@@ -27,11 +28,6 @@ export interface ILeaseOptions extends ICallOptions {
   /** Whether the lease is renewed by itself. Default: true. */
   autoKeepAlive?: boolean;
 }
-
-/** Pause before a failed renewal is tried again. */
-const RETRY_MS = 200;
-
-type Stream = IDuplexStream<ILeaseKeepAliveRequest, ILeaseKeepAliveResponse>;
 
 /** A lease. Keys that are put with it are deleted when it ends. */
 export class Lease extends EventEmitter {
@@ -44,9 +40,16 @@ export class Lease extends EventEmitter {
   readonly #forget: () => void;
   #ttlMs: number;
   #state: LeaseState = LeaseState.Pending;
-  #stream: Stream | undefined;
-  #nextRenewal: Timer | undefined;
-  #expiry: Timer | undefined;
+  /** Empty until the lease is granted. */
+  #id = "";
+  readonly #renewal = new LeaseRenewal({
+    renewals: (signal) => this.#renewals(signal),
+    onFailure: (error) => {
+      this.#emitEvent("keepaliveFailed", error);
+      return true;
+    },
+    onLoss: (loss) => this.#onLoss(loss),
+  });
   /** When the last successful renewal was sent. */
   #renewedAt = 0;
 
@@ -95,9 +98,7 @@ export class Lease extends EventEmitter {
   release(): void {
     this.#state = LeaseState.Revoked;
     this.#forget();
-    stopTimer(this.#nextRenewal);
-    stopTimer(this.#expiry);
-    this.#stream?.cancel();
+    this.#renewal.stop();
   }
 
   /** Puts a key that is deleted when the lease ends. */
@@ -109,7 +110,7 @@ export class Lease extends EventEmitter {
   async keepaliveOnce(options: ICallOptions = this.#callOptions): Promise<ILeaseKeepAliveResponse> {
     const id = await this.grant();
     const stream = await this.#client.leaseKeepAlive(options);
-    const sentAt = elapsedMs();
+    const sentAt = monotonicNow();
     const response = await new Promise<ILeaseKeepAliveResponse>((resolve, reject) => {
       stream.on("data", resolve);
       stream.on("error", reject);
@@ -118,7 +119,7 @@ export class Lease extends EventEmitter {
     });
     stream.end();
     if (response.TTL === "0") throw this.#lose(new EtcdLeaseInvalidError(id));
-    this.#renewed(sentAt);
+    this.#renewal.expireAt(this.#endAfter(sentAt));
     return response;
   }
 
@@ -141,15 +142,16 @@ export class Lease extends EventEmitter {
   }
 
   async #grant(ttl: number, options: ICallOptions, autoKeepAlive: boolean): Promise<string | Error> {
-    const sentAt = elapsedMs();
+    const sentAt = monotonicNow();
     try {
       const { ID, TTL } = await this.#client.leaseGrant({ TTL: ttl }, options);
       if (this.revoked()) return ID;
+      this.#id = ID;
       this.#state = LeaseState.Alive;
       this.#ttlMs = Number(TTL ?? ttl) * 1000; // the server may grant more
       if (autoKeepAlive) {
-        this.#renewed(sentAt);
-        void this.#establish(ID);
+        this.#renewal.expireAt(this.#endAfter(sentAt));
+        void this.#renewal.run();
       }
       return ID;
     } catch (error) {
@@ -157,56 +159,43 @@ export class Lease extends EventEmitter {
     }
   }
 
-  /** Opens a stream of renewals, and sends the first one. */
-  async #establish(id: string): Promise<void> {
+  /** The renewals of one stream, with their events. */
+  async *#renewals(signal: AbortSignal): AsyncGenerator<number> {
+    const responses = new LeaseResponses(await this.#client.leaseKeepAlive());
+    const close = (): void => responses.close();
+    let sentAt = 0;
+    const send = (): void => {
+      this.#emitEvent("keepaliveFired");
+      sentAt = monotonicNow();
+      responses.send(this.#id, this.#ttlMs / 3);
+    };
+    signal.addEventListener("abort", close);
     try {
-      const stream = await this.#client.leaseKeepAlive();
-      if (this.revoked()) return stream.cancel();
-      this.#stream = stream;
-      let sentAt = 0;
-      const renew = (): void => {
-        this.#emitEvent("keepaliveFired");
-        sentAt = elapsedMs();
-        stream.write({ ID: id });
-        // Without a response by then, another connection may do better.
-        this.#nextRenewal = startTimer(this.#ttlMs / 3, () => failed(new GRPCCancelledError("no response in time")));
-      };
-      const failed = (error: Error): void => {
-        if (this.#stream !== stream || this.revoked()) return;
-        this.#stream = undefined;
-        stream.cancel();
-        this.#retry(id, error);
-      };
-      stream.on("error", failed);
-      stream.on("data", (response) => {
-        if (this.revoked()) return;
-        if (response.TTL === "0") return void this.#lose(new EtcdLeaseInvalidError(id));
-        this.#renewed(sentAt);
-        this.#emitEvent("keepaliveSucceeded", response);
-        stopTimer(this.#nextRenewal);
-        if (!this.revoked()) this.#nextRenewal = startTimer(this.#ttlMs / 3, renew);
-      });
+      if (signal.aborted) return;
       this.#emitEvent("keepaliveEstablished");
-      renew();
-    } catch (error) {
-      if (!this.revoked()) this.#retry(id, error as Error);
+      for await (const response of renewOnStream(send, responses, ({ TTL }) =>
+        TTL === "0" ? 0 : this.#ttlMs / 1000,
+      )) {
+        if (this.revoked()) return;
+        yield this.#endAfter(sentAt);
+        this.#emitEvent("keepaliveSucceeded", response);
+      }
+    } finally {
+      signal.removeEventListener("abort", close);
+      close();
     }
   }
 
-  #retry(id: string, error: Error): void {
-    this.#emitEvent("keepaliveFailed", error);
-    stopTimer(this.#nextRenewal);
-    if (!this.revoked()) this.#nextRenewal = startTimer(RETRY_MS, () => void this.#establish(id));
+  /** Notes a successful renewal. @returns when the lease ends; `keepaliveOnce` may have sent a later one */
+  #endAfter(sentAt: number): number {
+    this.#renewedAt = Math.max(this.#renewedAt, sentAt);
+    return this.#renewedAt + this.#ttlMs;
   }
 
-  #renewed(sentAt: number): void {
-    this.#renewedAt = Math.max(this.#renewedAt, sentAt);
-    stopTimer(this.#expiry);
-    if (this.revoked()) return;
-    const remaining = this.#renewedAt + this.#ttlMs - elapsedMs();
-    this.#expiry = startTimer(remaining, () => {
-      this.#lose(new EtcdLeaseInvalidError("the lease could not be renewed and has expired"));
-    });
+  #onLoss(loss: LeaseLoss): void {
+    this.#lose(
+      new EtcdLeaseInvalidError(loss === "expired" ? "the lease could not be renewed and has expired" : this.#id),
+    );
   }
 
   #lose<E extends Error>(error: E): E {

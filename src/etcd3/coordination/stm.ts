@@ -5,6 +5,7 @@
  * Invariant: the writes are applied once or not at all. If the server's answer is lost, the error is thrown, and the
  * function does not run again: the writes may have been applied.
  */
+import type { Isolation } from "../../client/stm-attempt.js";
 import { SingleRangeBuilder } from "../builders/range-builders.js";
 import { DeleteBuilder, PutBuilder } from "../builders/write-builders.js";
 import { STMConflictError } from "../errors/errors.js";
@@ -12,9 +13,9 @@ import type { KeySpace } from "../keys.js";
 import type { ICallOptions } from "../options.js";
 import type { ICallable } from "../rpc/callable.js";
 import { KVClient } from "../rpc/services.js";
-import { Attempt, type Isolation } from "./stm-attempt.js";
+import { StmRequests } from "./stm-requests.js";
 
-export { Isolation } from "./stm-attempt.js";
+export { Isolation } from "../../client/stm-attempt.js";
 
 /** Options of software transactions. */
 export interface ISTMOptions {
@@ -34,7 +35,7 @@ export class SoftwareTransaction {
   readonly #namespace: KeySpace;
   readonly #store: KVClient;
   readonly #kv: KVClient;
-  #attempt: Attempt | undefined;
+  #attempt: StmRequests | undefined;
 
   constructor(options: ISTMOptions, namespace: KeySpace, store: KVClient) {
     this.#options = options;
@@ -59,7 +60,7 @@ export class SoftwareTransaction {
     const { retries, prefetch, isolation, callOptions } = this.#options;
     try {
       for (let left = retries; ; left--) {
-        this.#attempt = new Attempt(this.#store, isolation);
+        this.#attempt = new StmRequests(this.#store, isolation);
         for (const key of prefetch)
           this.get(key)
             .exec()

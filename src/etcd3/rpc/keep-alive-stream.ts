@@ -1,7 +1,7 @@
 /** A stream of lease renewals: each request renews a lease once, on any host that answers. */
 import { EventEmitter } from "node:events";
 import type { Client } from "../../client/index.js";
-import { callListeners } from "../clock.js";
+import { callListeners } from "../listeners.js";
 import { errorOfCall } from "../errors/casts.js";
 import type { IDuplexStream } from "./callable.js";
 import type { ILeaseKeepAliveRequest, ILeaseKeepAliveResponse } from "./messages.js";

@@ -14,7 +14,7 @@ import {
   type WatchResponse,
 } from "../../proto/index.js";
 import { messageType } from "../../proto/descriptors.js";
-import { callListeners } from "../clock.js";
+import { callListeners } from "../listeners.js";
 import { errorOfCall } from "../errors/casts.js";
 import type { IDuplexStream } from "./callable.js";
 import { bufferOf, encodeMessage } from "./codec.js";

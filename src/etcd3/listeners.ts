@@ -1,6 +1,20 @@
-/** Errors of things that work in the background. */
+/** Calls the listeners of a program from things that work in the background. */
 import type { EventEmitter } from "node:events";
-import { callListeners } from "./clock.js";
+import { afterTurn } from "../client/timers.js";
+
+/**
+ * Runs listeners of the program. An error of one of them is thrown outside of the caller, as an uncaught exception: it
+ * is no failure of the connection.
+ */
+export function callListeners(run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    afterTurn(() => {
+      throw error;
+    });
+  }
+}
 
 /**
  * Emits `error`. Without a listener, the process gets a warning: an uncaught exception would end it, and silence would

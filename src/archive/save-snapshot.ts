@@ -1,9 +1,6 @@
 /** Saves a snapshot of a running server in the archive: the file that `snapshot save` writes, named after its content. */
-import { readUint64BE } from "../base/bytes.js";
 import { mebibytes } from "../base/units.js";
-import { utf8FromText } from "../base/text.js";
-import { openBolt } from "../bolt/index.js";
-import { BUCKETS, mainOf } from "../mvcc/index.js";
+import { readDatabasePoint } from "../data-directory/index.js";
 import { joinPath, type Clock, type Disk, type DiskFile, type Log } from "../platform/index.js";
 import { ArchiveError } from "./errors.js";
 import { snapshotName, SNAPSHOTS_FOLDER, UNFINISHED, type SnapshotName } from "./layout.js";
@@ -12,8 +9,6 @@ import type { Throttle } from "./throttle.js";
 const DIGEST_BYTES = 32;
 /** Bytes that are gathered before they are written. */
 const WRITE_BYTES = mebibytes(1);
-/** The file is opened only for two values. */
-const CACHE_BYTES = mebibytes(1);
 
 /** Calculates a SHA-256. */
 export interface Digest {
@@ -49,7 +44,7 @@ export async function saveSnapshot(
   } finally {
     await file.close();
   }
-  const { index, revision } = await readSnapshotPoint(d, temporary);
+  const { consistentIndex: index, storedRevision: revision } = await readDatabasePoint(d, temporary);
   const name = snapshotName(index, revision);
   await d.disk.rename(temporary, joinPath(folder, name.name));
   await d.disk.syncFolder(folder);
@@ -94,26 +89,5 @@ async function receive(
       "ARCHIVE_SNAPSHOT_INVALID",
       `the SHA-256 of the snapshot of ${written} bytes does not match`,
     );
-  }
-}
-
-/** The last entry that a database file contains, and the revision of its keys. */
-export async function readSnapshotPoint(
-  d: Omit<SnapshotDependencies, "sha256">,
-  path: string,
-): Promise<{ index: number; revision: number }> {
-  const database = await openBolt(d, path, { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES });
-  try {
-    const read = database.beginRead();
-    const index = read.bucket(utf8FromText(BUCKETS.meta))?.get(utf8FromText("consistent_index"));
-    const lastKey = read.bucket(utf8FromText(BUCKETS.key))?.lastKey();
-    const point = {
-      index: index === undefined ? 0 : readUint64BE(index, 0),
-      revision: lastKey === undefined ? 1 : mainOf(lastKey),
-    };
-    read.end();
-    return point;
-  } finally {
-    await database.close();
   }
 }

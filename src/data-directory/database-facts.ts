@@ -9,10 +9,10 @@ import { readMembership } from "../membership/stored-members.js";
 import { BUCKETS, mainOf } from "../mvcc/index.js";
 import { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
 import { tableOf, withDatabaseFile, type FileDependencies, type ReadableTable } from "./database-file.js";
-import { loadAppliedEntry, loadProgress, type AppliedEntry } from "./progress.js";
+import { loadAppliedIndex, loadProgress, type AppliedIndex } from "./progress.js";
 
 /** What a start, and so `doctor`, reads from a database before it decides. */
-export interface DatabaseFacts extends AppliedEntry {
+export interface DatabaseFacts extends AppliedIndex {
   /** IDs in hexadecimal. */
   readonly members: readonly string[];
   readonly removedMembers: readonly string[];
@@ -53,7 +53,7 @@ export function readDatabaseFacts(d: FileDependencies, path: string): Promise<Da
 }
 
 /** Where a database stands in the log and in the history of the keys. It is known even if the members are damaged. */
-export interface DatabasePoint extends AppliedEntry {
+export interface DatabasePoint extends AppliedIndex {
   /** The revision at which a server would start: 1 without keys. */
   readonly revision: number;
   /** Revision of the newest stored version. Below `revision` when a compaction has removed the last deletion. */
@@ -70,7 +70,7 @@ export function databasePoint(read: ReadTransaction): DatabasePoint {
   const newest = read.bucket(utf8FromText(BUCKETS.key))?.lastKey();
   const storedRevision = newest === undefined ? 1 : mainOf(newest);
   const revision = Math.max(1, storedRevision, compactRevision);
-  return { ...loadAppliedEntry(table), revision, storedRevision, compactRevision };
+  return { ...loadAppliedIndex(table), revision, storedRevision, compactRevision };
 }
 
 /** Reads the point of a file. @throws as `withDatabaseFile` */

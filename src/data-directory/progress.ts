@@ -6,18 +6,18 @@ import { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
 import type { ConfState } from "../proto/raft.js";
 
 /** The last entry whose effects `db` contains, and its term; 0 where the file does not store them. */
-export interface AppliedEntry {
+export interface AppliedIndex {
   readonly consistentIndex: number;
   readonly term: number;
 }
 
 /** That entry, and the voters and learners after it. */
-export interface Progress extends AppliedEntry {
+export interface Progress extends AppliedIndex {
   readonly confState: ConfState | undefined;
 }
 
 /** Reads the entry stored with the last commit. */
-export function loadAppliedEntry(table: Pick<BucketTable, "get">): AppliedEntry {
+export function loadAppliedIndex(table: Pick<BucketTable, "get">): AppliedIndex {
   const number = (key: Uint8Array): number => {
     const value = table.get(META_BUCKET, key);
     return value === undefined ? 0 : readUint64BE(value, 0);
@@ -29,7 +29,7 @@ export function loadAppliedEntry(table: Pick<BucketTable, "get">): AppliedEntry 
 export function loadProgress(table: Pick<BucketTable, "get">): Progress {
   const confState = table.get(META_BUCKET, META_KEYS.confState);
   return {
-    ...loadAppliedEntry(table),
+    ...loadAppliedIndex(table),
     confState: confState === undefined ? undefined : decodeConfStateJson(confState),
   };
 }

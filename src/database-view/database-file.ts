@@ -15,6 +15,7 @@ import {
   openBolt,
   type ReadTransaction,
 } from "../bolt/index.js";
+import { databasePoint } from "../data-directory/index.js";
 import { compactedError, futureError, MvccError } from "../mvcc/errors.js";
 import { isRevisionKey, isTombstoneKey, mainOf, revisionBytes, subOf } from "../mvcc/revision.js";
 import type { Clock, Disk, DiskFile, Log } from "../platform/index.js";
@@ -80,8 +81,6 @@ const PAGE_BYTES = 4096;
 
 const KEY_BUCKET = bytesFromLatin1("key");
 const ALARM_BUCKET = bytesFromLatin1("alarm");
-const META_BUCKET = bytesFromLatin1("meta");
-const COMPACTION_MARKS = ["scheduledCompactRev", "finishedCompactRev"].map(bytesFromLatin1);
 
 export class DatabaseFile implements PairSource {
   readonly name: string;
@@ -110,11 +109,9 @@ export class DatabaseFile implements PairSource {
     this.isInUse = isInUse;
     this.#database = database;
     this.#read = read;
-    const meta = read.bucket(META_BUCKET);
-    const marks = COMPACTION_MARKS.map((mark) => meta?.get(mark)).filter((mark) => mark !== undefined);
-    this.compactRevision = Math.max(0, ...marks.map((mark) => mainOf(mark)));
-    const last = read.bucket(KEY_BUCKET)?.lastKey();
-    this.revision = Math.max(1, this.compactRevision, last === undefined ? 0 : mainOf(last));
+    const point = databasePoint(read);
+    this.compactRevision = point.compactRevision;
+    this.revision = point.revision;
   }
 
   /**

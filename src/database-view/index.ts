@@ -14,5 +14,5 @@ export { type Advice, type AdviceTarget, adviseOnSizes } from "./size-advice.js"
 export { FILE_PARTS, type FileParts } from "./file-parts.js";
 export { measureSizes, type SizesOptions, type SizesReport } from "./sizes.js";
 export type { KeyAmount, PrefixPart } from "./prefix-sizes.js";
-export { type DatabasePlace, type OnCopy, openDatabase, openPairs, type ViewDependencies } from "./open.js";
+export { type DatabasePlace, openDatabase, openPairs, type ViewDependencies } from "./open.js";
 export { hasPrefix, type PairOptions, type PairSource } from "./pair-source.js";

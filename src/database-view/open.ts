@@ -1,7 +1,9 @@
 /** Opens a view of a database: of a data directory, a `db` file, a saved snapshot, or a running server. */
 import { tmpdir } from "node:os";
 import type { Client } from "../client/index.js";
-import { findDb } from "../inspect/data-files.js";
+import type { OnCopy } from "../data-directory/index.js";
+import { databaseOf } from "../inspect/source-parts.js";
+import { findSource } from "../inspect/source.js";
 import type { Clock, Disk, Log } from "../platform/index.js";
 import { DatabaseFile } from "./database-file.js";
 import type { SorterLimits } from "./key-sorter.js";
@@ -23,20 +25,17 @@ export interface ViewDependencies {
   readonly sorterLimits?: SorterLimits;
 }
 
-/** Where a database is. A path may be that of a data directory, of a `db` file or of a saved snapshot. */
+/** Where a database is. A path may be that of any source with a database (`inspect/source.ts`). */
 export type DatabasePlace =
   | { readonly path: string }
   /** The client stays open: it belongs to the caller. */
   | { readonly client: Client; readonly endpoint: string };
 
-/** Called with the progress of a copy or a transfer, in bytes. */
-export type OnCopy = (done: number, total: number) => void;
-
 /**
  * Opens the whole database, with all versions. That of a running server is copied to a temporary file first; of a server with
  * authentication, only `root` may do that.
  *
- * @throws InspectError where there is no database; ViewError; BoltError for damage; RpcError
+ * @throws SourceError where there is no database; ViewError; BoltError for damage; RpcError
  */
 export async function openDatabase(d: ViewDependencies, place: DatabasePlace, onCopy?: OnCopy): Promise<DatabaseFile> {
   const dependencies = { ...d, temporaryFolder: d.temporaryFolder ?? tmpdir(), clone: d.clone ?? cloneFile };
@@ -44,7 +43,7 @@ export async function openDatabase(d: ViewDependencies, place: DatabasePlace, on
     const file = await fetchSnapshot(place.client, place.endpoint, dependencies, onCopy);
     return DatabaseFile.open(dependencies, place.endpoint, { file, isInUse: true });
   }
-  const path = await findDb(d.disk, place.path);
+  const { path } = await databaseOf(d.disk, await findSource(d.disk, place.path));
   const stable = await openStable(path, { ...dependencies, ...(onCopy === undefined ? {} : { onProgress: onCopy }) });
   return DatabaseFile.open(dependencies, path, stable);
 }

@@ -5,12 +5,10 @@
  * without the lock:
  *
  * 1. a copy-on-write clone, which takes no time and no space, where the file system can make one;
- * 2. otherwise a copy. A server never overwrites pages of the newest committed transaction, so a copy is whole if the meta pages, which
- *    each commit changes, are the same before and after it.
+ * 2. otherwise a copy (`data-directory/copy.ts`).
  */
 import { constants, copyFile } from "node:fs/promises";
-import { mebibytes } from "../base/units.js";
-import { decodeMeta, META_END, PAGE_BYTES_MAX, PAGE_BYTES_MIN } from "../bolt/format.js";
+import { copyRunning, dataDirOfDb } from "../data-directory/index.js";
 import { DiskError, parentPath, type Disk, type DiskFile } from "../platform/disk.js";
 import { ViewError } from "./errors.js";
 import { createTemporary, temporaryPath } from "./temporary-file.js";
@@ -28,10 +26,6 @@ export interface StableFileOptions {
   /** Called during a copy with the bytes done and their total. */
   readonly onProgress?: (done: number, total: number) => void;
 }
-
-/** Attempts to copy a file that its server changes meanwhile. */
-const COPIES_MAX = 10;
-const CHUNK_BYTES = mebibytes(4);
 
 /** An open file that does not change. */
 export interface StableFile {
@@ -60,7 +54,7 @@ async function openClone(
   path: string,
   { disk, temporaryFolder, clone }: StableFileOptions,
 ): Promise<DiskFile | undefined> {
-  const dataDir = path.endsWith("/member/snap/db") ? parentPath(parentPath(parentPath(path))) : undefined;
+  const dataDir = dataDirOfDb(path);
   const folders = [temporaryFolder, ...(dataDir === undefined ? [] : [parentPath(dataDir)])];
   for (const folder of folders) {
     const target = temporaryPath(folder);
@@ -79,12 +73,8 @@ async function openClone(
 async function copyWhole(file: DiskFile, options: StableFileOptions): Promise<DiskFile> {
   const copy = await createTemporary(options.disk, options.temporaryFolder);
   try {
-    for (let attempt = 0; attempt < COPIES_MAX; attempt++) if (await copyUnchanged(file, copy, options)) return copy;
-    throw new ViewError(
-      "VIEW_IN_USE",
-      `${file.path} is in use by a running server, which changes it faster than it can be copied: use the server's client URL ` +
-        "instead of the directory, for example --endpoints http://127.0.0.1:2379",
-    );
+    if (await copyRunning(file, copy, options.onProgress)) return copy;
+    throw changedTooFast(file.path);
   } catch (error) {
     await copy.close();
     if (!(error instanceof DiskError) || error.code !== "DISK_FULL") throw error;
@@ -95,35 +85,11 @@ async function copyWhole(file: DiskFile, options: StableFileOptions): Promise<Di
   }
 }
 
-/** Copies the file; returns false when a commit has changed it meanwhile. */
-async function copyUnchanged(file: DiskFile, copy: DiskFile, { onProgress }: StableFileOptions): Promise<boolean> {
-  const metas = await readMetas(file);
-  if (metas === undefined) return false;
-  const size = await file.size();
-  const buffer = new Uint8Array(CHUNK_BYTES);
-  for (let at = 0; at < size;) {
-    const count = await file.read(buffer.subarray(0, Math.min(buffer.length, size - at)), at);
-    if (count === 0) return false;
-    await copy.write([buffer.subarray(0, count)], at);
-    at += count;
-    if ((await readMetas(file)) !== metas) return false;
-    onProgress?.(at, size);
-  }
-  return (await readMetas(file)) === metas;
-}
-
-/** Identifies the newest committed state, and the one before; undefined while a commit is writing one of them. */
-async function readMetas(file: DiskFile): Promise<string | undefined> {
-  const first = await metaAt(file, 0);
-  if (first === undefined) return undefined;
-  const second = await metaAt(file, first.pageSize);
-  return second === undefined ? undefined : `${first.txid} ${second.txid}`;
-}
-
-async function metaAt(file: DiskFile, offset: number): Promise<{ pageSize: number; txid: number } | undefined> {
-  const bytes = new Uint8Array(META_END);
-  const decoded = decodeMeta(bytes.subarray(0, await file.read(bytes, offset)));
-  if (decoded.kind !== "meta") return undefined;
-  const { pageSize, txid } = decoded.meta;
-  return pageSize >= PAGE_BYTES_MIN && pageSize <= PAGE_BYTES_MAX ? { pageSize, txid } : undefined;
+/** The error when no copy of a running server's `db` was whole. */
+export function changedTooFast(path: string): ViewError {
+  return new ViewError(
+    "VIEW_IN_USE",
+    `${path} is in use by a running server, which changes it faster than it can be copied: use the server's client URL ` +
+      "instead of the directory, for example --endpoints http://127.0.0.1:2379",
+  );
 }

@@ -1,7 +1,7 @@
 /** What a start does with a log and the `db` beside it: for `walnut wal verify` and `wal repair`. */
 import { CodedError, describeError } from "../base/errors.js";
-import { layoutOfMember, readDatabaseFacts, type DatabaseFacts, type Layout } from "../data-directory/index.js";
-import { parentPath, silentLog, type Platform } from "../platform/index.js";
+import { readDatabaseFacts, type DatabaseFacts, type Layout } from "../data-directory/index.js";
+import { silentLog, type Platform } from "../platform/index.js";
 import type { LogHistory } from "../wal/history.js";
 import { doctorCommand } from "../server/start/refusal.js";
 import { gatherStartFacts } from "../server/start/start-facts.js";
@@ -25,14 +25,8 @@ export type DatabaseBeside = { readonly facts: DatabaseFacts } | { readonly unkn
 
 type VerdictPlatform = Pick<Platform, "disk" | "clock">;
 
-/** The layout of the data directory to which a log's folder belongs. */
-function layoutAround(walFolder: string): Layout {
-  return layoutOfMember(parentPath(walFolder), walFolder);
-}
-
-/** Reads what a start needs to know of `db`, which etcd keeps in `../snap`. */
-export async function readDatabaseBeside({ disk, clock }: VerdictPlatform, walFolder: string): Promise<DatabaseBeside> {
-  const { dbPath } = layoutAround(walFolder);
+/** Reads what a start needs to know of `db`. */
+export async function readDatabaseBeside({ disk, clock }: VerdictPlatform, { dbPath }: Layout): Promise<DatabaseBeside> {
   const found = await disk.stat(dbPath);
   if (found?.kind !== "file" || found.size === 0) return { unknown: `there is no ${dbPath}` };
   try {
@@ -43,14 +37,13 @@ export async function readDatabaseBeside({ disk, clock }: VerdictPlatform, walFo
   }
 }
 
-/** @param log the strictly read log in this folder */
+/** @param log the strictly read log of this layout */
 export async function judgeLog(
   { disk, clock }: VerdictPlatform,
-  walFolder: string,
+  layout: Layout,
   log: LogHistory,
   database: DatabaseBeside,
 ): Promise<LogVerdict> {
-  const layout = layoutAround(walFolder);
   const doctor = doctorCommand({ dataDir: layout.dataDir });
   if ("unknown" in database) {
     const end = log.damagedTail === undefined ? "whole" : "torn";

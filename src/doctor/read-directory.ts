@@ -1,6 +1,6 @@
 /** Reads the facts of a data directory without changing it. Memory use does not grow with the directory. */
 import { CodedError } from "../base/errors.js";
-import { baseName, DiskError, joinPath, parentPath, silentLog, type Disk, type Platform } from "../platform/index.js";
+import { DiskError, silentLog, type Disk, type Platform } from "../platform/index.js";
 import { memberIdText, type Member } from "../membership/member.js";
 import { parseSnapshotName } from "../snap/format.js";
 import { SnapshotError, SnapshotStore } from "../snap/index.js";
@@ -8,7 +8,7 @@ import { readHistory, salvageHistory, type LogDamage, type LogHistory } from "..
 import { walExists, WalError, type ScanOptions } from "../wal/index.js";
 import { readDamagedEnd } from "../server/start/damaged-end.js";
 import { memberIds } from "../server/start/force-new-cluster.js";
-import { layoutOf, type Layout } from "../data-directory/index.js";
+import { layoutOf, maybeDataDirAround, type Layout } from "../data-directory/index.js";
 import { gatherStartFacts } from "../server/start/start-facts.js";
 import { compareMembers, loggedMemberIds, type StartFacts } from "../server/start/start-plan.js";
 import { readDatabase, type DatabaseReading, type Refusal } from "./read-database.js";
@@ -75,7 +75,7 @@ export class DirectoryError extends CodedError<"DIRECTORY_NOT_FOUND"> {
 }
 
 /**
- * @param path absolute path of a data directory, or of its folder `member`
+ * @param path absolute path of a data directory, or of a part of it
  * @throws DirectoryError; DiskError when a file cannot be read
  */
 export async function readDirectory(
@@ -117,10 +117,9 @@ function hasMembersOnlyInLog(log: LogHistory, { snapshots, db }: StartFacts): bo
 }
 
 async function findDirectory(disk: Disk, path: string, walDir: string | undefined): Promise<string> {
-  const isFolder = async (folder: string): Promise<boolean> => (await disk.stat(folder))?.kind === "folder";
-  if (await isFolder(joinPath(path, "member"))) return path;
-  if (baseName(path) === "member" && (await isFolder(path))) return parentPath(path);
-  if (walDir !== undefined && (await isFolder(path)) && (await walExists(disk, walDir))) return path;
+  const found = await maybeDataDirAround(disk, path);
+  if (found !== undefined) return found;
+  if (walDir !== undefined && (await disk.stat(path))?.kind === "folder" && (await walExists(disk, walDir))) return path;
   throw new DirectoryError(
     "DIRECTORY_NOT_FOUND",
     `${path} is no data directory: it has no folder "member". Name the directory in --data-dir of the server`,

@@ -2,21 +2,22 @@
  * The files of what was opened, in a form that does not change while a view is made, and that never keeps a server from starting.
  *
  * The database of a stopped member is opened for each view and closed again, because its server could not start meanwhile. That of a running
- * member is locked: it is copied once, into a folder that looks like its data directory and has links to the log and the snapshots. The
- * modules for histories find it there.
+ * member is locked: it is copied once.
  */
-import { mkdir, rm, symlink } from "node:fs/promises";
+import { rm } from "node:fs/promises";
+import { copyDatabaseFile, isInUse } from "../data-directory/index.js";
 import { type DatabaseFile, openDatabase } from "../database-view/index.js";
-import { cloneFile } from "../database-view/stable-file.js";
-import { findDb, findWal, InspectError } from "../inspect/data-files.js";
-import { joinPath, parentPath } from "../platform/index.js";
-import { copyBase } from "../replay/base.js";
+import { changedTooFast, cloneFile } from "../database-view/stable-file.js";
+import { logSourceOf, type LogSource } from "../history/index.js";
+import { databaseOf, maybeDatabaseFile, maybeDatabaseOf, maybeLogOf, type FoundLog } from "../inspect/source-parts.js";
+import { findSource, type Source } from "../inspect/source.js";
+import { joinPath, type Disk } from "../platform/index.js";
 import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
 import type { SourceView } from "./views.js";
 
-/** Paths that can be read now. `../snap/db` of the log's folder is the database, if there is one. */
+/** Paths that can be read now. For a running member, `db` is a copy, also in `log`. */
 export interface SourceFiles {
-  readonly walFolder: string | undefined;
+  readonly log: LogSource | undefined;
   readonly db: string | undefined;
 }
 
@@ -26,9 +27,8 @@ export class DataSource {
   readonly #d: ExplorerDependencies;
   /** An existing folder of our own, for temporary files. */
   readonly folder: string;
-  #copies = 0;
   #isInUse = false;
-  /** The folder with the copy of a running member's database. */
+  /** The files with the copy of a running member's database. */
   #copied: SourceFiles | undefined;
   /** The copy of a running server's database. */
   #snapshot: DatabaseFile | undefined;
@@ -40,14 +40,13 @@ export class DataSource {
     this.folder = scratch;
   }
 
-  /** @throws InspectError if a path has neither a log nor a database */
+  /** @throws SourceError if a path has neither a log nor a database */
   static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<DataSource> {
     if ("client" in place) return new DataSource(d, place, { name: place.endpoint, kind: "server" }, scratch);
-    const { path, walDir } = place;
-    const kind = (await d.disk.stat(path))?.kind === "file" ? "file" : "directory";
-    const hasLog = kind === "directory" && (await orUndefined(findWal(d.disk, walDir ?? path))) !== undefined;
-    if (!hasLog) await findDb(d.disk, path);
-    return new DataSource(d, place, { name: path, kind }, scratch);
+    const { source, log } = await find(d.disk, place);
+    if (log === undefined) await databaseOf(d.disk, source);
+    const kind = maybeDatabaseFile(source) !== undefined ? "file" : source.kind === "archive" ? "archive" : "directory";
+    return new DataSource(d, place, { name: place.path, kind }, scratch);
   }
 
   /** Whether a server had the database open when it was last read. */
@@ -60,23 +59,30 @@ export class DataSource {
     return joinPath(this.folder, "replayed");
   }
 
+  get #copyPath(): string {
+    return joinPath(this.folder, "copy.db");
+  }
+
   /** Where the log and the database can be read. Copies the database of a running member. */
   async files(onProgress: OnProgress): Promise<SourceFiles> {
     if (this.#copied !== undefined) return this.#copied;
-    if ("client" in this.place) return { walFolder: undefined, db: undefined };
-    const { path, walDir } = this.place;
-    const isFile = this.view.kind === "file";
-    const walFolder = isFile ? undefined : await orUndefined(findWal(this.#d.disk, walDir ?? path));
-    const db = await orUndefined(findDb(this.#d.disk, path));
-    const isInUse = db !== undefined && (await this.#isLocked(db));
-    this.#isInUse = isInUse;
-    const isBeside = walFolder === undefined || db === joinPath(parentPath(walFolder), "snap", "db");
-    if (db === undefined || (!isInUse && isBeside)) return { walFolder, db };
-    this.#copied = await this.#link(walFolder, db, isInUse, onProgress);
+    if ("client" in this.place) return { log: undefined, db: undefined };
+    const { disk } = this.#d;
+    const found = await find(disk, this.place);
+    const log = found.log && (await logSourceOf(disk, found.log));
+    const db = (await maybeDatabaseOf(disk, found.source))?.path;
+    this.#isInUse = db !== undefined && (await isInUse(disk, db));
+    if (db === undefined || !this.#isInUse) return { log, db };
+    const copy = this.#copyPath;
+    await cloneFile(db, copy).catch(async () => {
+      const onCopy = (done: number, total: number): void => onProgress("Copying the database", done, total);
+      if (!(await copyDatabaseFile(disk, db, copy, onCopy))) throw changedTooFast(db);
+    });
+    this.#copied = { log: log && { ...log, db: copy }, db: copy };
     return this.#copied;
   }
 
-  /** Runs `work` with the database. @throws InspectError if there is none */
+  /** Runs `work` with the database. @throws SourceError if there is none */
   async withDatabase<Value>(onProgress: OnProgress, work: (database: DatabaseFile) => Promise<Value>): Promise<Value> {
     const onCopy = (done: number, total: number): void => onProgress("Copying the database", done, total);
     const d = { ...this.#d, temporaryFolder: this.folder };
@@ -95,54 +101,20 @@ export class DataSource {
 
   /** Removes copies, so that the next view shows the present state. */
   async forget(): Promise<void> {
-    const { db } = this.#copied ?? {};
     this.#copied = undefined;
-    if (db !== undefined) await rm(parentPath(parentPath(db)), { recursive: true, force: true });
+    await rm(this.#copyPath, { force: true });
     const snapshot = this.#snapshot;
     this.#snapshot = undefined;
     await snapshot?.close();
   }
-
-  async #isLocked(db: string): Promise<boolean> {
-    const file = await this.#d.disk.open(db, "read");
-    try {
-      return !file.tryLock("database-shared");
-    } finally {
-      await file.close();
-    }
-  }
-
-  async #link(
-    walFolder: string | undefined,
-    db: string,
-    isInUse: boolean,
-    onProgress: OnProgress,
-  ): Promise<SourceFiles> {
-    const member = joinPath(this.folder, `copy-${++this.#copies}`, "member");
-    const target = joinPath(member, "snap", "db");
-    await mkdir(parentPath(target), { recursive: true });
-    if (!isInUse) await symlink(db, target);
-    else {
-      await cloneFile(db, target).catch(() =>
-        copyBase(this.#d.disk, db, target, (done, total) => onProgress("Copying the database", done, total)),
-      );
-    }
-    if (walFolder === undefined) return { walFolder, db: target };
-    // Snapshots name the members, and date the entries.
-    const snapFolder = parentPath(db);
-    for (const { name } of await this.#d.disk.list(snapFolder)) {
-      if (name.endsWith(".snap")) await symlink(joinPath(snapFolder, name), joinPath(parentPath(target), name));
-    }
-    await symlink(walFolder, joinPath(member, "wal"));
-    return { walFolder: joinPath(member, "wal"), db: target };
-  }
 }
 
-async function orUndefined(found: Promise<string>): Promise<string | undefined> {
-  try {
-    return await found;
-  } catch (error) {
-    if (error instanceof InspectError) return undefined;
-    throw error;
-  }
+async function find(
+  disk: Disk,
+  { path, walDir }: Extract<ExplorerPlace, { path: string }>,
+): Promise<{ readonly source: Source; readonly log: FoundLog | undefined }> {
+  const source = await findSource(disk, path);
+  if (maybeDatabaseFile(source) !== undefined) return { source, log: undefined };
+  const separate = walDir === undefined ? undefined : await findSource(disk, walDir);
+  return { source, log: await maybeLogOf(disk, source, separate) };
 }

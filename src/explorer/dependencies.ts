@@ -21,7 +21,7 @@ export interface ExplorerDependencies {
   readonly wording: Wording;
 }
 
-/** What to open: a data directory, a `db` file or a saved snapshot, or a running server. The client stays open: it belongs to the caller. */
+/** What to open: the absolute path of any source (`inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */
 export type ExplorerPlace =
   | { readonly path: string; readonly walDir?: string | undefined }
   | { readonly client: Client; readonly endpoint: string };

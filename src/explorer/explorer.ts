@@ -6,6 +6,7 @@ import { CodedError, describeError } from "../base/errors.js";
 import { shellWord } from "../base/shell-word.js";
 import { BufferCollector } from "../database-view/buffer-collector.js";
 import { RpcError } from "../client/index.js";
+import { SourceError } from "../inspect/source-parts.js";
 import { DataSource } from "./data-source.js";
 import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
 import { KeyCatalog } from "./key-catalog.js";
@@ -47,7 +48,7 @@ export class Explorer {
 
   /**
    * @param scratch an existing folder for temporary files. The caller removes it
-   * @throws InspectError if there is nothing to open
+   * @throws SourceError if there is nothing to open
    */
   static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<Explorer> {
     return new Explorer(d, await DataSource.open(d, place, scratch));
@@ -153,9 +154,9 @@ export class Explorer {
 
   async #moment(at: { readonly index: number } | { readonly time: number }, onProgress: OnProgress): Promise<unknown> {
     const { facts } = await this.#examine(onProgress);
-    const { walFolder, db } = await this.#source.files(onProgress);
-    if (walFolder === undefined) throw new NoLogError(facts.layout.walDir);
-    return readMoment(this.#d, { ...this.#directory(), walFolder, db, facts }, at, onProgress);
+    const { log, db } = await this.#source.files(onProgress);
+    if (log === undefined) throw new NoLogError(facts.layout.walDir);
+    return readMoment(this.#d, { ...this.#directory(), log, db, facts }, at, onProgress);
   }
 
   async #readCatalog(onProgress: OnProgress): Promise<KeyCatalog> {
@@ -182,6 +183,7 @@ export class Explorer {
 
   #directory(): { readonly path: string; readonly walDir: string | undefined } {
     const { place, view } = this.#source;
+    if (view.kind === "archive") throw new SourceError("DIRECTORY_NOT_FOUND", `${view.name} is an archive: only a data directory has this view`);
     if ("client" in place || view.kind !== "directory") throw new NoLogError(view.name);
     return { path: place.path, walDir: place.walDir };
   }

@@ -1,9 +1,9 @@
 /** A moment on the timeline: the requests around it, and the command that recovers the database as it was then. */
 import { shellPath } from "../base/shell-word.js";
-import { indexAtTime, readKeyHistory, writeLog } from "../history/index.js";
+import { readDatabasePoint } from "../data-directory/index.js";
+import { indexAtTime, readKeyHistory, writeLog, type LogSource } from "../history/index.js";
 import { describeTime } from "../history/time-text.js";
 import { fileTimes } from "../platform/node/file-times.js";
-import { readDatabaseFacts } from "../replay/index.js";
 import { historyOf } from "../doctor/judge.js";
 import type { DirectoryFacts } from "../doctor/read-directory.js";
 import { reachFrom } from "../wal/history.js";
@@ -15,9 +15,9 @@ import type { CommandsView, MomentView, RequestView } from "./views.js";
 /** Entries before and after the moment that are shown. */
 const NEAR = 6;
 
-/** Where the log and the database are; `walFolder` is the folder to read. */
+/** Where the log and the database are. */
 export interface MomentSource extends SourceFiles {
-  readonly walFolder: string;
+  readonly log: LogSource;
   readonly path: string;
   readonly walDir: string | undefined;
   readonly facts: DirectoryFacts;
@@ -45,7 +45,7 @@ export async function readMoment(
   const wanted = "index" in at ? at.index : await findTime(d, source, at.time, notes, onProgress);
   const ranges = historyOf(source.facts)?.ranges ?? [];
   const index = Math.max(ranges[0]?.low ?? 1, Math.min(wanted, ranges.at(-1)?.high ?? wanted));
-  const lines = await readNear(d, source.walFolder, index, onProgress);
+  const lines = await readNear(d, source.log, index, onProgress);
   const { target, isReplayed } = await reachOf(d, source, index, lines, onProgress);
   if (target === undefined) {
     notes.push(
@@ -67,13 +67,13 @@ export async function readMoment(
 
 async function findTime(
   d: ExplorerDependencies,
-  { walFolder, facts }: MomentSource,
+  { log, facts }: MomentSource,
   time: number,
   notes: string[],
   onProgress: OnProgress,
 ): Promise<number> {
   const dated = { ...d, timesOf: fileTimes };
-  const { low, high } = await indexAtTime(dated, walFolder, time, (done, total) =>
+  const { low, high } = await indexAtTime(dated, log.walFolder, time, (done, total) =>
     onProgress("Searching the time", done, total),
   );
   const first = historyOf(facts)?.ranges[0]?.low ?? 1;
@@ -88,7 +88,7 @@ async function findTime(
 
 async function readNear(
   d: ExplorerDependencies,
-  walFolder: string,
+  log: LogSource,
   index: number,
   onProgress: OnProgress,
 ): Promise<Line[]> {
@@ -99,7 +99,7 @@ async function readNear(
     committedTo: index + NEAR,
     json: true,
   };
-  await writeLog({ ...d, timesOf: fileTimes, timeText: d.wording.time }, walFolder, options, {
+  await writeLog({ ...d, timesOf: fileTimes, timeText: d.wording.time }, log, options, {
     write: (bytes) => {
       text += Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
       return Promise.resolve(true);
@@ -150,9 +150,9 @@ async function reachOf(
   const log = historyOf(source.facts);
   if (log === undefined) return { target: undefined, isReplayed: false };
   const { db } = source;
-  const stored = db === undefined ? undefined : await readDatabaseFacts(d, db).catch(() => undefined); // damaged: the verdict says so
+  const stored = db === undefined ? undefined : await readDatabasePoint(d, db).catch(() => undefined); // damaged: the verdict says so
   const starts = log.restoredAt === 0 && log.ranges[0]?.low === 1 ? [0] : [];
-  if (stored !== undefined && stored.index > 0) starts.push(stored.index);
+  if (stored !== undefined && stored.consistentIndex > 0) starts.push(stored.consistentIndex);
   const isReplayed = starts.some((start) => start < index && reachFrom(log.ranges, start) >= index);
   if (isReplayed || starts.includes(index)) return { target: String(index), isReplayed };
   if (stored === undefined) return { target: undefined, isReplayed };
@@ -167,7 +167,7 @@ async function reachOf(
  */
 async function revisionAfter(
   d: ExplorerDependencies,
-  { walFolder, facts }: MomentSource,
+  { log, facts }: MomentSource,
   index: number,
   lines: readonly Line[],
   onProgress: OnProgress,
@@ -176,24 +176,24 @@ async function revisionAfter(
   const changing = lines.filter(({ request }) => mayChangeKeys(request ?? {}));
   const last = changing.findLast((line) => line.index <= index);
   if (last !== undefined && reachFrom(ranges, last.index) >= index) {
-    return revisionOf(d, walFolder, last, onProgress);
+    return revisionOf(d, log, last, onProgress);
   }
   const next = changing.find((line) => line.index > index);
   if (next === undefined || reachFrom(ranges, index) < next.index) return undefined;
-  const revision = await revisionOf(d, walFolder, next, onProgress);
+  const revision = await revisionOf(d, log, next, onProgress);
   return revision === undefined ? undefined : revision - 1;
 }
 
 /** The revision that a request made; undefined if that is not certain. */
 async function revisionOf(
   d: ExplorerDependencies,
-  walFolder: string,
+  log: LogSource,
   line: Line,
   onProgress: OnProgress,
 ): Promise<number | undefined> {
   const key = changedKey(line.request ?? {});
   if (key === undefined) return undefined;
-  const { versions } = await readKeyHistory({ ...d, timesOf: fileTimes }, walFolder, key, {
+  const { versions } = await readKeyHistory({ ...d, timesOf: fileTimes }, log, key, {
     onProgress: (_step, done, total) => onProgress("Searching the revision", done, total),
   });
   return versions.find(({ entry, isCertain }) => isCertain && entry?.index === line.index)?.revision;

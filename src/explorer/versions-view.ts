@@ -54,8 +54,8 @@ async function readAll(
   replays: boolean,
   onProgress: OnProgress,
 ): Promise<{ versions: readonly KeyVersion[]; notes: readonly string[]; canReplay: boolean }> {
-  const { walFolder } = await source.files(onProgress);
-  if (walFolder === undefined) {
+  const { log } = await source.files(onProgress);
+  if (log === undefined) {
     const { versions, isCut } = await source.withDatabase(onProgress, (database) =>
       readStoredVersions(database, key, onProgress),
     );
@@ -68,11 +68,11 @@ async function readAll(
   }
   const { scratchFile } = source;
   try {
-    const { versions, notes } = await readKeyHistory({ ...d, timesOf: fileTimes }, walFolder, key, {
+    const { versions, notes } = await readKeyHistory({ ...d, timesOf: fileTimes }, log, key, {
       ...(replays ? { scratch: scratchFile } : {}),
       onProgress: (step, done, total) => onProgress(STEPS[step], done, total),
     });
-    const [first] = await listSegments(d.disk, walFolder);
+    const [first] = await listSegments(d.disk, log.walFolder);
     return { versions, notes, canReplay: !replays && (first?.index ?? 0) <= 1 };
   } finally {
     if (replays) await d.disk.removeFile(scratchFile).catch(() => undefined); // it exists only if the log was replayed

@@ -6,10 +6,10 @@ export interface Name {
   readonly text: string;
 }
 
-/** What was opened. Only a directory has a verdict, a timeline, and the requests that made a version. */
+/** What was opened. Only a directory has a verdict and a timeline; it and an archive have the requests that made a version. */
 export interface SourceView {
   readonly name: string;
-  readonly kind: "directory" | "file" | "server";
+  readonly kind: "directory" | "archive" | "file" | "server";
 }
 
 /** Commands for a shell, with what they are for. */

@@ -1,8 +1,8 @@
 /** Reads all versions of one key from a database. Memory use does not grow with the database. */
-import { readUint64BE } from "../base/bytes.js";
 import { CodedError, describeError } from "../base/errors.js";
 import { utf8FromText } from "../base/text.js";
-import { openBolt, type ReadTransaction } from "../bolt/index.js";
+import type { ReadTransaction } from "../bolt/index.js";
+import { loadAppliedIndex, tableOf, withDatabaseFile } from "../data-directory/index.js";
 import { isTombstoneKey, mainOf, revisionBytes } from "../mvcc/index.js";
 import type { Clock, Disk, Log } from "../platform/index.js";
 import { decodeKeyValue } from "../proto/fast/key-value.js";
@@ -39,7 +39,6 @@ export async function readDbVersions(d: DbDependencies, source: DbSource, key: U
   if ((await d.disk.stat(source.db))?.kind !== "file") return { kind: "unknown", why: `there is no ${source.db}` };
   try {
     return await withRead(d, source, async (read): Promise<DbVersions> => {
-      const index = read.bucket(utf8FromText("meta"))?.get(utf8FromText("consistent_index"));
       const rows = new NewestRows();
       const bucket = read.bucket(utf8FromText("key"));
       const pair = new StoredPair();
@@ -59,7 +58,7 @@ export async function readDbVersions(d: DbDependencies, source: DbSource, key: U
         from = next;
         await d.clock.yield();
       }
-      const consistentIndex = index === undefined ? 0 : readUint64BE(index, 0);
+      const { consistentIndex } = loadAppliedIndex(tableOf(read));
       return { kind: "known", consistentIndex, rows: rows.rows, isCut: rows.isCut };
     });
   } catch (error) {
@@ -97,14 +96,7 @@ async function withRead<Value>(
 ): Promise<Value> {
   const view = await viewOf?.(db);
   try {
-    const database = await openBolt({ ...d, disk: view?.disk ?? d.disk }, db, { readOnly: true, loadFreeList: false });
-    const read = database.beginRead();
-    try {
-      return await work(read);
-    } finally {
-      read.end();
-      await database.close();
-    }
+    return await withDatabaseFile({ ...d, disk: view?.disk ?? d.disk }, db, work);
   } finally {
     await view?.close();
   }

@@ -11,9 +11,9 @@ export {
   type KeyHistory,
   type KeyVersion,
 } from "./key-history.js";
-export { type DbSource, type DbView, type LogSource } from "./log-source.js";
 export { isKubernetesObject } from "../inspect/kubernetes-secrets.js";
 export { type ObjectReader, type ReadObject } from "./object-reader.js";
 export { HistoryError, type HistoryErrorCode } from "./errors.js";
 export { indexOfRevision, readRevisions, Revisions } from "./revisions.js";
 export { indexAtTime, type IndexAtTime } from "./index-at-time.js";
+export { logSourceOf, type DbSource, type DbView, type LogSource } from "./log-source.js";

@@ -1,4 +1,8 @@
 /** A log, and the files with more information about its entries. They are beside it, unless it has a directory of its own or is in an archive. */
+import { ArrivalNotes, readArrivals } from "../archive/arrival-times.js";
+import { listSnapshots, listTimes, SNAPSHOTS_FOLDER } from "../archive/layout.js";
+import { layoutOfMember } from "../data-directory/index.js";
+import type { FoundLog } from "../inspect/source-parts.js";
 import { joinPath, parentPath, type Disk } from "../platform/index.js";
 import type { SegmentName } from "../wal/index.js";
 import type { Arrival } from "./arrivals.js";
@@ -31,6 +35,24 @@ export interface LogSource extends DbSource {
 /** A path is that of a log's folder; the other files are then expected where etcd keeps them, in `../snap`. */
 export function sourceOf(log: string | LogSource): LogSource {
   if (typeof log !== "string") return log;
-  const snapFolder = joinPath(parentPath(log), "snap");
-  return { walFolder: log, snapFolder, db: joinPath(snapFolder, "db") };
+  const { snapDir, dbPath } = layoutOfMember(parentPath(log));
+  return { walFolder: log, snapFolder: snapDir, db: dbPath };
+}
+
+/** The files of a log that a command has found. In an archive, snapshots stand in for `db`. */
+export async function logSourceOf(disk: Disk, { layout, archive }: FoundLog): Promise<LogSource> {
+  const source = { walFolder: layout.walDir, snapFolder: layout.snapDir, db: layout.dbPath };
+  if (archive === undefined) return source;
+  const hasTimes = (await listTimes(disk, archive)).length > 0;
+  const snapshots = await listSnapshots(disk, archive);
+  // Versions are matched to requests from the newest one back, so the log must have all entries up to the snapshot.
+  const lastIndex = (hasTimes ? await new ArrivalNotes(disk, archive).last() : undefined)?.last ?? Infinity;
+  const newest = snapshots.findLast(({ index }) => index <= lastIndex);
+  const [oldest] = snapshots;
+  return {
+    ...source,
+    ...(hasTimes ? { arrivalsOf: (segment) => readArrivals(disk, archive, segment) } : {}),
+    ...(newest === undefined ? {} : { db: joinPath(archive, SNAPSHOTS_FOLDER, newest.name) }),
+    ...(oldest === undefined ? {} : { base: joinPath(archive, SNAPSHOTS_FOLDER, oldest.name) }),
+  };
 }

@@ -1,4 +1,6 @@
-/** Inspects a data directory that no server is using. Nothing here writes. */
+/** Finds what a command reads, and dumps a log. Nothing here writes. */
 export { describeEntryRequest, entryRequestJson } from "./describe-request.js";
-export { findDb, findWal, InspectError, oldestReadable } from "./data-files.js";
+export { oldestReadable } from "./oldest-readable.js";
+export * from "./source-parts.js";
+export * from "./source.js";
 export { DUMP_HEADING, dumpWal, type DumpOptions } from "./wal-dump.js";

@@ -2,7 +2,7 @@
  * The keys as of an earlier revision, from the history that a database has since its last compaction: all later changes are removed. Everything
  * else in the file stays as it is now.
  */
-import { utf8FromText } from "../base/text.js";
+import { META_KEYS } from "../data-directory/index.js";
 import { BUCKETS, revisionBytes, type Backend } from "../mvcc/index.js";
 
 const ROWS_AT_ONCE = 5_000;
@@ -18,5 +18,5 @@ export async function cutHistory(backend: Backend, revision: number): Promise<vo
     await backend.whenWritable();
   }
   // The file no longer has the effects of all entries up to its index, so no replay may start from it.
-  for (const name of ["consistent_index", "term"]) backend.delete(BUCKETS.meta, utf8FromText(name));
+  for (const key of [META_KEYS.consistentIndex, META_KEYS.term]) backend.delete(BUCKETS.meta, key);
 }

@@ -2,7 +2,6 @@
 export { ReplayError, type ReplayErrorCode } from "./errors.js";
 export type { KeyChange } from "./key-change.js";
 export type { LogEnd } from "./committed-entries.js";
-export { readDatabaseFacts, type DatabaseFacts } from "./database-facts.js";
 export { clusterIdOf, visitChanges, type ChangedKeys, type FindChangesOptions } from "./find-changes.js";
 export { parsePoint, type NamedPoint } from "./point.js";
 export { putBack, type PutBackOptions, type PutBackOutcome, type PutBackServer } from "./put-back.js";

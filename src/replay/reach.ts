@@ -1,10 +1,10 @@
 /** Finds a database from which a replay reaches a point, and replays from there. */
 import { describeError } from "../base/errors.js";
 import { BoltError } from "../bolt/index.js";
+import { PART_NAMES, readDatabasePoint, type DatabasePoint } from "../data-directory/index.js";
 import { joinPath, type Disk } from "../platform/index.js";
 import { copyBase } from "./base.js";
 import { describeGap } from "./committed-entries.js";
-import { readDatabaseFacts, type DatabaseFacts } from "./database-facts.js";
 import { ReplayError } from "./errors.js";
 import {
   replay,
@@ -25,9 +25,16 @@ export interface Sources {
   readonly onProgress?: (progress: ReplayProgress) => void;
 }
 
+/** A database from which a replay may start. */
+export interface BaseFile extends DatabasePoint {
+  readonly path: string;
+  /** The path to show: that of the original, if `path` is a copy of it. */
+  readonly name: string;
+}
+
 /** The databases that were found, and why others cannot be used. */
 export interface Databases {
-  readonly found: readonly DatabaseFacts[];
+  readonly found: readonly BaseFile[];
   readonly unusable: readonly string[];
 }
 
@@ -37,12 +44,12 @@ export async function findDatabases(
   { base, snapFolder }: Sources,
   liveCopy: string,
 ): Promise<Databases> {
-  if (base !== undefined) return { found: [await readDatabaseFacts(d, base)], unusable: [] };
-  const found: DatabaseFacts[] = [];
+  if (base !== undefined) return { found: [await readBase(d, base)], unusable: [] };
+  const found: BaseFile[] = [];
   const unusable: string[] = [];
   for (const path of snapFolder === undefined ? [] : await databasesIn(d.disk, snapFolder)) {
     try {
-      found.push(await readFacts(d, path, liveCopy));
+      found.push(await readOrCopy(d, path, liveCopy));
     } catch (error) {
       unusable.push(`${path} cannot be used: ${describeError(error)}`);
     }
@@ -50,13 +57,17 @@ export async function findDatabases(
   return { found, unusable };
 }
 
-async function readFacts(d: ReplayDependencies, path: string, liveCopy: string): Promise<DatabaseFacts> {
+async function readBase({ disk, clock }: ReplayDependencies, path: string, name = path): Promise<BaseFile> {
+  return { ...(await readDatabasePoint({ disk, clock }, path)), path, name };
+}
+
+async function readOrCopy(d: ReplayDependencies, path: string, liveCopy: string): Promise<BaseFile> {
   try {
-    return await readDatabaseFacts(d, path);
+    return await readBase(d, path);
   } catch (error) {
     if (!(error instanceof BoltError) || error.code !== "BOLT_LOCKED") throw error;
     await copyBase(d.disk, path, liveCopy);
-    return { ...(await readDatabaseFacts(d, liveCopy)), name: path };
+    return readBase(d, liveCopy, path);
   }
 }
 
@@ -69,7 +80,7 @@ export function liveCopyOf(scratch: string): string {
 async function databasesIn(disk: Disk, folder: string): Promise<string[]> {
   if ((await disk.stat(folder))?.kind !== "folder") return [];
   const names = (await disk.list(folder)).filter(({ name, kind }) => {
-    return kind === "file" && (name === "db" || name.endsWith(".db"));
+    return kind === "file" && (name === PART_NAMES.db || name.endsWith(".db"));
   });
   return names.map(({ name }) => joinPath(folder, name));
 }
@@ -92,12 +103,12 @@ export async function replayTo(
 ): Promise<Reached> {
   if (walFolder === undefined) return { replayed: undefined, failures: [] };
   const { to, mayStartThere, ...others } = options;
-  const bases: (DatabaseFacts | undefined)[] = found
+  const bases: (BaseFile | undefined)[] = found
     .filter((facts) => isBefore(facts, to, mayStartThere))
-    .sort((a, b) => b.index - a.index);
+    .sort((a, b) => b.consistentIndex - a.consistentIndex);
   if (given === undefined) bases.push(undefined);
   const failures: string[] = [];
-  const committedTo = Math.max(0, ...found.map(({ index }) => index));
+  const committedTo = Math.max(0, ...found.map(({ consistentIndex }) => consistentIndex));
   for (const base of bases) {
     try {
       const replayed = await replay(d, {
@@ -118,7 +129,7 @@ export async function replayTo(
   return { replayed: undefined, failures };
 }
 
-function isBefore({ index, revision }: DatabaseFacts, to: ReplayTarget | undefined, mayStartThere: boolean): boolean {
+function isBefore({ consistentIndex: index, revision }: BaseFile, to: ReplayTarget | undefined, mayStartThere: boolean): boolean {
   if (index === 0) return false; // the file does not say where in the log it belongs
   if (to === undefined) return true;
   if ("revision" in to) return revision < to.revision;
@@ -147,7 +158,7 @@ export function notReached(
   byRevision: string,
 ): ReplayError {
   // A database that has applied the entry may have its revision, but does not record which entry made it.
-  const isApplied = to !== undefined && "index" in to && found.some(({ index }) => index >= to.index);
+  const isApplied = to !== undefined && "index" in to && found.some(({ consistentIndex }) => consistentIndex >= to.index);
   const advice = isApplied
     ? [
         "use a revision instead: `walnut history DIR KEY` shows the revision N of each entry that changed the key",

@@ -11,11 +11,10 @@ import { mebibytes } from "../base/units.js";
 import { Backend } from "../mvcc/index.js";
 import { parentPath, silentLog, type DiskFile, type Log } from "../platform/index.js";
 import { copyBase } from "./base.js";
-import type { DatabaseFacts } from "./database-facts.js";
 import { maybeTermOf } from "./entry-term.js";
 import { ReplayError } from "./errors.js";
 import { cutHistory } from "./history-cut.js";
-import { findDatabases, liveCopyOf, notReached, replayTo, type Sources } from "./reach.js";
+import { findDatabases, liveCopyOf, notReached, replayTo, type BaseFile, type Sources } from "./reach.js";
 import type { ReplayDependencies, ReplayTarget } from "./replay.js";
 import { SCRATCH_ENGINE, StateMachine } from "./state-machine.js";
 
@@ -89,7 +88,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
 
 async function cutOut(
   d: RecoverDependencies,
-  { path, name, compactRevision }: DatabaseFacts,
+  { path, name, compactRevision }: BaseFile,
   revision: number,
   database: string,
   onProgress: RecoverOptions["onProgress"],
@@ -108,7 +107,7 @@ async function cutOut(
   await machine.close();
   return {
     revision,
-    compactRevision,
+    compactRevision: compactRevision === 0 ? -1 : compactRevision,
     index: undefined,
     term: undefined,
     base: name,

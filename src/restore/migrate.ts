@@ -7,11 +7,12 @@
  */
 import type { BucketTable } from "../base/bucket-table.js";
 import { WireReader } from "../base/bytes.js";
-import { textFromUtf8, utf8FromText } from "../base/text.js";
-import { openBolt, type WriteTransaction } from "../bolt/index.js";
+import { textFromUtf8 } from "../base/text.js";
+import { openBolt } from "../bolt/index.js";
+import { layoutOf, META_KEYS, writableTableOf } from "../data-directory/index.js";
 import { alignStorageVersion, readStorageVersion, storageVersionIn } from "../membership/index.js";
 import { BUCKETS } from "../mvcc/index.js";
-import { joinPath, type Clock, type Disk, type Log } from "../platform/index.js";
+import type { Clock, Disk, Log } from "../platform/index.js";
 import { decodeRaftRequest } from "../proto/index.js";
 import { EntryType, type Entry } from "../proto/raft.js";
 import { isOlderVersion } from "../versions/index.js";
@@ -35,23 +36,20 @@ export interface Migration {
   readonly overridden: string | undefined;
 }
 
-const TERM_KEY = utf8FromText("term");
-
 /** @throws RestoreError `RESTORE_SNAPSHOT_MISSING`, `RESTORE_MIGRATION_REFUSED`; BoltError, such as `BOLT_LOCKED`; WalError */
 export async function migrateStorage(
   d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
   { dataDir, target, newest, force }: MigrateOptions,
 ): Promise<Migration> {
-  const path = joinPath(dataDir, "member", "snap", "db");
+  const { dbPath: path, walDir } = layoutOf(dataDir);
   await mustExist(d.disk, path);
   const database = await openBolt(d, path, { create: false });
   const transaction = database.beginWrite();
   let isCommitted = false;
   try {
-    const table = tableOf(transaction);
+    const table = writableTableOf(transaction);
     const before = detectVersion(table);
     if (before === target) return { before, overridden: undefined };
-    const walDir = joinPath(dataDir, "member", "wal");
     const snapshot = (await validSnapshotEntries(d, walDir)).at(-1) ?? { index: 0, term: 0 };
     const { entries } = await readWal(d, walDir, snapshot);
     const refusal = planRefusal(before, target, newest) ?? logRefusal(before, target, entries);
@@ -66,19 +64,11 @@ export async function migrateStorage(
   }
 }
 
-function tableOf(transaction: WriteTransaction): Pick<BucketTable, "get" | "put" | "delete"> {
-  return {
-    get: (name, key) => transaction.bucket(utf8FromText(name))?.get(key),
-    put: (name, key, value) => transaction.createBucketIfNotExists(utf8FromText(name)).put(key, value),
-    delete: (name, key) => void transaction.bucket(utf8FromText(name))?.delete(key),
-  };
-}
-
 /** A `db` without a storage version is of 3.5 if it has a term, which 3.4 does not store. */
 function detectVersion(table: Pick<BucketTable, "get">): string {
   const stored = readStorageVersion(table);
   if (stored !== undefined) return stored;
-  if (table.get(BUCKETS.meta, TERM_KEY)?.some((byte) => byte !== 0) === true) return storageVersionIn(undefined);
+  if (table.get(BUCKETS.meta, META_KEYS.term)?.some((byte) => byte !== 0) === true) return storageVersionIn(undefined);
   throw new RestoreError("RESTORE_MIGRATION_REFUSED", "missing term information");
 }
 

@@ -14,10 +14,10 @@
  *   directory is renamed before, because a member would start a new log for a data directory without one;
  * - no existing file is overwritten.
  */
-import type { BucketTable } from "../base/bucket-table.js";
 import { writeUint64BE } from "../base/bytes.js";
 import { utf8FromText } from "../base/text.js";
 import { openBolt, type WriteTransaction } from "../bolt/index.js";
+import { layoutOf, META_KEYS, PART_NAMES, writableTableOf } from "../data-directory/index.js";
 import {
   encodeMember,
   memberKey,
@@ -75,10 +75,6 @@ const TERM = 1;
 /** Suffix of the temporary folder for a data directory or a WAL directory. */
 const UNFINISHED = ".restoring";
 
-const CONSISTENT_INDEX_KEY = utf8FromText("consistent_index");
-const TERM_KEY = utf8FromText("term");
-const SCHEDULED_COMPACTION_KEY = utf8FromText("scheduledCompactRev");
-
 /** @throws RestoreError, or the error of the failed module: no files are left then */
 export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOptions): Promise<Restored> {
   const cluster = newCluster(
@@ -91,11 +87,10 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
     const dataDir = await makeTemporaryFolder(d.disk, options.dataDir, made);
     const walFolder =
       options.walDir === undefined ? undefined : await makeTemporaryFolder(d.disk, options.walDir, made);
-    const memberDir = joinPath(dataDir, "member");
-    const snapDir = joinPath(memberDir, "snap");
+    const { memberDir, snapDir, dbPath, walDir } = layoutOf(dataDir);
     for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
-    await makeDatabase(d, joinPath(snapDir, "db"), cluster, options);
-    const log = joinPath(walFolder ?? memberDir, "wal");
+    await makeDatabase(d, dbPath, cluster, options);
+    const log = walFolder === undefined ? walDir : joinPath(walFolder, PART_NAMES.wal);
     await makeLog(d, log, snapDir, cluster, options.segmentBytes);
     for (const folder of [snapDir, memberDir, dataDir]) await d.disk.syncFolder(folder);
     if (options.walDir !== undefined) {
@@ -154,24 +149,13 @@ async function makeDatabase(
     replaceMembers(transaction, cluster);
     if (options.bumpRevision > 0) raiseRevision(transaction, options.bumpRevision);
     const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
-    prepareRestoredVersion(tableOf(transaction), options.emulate);
-    meta.put(CONSISTENT_INDEX_KEY, uint64(cluster.members.length));
-    meta.put(TERM_KEY, uint64(TERM));
+    prepareRestoredVersion(writableTableOf(transaction), options.emulate);
+    meta.put(META_KEYS.consistentIndex, uint64(cluster.members.length));
+    meta.put(META_KEYS.term, uint64(TERM));
     await transaction.commit();
   } finally {
     await database.close();
   }
-}
-
-/** The buckets of a transaction, created when they are missing. */
-function tableOf(transaction: WriteTransaction): Pick<BucketTable, "get" | "put" | "delete"> {
-  const bucket = (name: string): ReturnType<WriteTransaction["createBucketIfNotExists"]> =>
-    transaction.createBucketIfNotExists(utf8FromText(name));
-  return {
-    get: (name, key) => bucket(name).get(key),
-    put: (name, key, value) => bucket(name).put(key, value),
-    delete: (name, key) => void bucket(name).delete(key),
-  };
 }
 
 function replaceMembers(transaction: WriteTransaction, { members }: NewCluster): void {
@@ -195,7 +179,7 @@ function raiseRevision(transaction: WriteTransaction, by: number): void {
   const raised = (cursor.last() ? mainOf(cursor.key) : 0) + by;
   rows.put(revisionBytes(raised, 0), new Uint8Array(0));
   const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
-  meta.put(SCHEDULED_COMPACTION_KEY, revisionBytes(raised, 0));
+  meta.put(META_KEYS.scheduledCompaction, revisionBytes(raised, 0));
 }
 
 function uint64(value: number): Uint8Array {

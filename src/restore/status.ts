@@ -1,7 +1,8 @@
 /** The status and the hash of a snapshot, or of any `db` that no server has open, with the values of `etcdutl`. The file is only read. */
 import { crc32c } from "../base/crc32c.js";
-import { bytesFromLatin1, latin1FromBytes } from "../base/text.js";
-import { boltStats, openBolt, type ReadTransaction } from "../bolt/index.js";
+import { latin1FromBytes } from "../base/text.js";
+import { boltStats } from "../bolt/index.js";
+import { tableOf, withDatabaseFile } from "../data-directory/index.js";
 import { readStorageVersion } from "../membership/index.js";
 import { BUCKETS, ClosedStore, type HistoryHash, mainOf } from "../mvcc/index.js";
 import type { Clock, Disk, Log } from "../platform/index.js";
@@ -44,7 +45,7 @@ export async function snapshotStatus(
       `snapshot file integrity check failed. ${problems.length} errors found.\n${list}`,
     );
   }
-  return withRead(d, path, async (read) => {
+  return withDatabaseFile(d, path, async (read) => {
     let hash = 0;
     let revision = 0;
     let rows = 0;
@@ -58,7 +59,7 @@ export async function snapshotStatus(
       });
     }
     const totalKeys = counted === "rows" ? rows : (await ClosedStore.read(d.clock, read, path)).keyCount;
-    const version = readStorageVersion({ get: (bucket, key) => read.bucket(bytesFromLatin1(bucket))?.get(key) }) ?? "";
+    const version = readStorageVersion(tableOf(read)) ?? "";
     return { hash, revision, totalKeys, totalBytes: read.sizeBytes, version };
   });
 }
@@ -71,26 +72,11 @@ export async function snapshotStatus(
  */
 export async function snapshotHashKv(d: Dependencies, path: string, revision: number): Promise<HistoryHash> {
   await mustExist(d.disk, path);
-  return withRead(d, path, async (read) => (await ClosedStore.read(d.clock, read, path)).hashKv(revision));
+  return withDatabaseFile(d, path, async (read) => (await ClosedStore.read(d.clock, read, path)).hashKv(revision));
 }
 
 /** @throws RestoreError `RESTORE_SNAPSHOT_MISSING` */
 export async function mustExist(disk: Disk, path: string): Promise<void> {
   if ((await disk.stat(path)) !== undefined) return;
   throw new RestoreError("RESTORE_SNAPSHOT_MISSING", `stat ${path}: no such file or directory`);
-}
-
-async function withRead<Value>(
-  d: Dependencies,
-  path: string,
-  work: (read: ReadTransaction) => Promise<Value>,
-): Promise<Value> {
-  const database = await openBolt(d, path, { readOnly: true, loadFreeList: false });
-  const read = database.beginRead();
-  try {
-    return await work(read);
-  } finally {
-    read.end();
-    await database.close();
-  }
 }

@@ -1,5 +1,6 @@
 /** Whether a data directory has data of the v2 API, with which etcd 3.6 does not start: `etcdutl check v2store` of 3.5. */
-import { joinPath, type Clock, type Disk, type Log } from "../platform/index.js";
+import { layoutOf } from "../data-directory/index.js";
+import type { Clock, Disk, Log } from "../platform/index.js";
 import { SnapshotStore, V2Store } from "../snap/index.js";
 import { validSnapshotEntries } from "../wal/index.js";
 
@@ -11,9 +12,10 @@ import { validSnapshotEntries } from "../wal/index.js";
 export async function hasV2Content(
   d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
   dataDir: string,
-  walDir: string = joinPath(dataDir, "member", "wal"),
+  separateWalDir?: string,
 ): Promise<boolean> {
-  const snapshots = new SnapshotStore(d, joinPath(dataDir, "member", "snap"), { readOnly: true });
+  const { walDir, snapDir } = layoutOf(dataDir, separateWalDir);
+  const snapshots = new SnapshotStore(d, snapDir, { readOnly: true });
   const snapshot = await snapshots.loadNewest(await validSnapshotEntries(d, walDir));
   return snapshot !== undefined && V2Store.decode(snapshot.data).hasCustomContent();
 }

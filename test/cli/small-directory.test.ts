@@ -85,15 +85,15 @@ test("an archive or an address in place of a database is answered with what to w
   const archive = temporaryFolder(t);
   writeFileSync(join(archive, "archive.json"), "{}");
   const address = "127.0.0.1:31399";
-  for (const [name, code, others, flag] of [
-    ["diff", 2, [archive], ""],
-    ["sizes", 1, [], "--endpoints="],
-    ["export", 1, [], "--endpoints="],
+  for (const [name, code, others] of [
+    ["diff", 2, [archive]],
+    ["sizes", 1, []],
+    ["export", 1, []],
   ] as const) {
     const ofArchive = await command(name, archive, ...others);
     assert.match(ofArchive.stderr, /is an archive: .*`walnut recover .* --to end -o FILE`/);
     const ofAddress = await command(name, address, ...others);
-    assert.ok(ofAddress.stderr.includes(`write ${flag}http://${address}`), ofAddress.stderr);
+    assert.ok(ofAddress.stderr.includes(`write http://${address}`), ofAddress.stderr);
     assert.deepEqual([ofArchive.code, ofAddress.code], [code, code]);
   }
 });

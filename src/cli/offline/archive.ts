@@ -9,7 +9,7 @@ export function registerArchive(program: Command, { exit }: OfflineContext): voi
   const archive = addCommand(program, "archive");
   const folder = "the archive's folder";
   const run = addCommand(archive, "run", true)
-    .argument("<data-dir>", "the data directory of a running etcd or Walnut, or the folder of its log")
+    .argument("<data-dir>", "the data directory of a running etcd or Walnut, a part of it, or the folder of its log")
     .requiredOption("--to <folder>", `${folder}; created if it does not exist`)
     .option("--endpoints <urls>", "comma-separated endpoints of the server (default 127.0.0.1:2379)")
     .option("--snapshot-interval <time>", "time between two snapshots", checkTime, "1h")

@@ -1,30 +1,28 @@
 /** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, or the command failed. */
-import { resolve } from "node:path";
 import type { Command } from "commander";
 import { boltStats, checkBolt } from "../../bolt/index.js";
-import { findDb } from "../../inspect/data-files.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { print } from "./print.js";
+import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
+import { databasePath, SOURCE_HELP, sourceAt } from "./source.js";
 
 const EXIT_DAMAGE = 1;
 
 /** Adds `db check` and `db stats`. */
 export function registerDb(program: Command, { platform, exit }: OfflineContext): void {
   const db = addCommand(program, "db");
-  const databaseArgument = "a data directory, or the database file";
   addCommand(db, "check")
-    .argument("<path>", databaseArgument)
-    .action(async (path: string) => exit(await check(platform, resolve(path))));
+    .argument("<path>", SOURCE_HELP.files)
+    .action(async (path: string) => exit(await check(platform, path)));
   addCommand(db, "stats")
-    .argument("<path>", databaseArgument)
+    .argument("<path>", SOURCE_HELP.files)
     .action(async (path: string) => {
-      await stats(platform, resolve(path));
+      await stats(platform, path);
     });
 }
 
 async function check(platform: NodePlatform, path: string): Promise<number> {
-  const file = await findDb(platform.disk, path);
+  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path), note);
   const problems = await withBar("Checking", (show) => checkBolt(platform, file, show));
   if (problems.length === 0) {
     print(`${file}: consistent`);
@@ -36,7 +34,7 @@ async function check(platform: NodePlatform, path: string): Promise<number> {
 }
 
 async function stats(platform: NodePlatform, path: string): Promise<void> {
-  const file = await findDb(platform.disk, path);
+  const file = await databasePath(platform.disk, await sourceAt(platform.disk, path), note);
   const report = await withBar("Reading", (show) => boltStats(platform, file, show));
   print(
     `file        ${report.path}`,

@@ -1,11 +1,11 @@
 /** `defrag --data-dir`: defragments the database file of a stopped member. Loaded only for this command. */
-import { resolve } from "node:path";
-import { findDb } from "../../inspect/index.js";
+import { databaseOf, wrongKind } from "../../inspect/source-parts.js";
 import { Backend, boltEngine } from "../../mvcc/index.js";
 import { nodePlatform } from "../../platform/node/index.js";
 import type { CommandIo } from "../commands/command-io.js";
 import { humanBytes } from "../commands/go-text.js";
 import { whenUnlocked, withPlainErrors } from "./file-access.js";
+import { sourceAt } from "./source.js";
 
 /**
  * Defragments the file. While a member has it open, it waits, as etcdutl does.
@@ -14,12 +14,16 @@ import { whenUnlocked, withPlainErrors } from "./file-access.js";
  * @throws CommandFailure where the file is missing, corrupt or still in use; nothing is changed then
  */
 export function defragmentDirectory(dataDir: string, timeoutMs: number, io: CommandIo): Promise<void> {
-  return withPlainErrors(defragment(resolve(dataDir), timeoutMs, io));
+  return withPlainErrors(defragment(dataDir, timeoutMs, io));
 }
 
 async function defragment(dataDir: string, timeoutMs: number, { err }: CommandIo): Promise<void> {
   const platform = nodePlatform({ log: { level: "warn" } });
-  const path = await findDb(platform.disk, dataDir);
+  const source = await sourceAt(platform.disk, dataDir);
+  if (source.kind === "server") throw wrongKind(source, "a data directory", "give the URL to --endpoints, without --data-dir");
+  // A snapshot would lose its checksum, and the archive with it a state to recover from.
+  if (source.kind === "archive") throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
+  const { path } = await databaseOf(platform.disk, source);
   const waiting = `waiting for etcd to close and release its lock on ${JSON.stringify(path)}. To defrag a running etcd instance, omit --data-dir.\n`;
   const open = (): Promise<Backend> => Backend.open(platform, path, { engine: boltEngine });
   const backend = await whenUnlocked(open, timeoutMs, () => err(waiting));

@@ -6,14 +6,15 @@
 import { type Command, CommanderError } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
 import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../database-view/index.js";
+import type { Source } from "../../inspect/source.js";
 import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
-import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { counted, note, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
 import { base64, shownKey } from "./shown-key.js";
+import { databasePlace, SOURCE_HELP, sourceOrServerAt } from "./source.js";
 
 const EXIT_DIFFERENT = 1;
 const EXIT_FAILED = 2;
@@ -34,10 +35,9 @@ interface DiffFlags {
 
 /** Adds `diff`. */
 export function registerDiff(program: Command, { platform, exit }: OfflineContext): void {
-  const side = "a data directory, a database file, a saved snapshot, or the URL of a running server";
   const command = addCommand(program, "diff")
-    .argument("<a>", side)
-    .argument("<b>", side)
+    .argument("<a>", SOURCE_HELP.any)
+    .argument("<b>", SOURCE_HELP.any)
     .option("--prefix <prefix>", "compare only keys that begin with it")
     .option("--json", "print a JSON object for each line, with keys in base64", false)
     .addHelpText("after", EXIT_CODES_HELP)
@@ -49,13 +49,13 @@ export function registerDiff(program: Command, { platform, exit }: OfflineContex
   });
 }
 
-const isUrl = (place: string): boolean => /^https?:\/\//.test(place);
-
 async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
-  const clients = isUrl(a) || isUrl(b) ? await clientsOf({ ...flags }) : undefined;
+  let clients: Clients | undefined;
   const opened: DatabaseFile[] = [];
   try {
-    for (const place of [a, b]) opened.push(await open(platform, place, clients));
+    const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)];
+    if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
+    for (const source of sources) opened.push(await open(platform, source, clients));
     return await compare(opened[0]!, opened[1]!, flags);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
@@ -67,11 +67,9 @@ async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFla
   }
 }
 
-async function open(platform: NodePlatform, place: string, clients: Clients | undefined): Promise<DatabaseFile> {
+async function open(platform: NodePlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
   const { openDatabase } = await import("../../database-view/index.js");
-  const where = isUrl(place)
-    ? { client: clients!.open(place), endpoint: place }
-    : { path: await findDatabase(platform.disk, place, "") };
+  const where = await databasePlace(platform.disk, source, note, clients);
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
 }
 

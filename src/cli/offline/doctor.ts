@@ -9,9 +9,11 @@ import type { Command } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
 import type { Examined } from "../../doctor/clusters.js";
 import type { VerdictKind } from "../../doctor/judge.js";
+import { directoryPathOf } from "../../inspect/source-parts.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { openBar } from "./progress-bar.js";
+import { sourceAt } from "./source.js";
 
 const EXIT_CODES: Readonly<Record<VerdictKind, number>> = { healthy: 0, repairable: 2, rebuildable: 3, lossy: 4 };
 const EXIT_FAILED = 1;
@@ -26,7 +28,7 @@ interface DoctorOptions {
 /** Adds `doctor`. */
 export function registerDoctor(program: Command, { platform, exit }: OfflineContext): void {
   addCommand(program, "doctor")
-    .argument("<dir...>", "data directories of stopped members, of etcd or Walnut")
+    .argument("<dir...>", "data directories of stopped members, of etcd or Walnut, or parts of them")
     .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
     .option("--json", "print a JSON object for each directory", false)
     .option("--fix", "repair the directory if nothing is lost by it; the old files are kept", false)
@@ -49,13 +51,13 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
   const examined: Treated[] = [];
   const unreadable: string[] = [];
   try {
-    for (const dir of dirs.map((each) => resolve(each))) {
+    for (const dir of dirs) {
       try {
         examined.push(await examine(platform, dir, options));
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
         note(describeError(error));
-        unreadable.push(dir);
+        unreadable.push(resolve(dir));
       }
     }
   } finally {
@@ -68,9 +70,9 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
 
 async function examine(platform: NodePlatform, dir: string, options: DoctorOptions): Promise<Treated> {
   const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
-  const before = await read(platform, dir, walDir);
+  const before = await read(platform, directoryPathOf(await sourceAt(platform.disk, dir)), walDir);
   const done = options.fix ? await fix(platform, before, options.acceptLoss) : [];
-  return { ...(done.length > 0 ? await read(platform, dir, walDir) : before), done };
+  return { ...(done.length > 0 ? await read(platform, before.facts.directory, walDir) : before), done };
 }
 
 async function report(examined: readonly Treated[], options: DoctorOptions): Promise<void> {

@@ -3,11 +3,11 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { PairSource } from "../../database-view/index.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
-import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
 import { shownKey } from "./shown-key.js";
+import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
 const EXIT_FAILED = 1;
 /** Characters that are written at once. */
@@ -25,7 +25,7 @@ interface ExportFlags {
 /** Adds `export`. */
 export function registerExport(program: Command, { platform, exit }: OfflineContext): void {
   const command = addCommand(program, "export")
-    .argument("[path]", "a data directory, a database file or a saved snapshot")
+    .argument("[path]", SOURCE_HELP.any)
     .option("--endpoints <url>", "read the keys of this running server instead")
     .option("--prefix <prefix>", "export only keys that begin with it")
     .option("--revision <number>", "export the keys as they were at this revision", parseRevision)
@@ -46,17 +46,10 @@ function parseRevision(text: string): number {
 }
 
 async function exportKeys(platform: NodePlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
-  const [endpoint] = (flags.endpoints ?? "").split(",");
-  if ((path === undefined) === (endpoint === "")) {
-    note("name either a data directory, a database file or a snapshot, or --endpoints URL");
-    return EXIT_FAILED;
-  }
+  const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   const { openPairs } = await import("../../database-view/index.js");
-  const clients = path === undefined ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const place =
-    path === undefined
-      ? { client: clients!.open(endpoint!), endpoint: endpoint! }
-      : { path: await findDatabase(platform.disk, path, "--endpoints=") };
+  const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
+  const place = await databasePlace(platform.disk, named, note, clients);
   const options = {
     ...(flags.prefix === undefined ? {} : { prefix: Buffer.from(flags.prefix) }),
     ...(flags.revision === undefined ? {} : { revision: flags.revision }),

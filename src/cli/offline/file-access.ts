@@ -1,11 +1,30 @@
-/** What the commands of etcdutl share: waiting for a `db` that is in use, and errors in etcdutl's form. */
+/** What the commands of etcdutl share: finding their files, waiting for a `db` that is in use, and errors in etcdutl's form. */
+import { escapeLines } from "../../base/control-characters.js";
 import { CodedError } from "../../base/errors.js";
+import { maybeDataDirAround } from "../../data-directory/index.js";
+import { directoryPathOf } from "../../inspect/source-parts.js";
+import type { Disk } from "../../platform/disk.js";
 import { RestoreError } from "../../restore/index.js";
+import type { CommandIo } from "../commands/command-io.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { databasePath, sourceAt } from "./source.js";
 
 const RETRY_MS = 100;
 /** Attempts after which the user is told what the command waits for. */
 const ATTEMPTS_SILENT = 10;
+
+/** The database of any source with one. A path that does not exist is returned, so that the command fails in etcdutl's words. */
+export async function findDatabaseFile(disk: Disk, given: string, { err }: CommandIo): Promise<string> {
+  const source = await sourceAt(disk, given);
+  if (source.kind === "unknown" && !source.exists) return source.path;
+  return databasePath(disk, source, (text) => err(`walnut: ${escapeLines(text)}\n`));
+}
+
+/** The data directory of which `given` is a part. Any other folder is returned, likewise. @throws SourceError for other kinds of source */
+export async function findDataDir(disk: Disk, given: string): Promise<string> {
+  const path = directoryPathOf(await sourceAt(disk, given));
+  return (await maybeDataDirAround(disk, path)) ?? path;
+}
 
 /**
  * Repeats `open` while another process has the database open.

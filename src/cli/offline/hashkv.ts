@@ -1,18 +1,18 @@
 /** `hashkv`: the hash of the key history in a snapshot or in the `db` of a stopped member. Loaded only for this command. */
-import { resolve } from "node:path";
 import { nodePlatform } from "../../platform/node/index.js";
 import { snapshotHashKv } from "../../restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
-import { whenUnlocked, withPlainErrors } from "./file-access.js";
+import { findDatabaseFile, whenUnlocked, withPlainErrors } from "./file-access.js";
 import type { HashKvFlags } from "./file-flags.js";
 
 /** `hashkv` */
-export const hashKv: Run<HashKvFlags> = async ({ printer }, args, { rev, timeout }) => {
+export const hashKv: Run<HashKvFlags> = async ({ io, printer }, args, { rev, timeout }) => {
   const [path] = args;
   if (path === undefined || args.length !== 1) {
     throw new CommandFailure(ExitCode.error, `accepts 1 arg(s), received ${args.length}`);
   }
   const platform = nodePlatform({ log: { level: "warn" } });
-  printer.fileHash(await withPlainErrors(whenUnlocked(() => snapshotHashKv(platform, resolve(path), rev), timeout)));
+  const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
+  printer.fileHash(await withPlainErrors(whenUnlocked(() => snapshotHashKv(platform, file, rev), timeout)));
 };

@@ -7,17 +7,18 @@ import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
 import { readDatabaseBeside } from "../../doctor/log-verdict.js";
-import { joinPath, parentPath } from "../../platform/disk.js";
+import type { LogSource } from "../../history/index.js";
+import { logOf } from "../../inspect/source-parts.js";
 import { fileTimes } from "../../platform/node/file-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
 import { readerOfLog } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
-import { findLogSource, WAL_DIR_HELP } from "./log-source.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { parsePoint, POINT_HELP, type Point } from "./point.js";
 import { note } from "./print.js";
 import { openBar } from "./progress-bar.js";
 import { withScratch } from "./scratch.js";
+import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "./source.js";
 
 const EXIT_FAILED = 1;
 
@@ -40,7 +41,7 @@ interface LogFlags {
 /** Adds `log`. */
 export function registerLog(program: Command, { platform, exit }: OfflineContext): void {
   addCommand(program, "log")
-    .argument("<dir>", "a data directory, the directory of the log, or an archive")
+    .argument("<dir>", SOURCE_HELP.log)
     .option("--wal-dir <dir>", WAL_DIR_HELP)
     .option("--key <key>", "only requests that can change this key")
     .option("--prefix <prefix>", "only requests that can change a key with this prefix")
@@ -59,7 +60,7 @@ export function registerLog(program: Command, { platform, exit }: OfflineContext
       false,
     )
     .action(async (dir: string, flags: LogFlags) => {
-      exit(await log(platform, resolve(dir), flags));
+      exit(await log(platform, dir, flags));
     });
 }
 
@@ -72,11 +73,15 @@ function parseLease(text: string): bigint {
 async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promise<number> {
   const { from, to } = flags;
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
-  const found = await findLogSource(platform.disk, dir, flags.walDir);
-  const source = flags.base === undefined ? found : { ...found, base: resolve(flags.base) };
-  const { indexOfRevision, readRevisions, spanOfKey, spanOfPrefix, writeLog } = await import("../../history/index.js");
-  // With --wal-dir, db is not beside the log, but beside its usual place.
-  const beside = await readDatabaseBeside(platform, joinPath(parentPath(source.snapFolder), "wal"));
+  const { disk } = platform;
+  const found = await logOf(disk, await sourceAt(disk, dir), await maybeSourceAt(disk, flags.walDir));
+  const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } = await import("../../history/index.js");
+  const source: LogSource = {
+    ...(await logSourceOf(disk, found)),
+    viewOf: (path) => openView(disk, path),
+    ...(flags.base === undefined ? {} : { base: resolve(flags.base) }),
+  };
+  const beside = await readDatabaseBeside(platform, found.layout);
   const keys =
     flags.key !== undefined
       ? spanOfKey(utf8FromText(flags.key))

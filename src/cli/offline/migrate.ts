@@ -7,19 +7,20 @@ import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { quoteText } from "../commands/go-text.js";
 import { parseInteger64 } from "../commands/kv-requests.js";
-import { whenUnlocked, withPlainErrors } from "./file-access.js";
+import { findDataDir, whenUnlocked, withPlainErrors } from "./file-access.js";
 import { type MigrateFlags, requiredFlags, type V2StoreFlags } from "./file-flags.js";
 
 /** `migrate` */
 export const migrate: Run<MigrateFlags> = async ({ io, globals }, _args, flags) => {
   const given = requiredFlags({ "data-dir": flags.dataDir, "target-version": flags.targetVersion });
+  const target = parseTarget(given["target-version"]);
+  const platform = nodePlatform({ log: { level: "warn" } });
   const options = {
-    dataDir: resolve(given["data-dir"]),
-    target: parseTarget(given["target-version"]),
+    dataDir: await withPlainErrors(findDataDir(platform.disk, given["data-dir"])),
+    target,
     newest: globals.behaviour.newestStorageVersion,
     force: flags.force === true,
   };
-  const platform = nodePlatform({ log: { level: "warn" } });
   const migration = whenUnlocked(() => migrateStorage(platform, options), flags.timeout);
   const { before, overridden } = await withPlainErrors(migration);
   if (overridden !== undefined) io.err(`walnut: ignored because of --force: ${overridden}\n`);
@@ -47,7 +48,8 @@ function parseTarget(text: string): string {
 export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, walDir }) => {
   const given = requiredFlags({ "data-dir": dataDir });
   const platform = nodePlatform({ log: { level: "warn" } });
-  const found = hasV2Content(platform, resolve(given["data-dir"]), walDir ? resolve(walDir) : undefined);
+  const directory = await withPlainErrors(findDataDir(platform.disk, given["data-dir"]));
+  const found = hasV2Content(platform, directory, walDir ? resolve(walDir) : undefined);
   if (await withPlainErrors(found)) throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
   io.out("No custom content found in v2store.\n");
 };

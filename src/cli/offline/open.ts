@@ -9,11 +9,13 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { ExplorerPlace } from "../../explorer/index.js";
+import { maybeDatabaseOf } from "../../inspect/source-parts.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { shownKey } from "./shown-key.js";
+import { SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
 const EXIT_FAILED = 1;
 const PORT_MAX = 65_535;
@@ -28,7 +30,7 @@ interface OpenFlags {
 /** Adds `open`. */
 export function registerOpen(program: Command, { platform, exit }: OfflineContext): void {
   const command = addCommand(program, "open")
-    .argument("[path]", "a data directory, a database file or a saved snapshot")
+    .argument("[path]", SOURCE_HELP.any)
     .option("--endpoints <url>", "open this running server instead")
     .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
     .option("--port <port>", "port of 127.0.0.1 to listen on; 0 for any free one", parsePort, 0)
@@ -45,20 +47,20 @@ function parsePort(text: string): number {
 }
 
 async function open(platform: NodePlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
-  const [endpoint] = (flags.endpoints ?? "").split(",");
-  if ((path === undefined) === (endpoint === "")) {
-    note("name one thing to open: a data directory, a database file, a snapshot, or --endpoints URL");
-    return EXIT_FAILED;
-  }
-  if (path !== undefined) {
+  const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
+  if (source.kind !== "server") {
+    if (source.kind === "archive" && (await maybeDatabaseOf(platform.disk, source)) !== undefined) {
+      note(`${source.given} is an archive: the page lists the keys of its newest snapshot, with their versions up to the end of its log`);
+    }
     const walDir = flags.walDir === undefined ? undefined : resolve(flags.walDir);
-    return serve(platform, { path: resolve(path), walDir }, flags);
+    return serve(platform, { path: source.path, walDir }, flags);
   }
+  const endpoint = source.given;
   const clients = await clientsOf({ ...flags, endpoints: undefined });
   try {
-    const client = clients.open(endpoint!);
-    await client.status(endpoint!); // a server that does not answer is reported here, not on the page
-    return await serve(platform, { client, endpoint: endpoint! }, flags);
+    const client = clients.open(endpoint);
+    await client.status(endpoint); // a server that does not answer is reported here, not on the page
+    return await serve(platform, { client, endpoint }, flags);
   } finally {
     clients.close();
   }

@@ -13,7 +13,8 @@ import { parseTime } from "./local-time.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { print } from "./print.js";
 import { withBar } from "./progress-bar.js";
-import { addSourceFlags, findSources, type SourceFlags } from "./replay-sources.js";
+import { addSourceFlags, replaySources, type SourceFlags } from "./replay-sources.js";
+import { sourceAt } from "./source.js";
 
 const POINT_HELP =
   "the index of an entry (1234), a revision (rev:880), a time (14:02, 2026-12-21 14:02:11), or end for everything";
@@ -38,7 +39,7 @@ export function registerRecover(program: Command, { platform }: OfflineContext):
       if ((flags.to === undefined) === (flags.before === undefined)) {
         command.error("error: give the point to recover, with either --to or --before");
       }
-      await recoverTo(platform, resolve(dir), flags);
+      await recoverTo(platform, dir, flags);
     });
 }
 
@@ -52,11 +53,13 @@ function parseTarget(text: string): RecoverFlags["to"] {
   return { target: point.kind === "end" ? undefined : point.target };
 }
 
-async function recoverTo(platform: NodePlatform, path: string, flags: RecoverFlags): Promise<void> {
+async function recoverTo(platform: NodePlatform, dir: string, flags: RecoverFlags): Promise<void> {
   const { recover } = await import("../../replay/index.js");
   const output = resolve(flags.output);
   const time = flags.to?.time;
-  const sources = await findSources(platform.disk, path, flags);
+  const source = await sourceAt(platform.disk, dir);
+  const sources = await replaySources(platform.disk, source, flags);
+  const path = source.kind === "archive" ? source.folder : resolve(dir);
   const target =
     time === undefined ? flags.to?.target : { index: await entryUpTo(platform, path, sources.walFolder, time) };
   const recovered = await withBar("Recovering", (show) =>

@@ -1,9 +1,13 @@
 /** From which files `recover` and `undo` replay a log: their common flags. */
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { findWal, InspectError } from "../../inspect/data-files.js";
-import { joinPath, parentPath, type Disk } from "../../platform/disk.js";
+import { SNAPSHOTS_FOLDER } from "../../archive/layout.js";
+import { layoutOfMember, type Layout } from "../../data-directory/index.js";
+import { maybeDatabaseFile, maybeLogOf, noLog } from "../../inspect/source-parts.js";
+import type { Source } from "../../inspect/source.js";
+import { joinPath, type Disk } from "../../platform/disk.js";
 import type { Sources } from "../../replay/index.js";
+import { maybeSourceAt, SOURCE_HELP, WAL_DIR_HELP } from "./source.js";
 
 export interface SourceFlags {
   readonly base?: string;
@@ -13,38 +17,32 @@ export interface SourceFlags {
 /** Adds the argument and the flags. */
 export function addSourceFlags(command: Command): Command {
   return command
-    .argument("<dir>", "a data directory, or a snapshot file whose history is used")
+    .argument("<dir>", SOURCE_HELP.files)
     .option("--base <file>", "a snapshot from which the log continues, if the log does not begin at entry 1")
-    .option("--wal-dir <dir>", "the directory of the log, if it is not in the data directory");
+    .option("--wal-dir <dir>", WAL_DIR_HELP);
 }
 
-/** @throws InspectError if there is neither a log nor a database */
-export async function findSources(
+/** @throws SourceError if there is neither a log nor a folder with databases */
+export async function replaySources(
   disk: Disk,
-  path: string,
+  source: Source,
   { base, walDir }: SourceFlags,
 ): Promise<Omit<Sources, "onProgress">> {
-  if ((await disk.stat(path))?.kind === "file") return { walFolder: undefined, snapFolder: undefined, base: path };
-  const given = base === undefined ? {} : { base: resolve(base) };
-  const snapFolder = await firstFolder(disk, [
-    joinPath(path, "member", "snap"),
-    joinPath(path, "snap"),
-    joinPath(path, "snapshots"),
-  ]);
-  try {
-    const walFolder = await findWal(disk, resolve(walDir ?? path));
-    return { walFolder, snapFolder: snapFolder ?? (await besideLog(disk, walFolder)), ...given };
-  } catch (error) {
-    if (!(error instanceof InspectError) || snapFolder === undefined) throw error;
-    return { walFolder: undefined, snapFolder, ...given }; // db may have the history
+  const file = maybeDatabaseFile(source);
+  if (file !== undefined) return { walFolder: undefined, snapFolder: undefined, base: file };
+  const separate = await maybeSourceAt(disk, walDir);
+  const log = await maybeLogOf(disk, source, separate);
+  const own = source.kind === "unknown" ? layoutOfMember(source.path) : "layout" in source ? source.layout : undefined;
+  const layouts = [own, log?.layout].filter((layout) => layout !== undefined);
+  const snapFolder = await folderOfDatabases(disk, layouts);
+  // Without a log, db may still have the history.
+  if (log === undefined && snapFolder === undefined) throw noLog(separate ?? source);
+  return { walFolder: log?.layout.walDir, snapFolder, ...(base === undefined ? {} : { base: resolve(base) }) };
+}
+
+async function folderOfDatabases(disk: Disk, layouts: readonly Layout[]): Promise<string | undefined> {
+  for (const path of layouts.flatMap(({ snapDir, memberDir }) => [snapDir, joinPath(memberDir, SNAPSHOTS_FOLDER)])) {
+    if ((await disk.stat(path))?.kind === "folder") return path;
   }
-}
-
-async function besideLog(disk: Disk, walFolder: string): Promise<string | undefined> {
-  return firstFolder(disk, [joinPath(parentPath(walFolder), "snap")]);
-}
-
-async function firstFolder(disk: Disk, paths: readonly string[]): Promise<string | undefined> {
-  for (const path of paths) if ((await disk.stat(path))?.kind === "folder") return path;
   return undefined;
 }

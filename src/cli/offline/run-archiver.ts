@@ -6,25 +6,26 @@ import { resolve } from "node:path";
 import { ArchiveError, Archiver, metricsPage, type SnapshotSource } from "../../archive/index.js";
 import { hexText } from "../../base/text.js";
 import type { Client } from "../../client/index.js";
-import { findWal } from "../../inspect/index.js";
+import { logOf } from "../../inspect/source-parts.js";
 import { nodePlatform } from "../../platform/node/index.js";
 import { cleanEnvironment } from "../environment.js";
 import { type ArchiveFlags, parseTime } from "./archive-flags.js";
 import { clientsOf, type Clients } from "./client-flags.js";
 import { ShellCommand } from "./shell-command.js";
+import { sourceAt } from "./source.js";
 
 const ENDPOINT = "127.0.0.1:2379";
 const MEGABYTE = 1e6;
 /** How long the archive command may run after a signal; less than the 30 s after which Kubernetes kills a process. */
 const STOP_MS_MAX = 20_000;
 
-/** Runs until a signal arrives. @throws ArchiveError, InspectError, CommandFailure */
+/** Runs until a signal arrives. @throws ArchiveError, SourceError, CommandFailure */
 export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise<void> {
   setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // the server comes first; commands inherit it
   const platform = nodePlatform({ log: { level: "info" } });
   const { log, clock } = platform;
   const archive = resolve(flags.to);
-  const walFolder = await findWal(platform.disk, resolve(dataDir));
+  const walFolder = (await logOf(platform.disk, await sourceAt(platform.disk, dataDir))).layout.walDir;
   const clients = await clientsOf(flags);
   const endpoints = (flags.endpoints ?? cleanEnvironment()["ETCDCTL_ENDPOINTS"] ?? ENDPOINT).split(",");
   const command = flags.archiveCommand === undefined ? undefined : new ShellCommand(flags.archiveCommand, archive);

@@ -1,16 +1,17 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { type Command, InvalidArgumentError } from "commander";
 import { shellWord } from "../../base/shell-word.js";
+import { dataDirOfDb } from "../../data-directory/layout.js";
 import { FILE_PARTS } from "../../database-view/file-parts.js";
 import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../database-view/index.js";
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../commands/go-text.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
-import { findDatabase } from "./find-database.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
 import { base64, shownKey } from "./shown-key.js";
+import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
 const EXIT_FAILED = 1;
 /** Lines for prefixes and for keys, so that everything fits a screen; and for `--json`. */
@@ -27,7 +28,7 @@ interface SizesFlags {
 /** Adds `sizes`. */
 export function registerSizes(program: Command, { platform, exit }: OfflineContext): void {
   const command = addCommand(program, "sizes")
-    .argument("[path]", "a data directory, a database file or a saved snapshot")
+    .argument("[path]", SOURCE_HELP.any)
     .option("--endpoints <url>", "read the database of this running server instead")
     .option("--prefix <prefix>", "list only keys that begin with it")
     .option("--depth <number>", "divide keys at this slash instead of where the sizes are", parseDepth)
@@ -45,17 +46,10 @@ function parseDepth(text: string): number {
 }
 
 async function sizes(platform: NodePlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
-  const [endpoint] = (flags.endpoints ?? "").split(",");
-  if ((path === undefined) === (endpoint === "")) {
-    note("name either a data directory, a database file or a snapshot, or --endpoints URL");
-    return EXIT_FAILED;
-  }
+  const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   const { adviseOnSizes, measureSizes, openDatabase } = await import("../../database-view/index.js");
-  const clients = path === undefined ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
-  const place =
-    path === undefined
-      ? { client: clients!.open(endpoint!), endpoint: endpoint! }
-      : { path: await findDatabase(platform.disk, path, "--endpoints=") };
+  const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
+  const place = await databasePlace(platform.disk, named, note, clients);
   try {
     const database = await withBar("Copying", (show) => openDatabase(platform, place, show));
     try {
@@ -66,9 +60,9 @@ async function sizes(platform: NodePlatform, path: string | undefined, flags: Si
         ...(depth === undefined ? {} : { depth }),
       };
       const report = await withBar("Reading", (onProgress) => measureSizes(database, { ...options, onProgress }));
-      const isDirectory = database.name.endsWith("/member/snap/db");
+      const isDirectory = dataDirOfDb(database.name) !== undefined;
       const advice = adviseOnSizes(report, {
-        endpointFlag: path === undefined ? `--endpoints=${shellWord(endpoint!)}` : "",
+        endpointFlag: named.kind === "server" ? `--endpoints=${shellWord(named.given)}` : "",
         stoppedPath: isDirectory && !database.isInUse ? path : undefined,
       });
       print(...(json ? jsonLines(database.name, report, advice) : textLines(database.name, report, advice)));

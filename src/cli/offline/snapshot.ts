@@ -1,16 +1,19 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../inspect/source-parts.js";
 import { memberIdText } from "../../membership/index.js";
+import type { Disk } from "../../platform/disk.js";
 import { nodePlatform } from "../../platform/node/index.js";
 import { restoreSnapshot, snapshotStatus } from "../../restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";
-import { withPlainErrors } from "./file-access.js";
+import { findDatabaseFile, withPlainErrors } from "./file-access.js";
 import { requiredFlags } from "./file-flags.js";
 import { emulatedVersion } from "../emulated-version.js";
 import type { RestoreFlags } from "./restore-flags.js";
+import { sourceAt } from "./source.js";
 
 /** `snapshot restore` */
 export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, flags) => {
@@ -28,11 +31,13 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     throw new CommandFailure(ExitCode.badArguments, "--mark-compacted required if --revision-bump > 0");
   }
   const dataDir = resolve(flags.dataDir || `${flags.name}.etcd`);
+  const platform = nodePlatform({ log: { level: "warn" } });
+  const file = await withPlainErrors(findSnapshotFile(platform.disk, snapshot));
   const { memberId, clusterId } = await withPlainErrors(
     restoreSnapshot(
-      { ...nodePlatform({ log: { level: "warn" } }), sha256: () => createHash("sha256") },
+      { ...platform, sha256: () => createHash("sha256") },
       {
-        snapshot: resolve(snapshot),
+        snapshot: file,
         dataDir,
         walDir: flags.walDir === undefined || flags.walDir === "" ? undefined : resolve(flags.walDir),
         name: flags.name,
@@ -51,14 +56,23 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   );
 };
 
+/** Only a file that was named is restored: the database of a directory or an archive may lack the last writes of its log. */
+async function findSnapshotFile(disk: Disk, given: string): Promise<string> {
+  const source = await sourceAt(disk, given);
+  const file = source.kind === "unknown" ? source.path : maybeDatabaseFile(source);
+  if (file === undefined) throw wrongKind(source, "a snapshot file", snapshotAdvice(source));
+  return file;
+}
+
 /** `snapshot status` */
-export const snapshotStatusOf: Run<object> = async ({ printer, globals }, args) => {
+export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, args) => {
   const [path] = args;
   if (path === undefined || args.length !== 1) {
     throw new CommandFailure(ExitCode.badArguments, "snapshot status requires exactly one argument");
   }
   const platform = nodePlatform({ log: { level: "warn" } });
+  const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
   printer.snapshotStatus(
-    await withPlainErrors(snapshotStatus(platform, resolve(path), globals.behaviour.snapshotCounts)),
+    await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)),
   );
 };

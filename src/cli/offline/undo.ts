@@ -4,7 +4,7 @@
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import type { Command } from "commander";
 import { shellPath } from "../../base/shell-word.js";
 import { memberIdText } from "../../membership/member.js";
@@ -13,8 +13,9 @@ import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { counted, note, print, writeSlowly } from "./print.js";
 import { openBar } from "./progress-bar.js";
-import { addSourceFlags, findSources, type SourceFlags } from "./replay-sources.js";
+import { addSourceFlags, replaySources, type SourceFlags } from "./replay-sources.js";
 import { base64, shownKey } from "./shown-key.js";
+import { sourceAt } from "./source.js";
 
 const EXIT_FAILED = 1;
 /** Lines that are written together. */
@@ -48,7 +49,7 @@ export function registerUndo(program: Command, { platform, exit }: OfflineContex
 
 async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Promise<number> {
   const { visitChanges } = await import("../../replay/index.js");
-  const sources = await findSources(platform.disk, resolve(dir), flags);
+  const sources = await replaySources(platform.disk, await sourceAt(platform.disk, dir), flags);
   const server = flags.endpoints === undefined ? undefined : await connect(platform, flags, sources.walFolder);
   const scratch = await mkdtemp(join(tmpdir(), "walnut-undo-"));
   const bar = openBar("Reading");

@@ -4,18 +4,22 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { ArchiveError, type ArchiveReport, verifyArchive } from "../../archive/index.js";
+import { WAL_FOLDER } from "../../archive/layout.js";
+import { describeWrongKind } from "../../inspect/source-parts.js";
+import type { Source } from "../../inspect/source.js";
 import { humanBytes } from "../commands/go-text.js";
 import type { VerifyFlags } from "./archive-flags.js";
 import { offlinePlatform } from "./offline-command.js";
 import { counted, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
+import { sourceAt } from "./source.js";
 
 const EXIT_LOST = 4;
 
 /** Prints the report and returns the exit code. */
 export async function printVerification(path: string, { scratch, json }: VerifyFlags): Promise<number> {
-  const archive = resolve(path);
   const platform = offlinePlatform();
+  const archive = archiveFolderOf(await sourceAt(platform.disk, path));
   const folder = makeScratch(scratch === undefined ? tmpdir() : resolve(scratch));
   try {
     const report = await withBar("Verifying", (show) =>
@@ -29,6 +33,15 @@ export async function printVerification(path: string, { scratch, json }: VerifyF
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+function archiveFolderOf(source: Source): string {
+  if (source.kind === "archive") return source.folder;
+  // An archive of which only the log is left looks like the folder `member`.
+  const hasOnlyLog = source.kind === "directory" && source.layout.walDir === join(source.path, WAL_FOLDER);
+  if (source.kind === "unknown" || hasOnlyLog) return source.path;
+  const wayOut = "name the folder that `walnut archive` was given with --to";
+  throw new ArchiveError("ARCHIVE_NOT_FOUND", describeWrongKind(source, "an archive", wayOut));
 }
 
 function makeScratch(parent: string): string {

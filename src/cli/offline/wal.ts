@@ -3,10 +3,11 @@
  *
  * Exit codes: 0 no damage; 1 damage, or the command failed; 2 a torn record at the end of the log, which the next start repairs.
  */
-import { resolve } from "node:path";
 import type { Command } from "commander";
 import { escapeLine } from "../../base/control-characters.js";
-import { findWal, oldestReadable } from "../../inspect/data-files.js";
+import type { Layout } from "../../data-directory/index.js";
+import { oldestReadable } from "../../inspect/oldest-readable.js";
+import { logOf } from "../../inspect/source-parts.js";
 import { memberIdText } from "../../membership/member.js";
 import { decodeWalMetadata } from "../../proto/wal.js";
 import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../doctor/log-verdict.js";
@@ -16,6 +17,7 @@ import { isOutputLost } from "../output.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
+import { SOURCE_HELP, sourceAt } from "./source.js";
 
 const EXIT_DAMAGE = 1;
 const EXIT_TORN = 2;
@@ -23,12 +25,11 @@ const EXIT_TORN = 2;
 /** Adds `wal verify`, `wal dump` and `wal repair`. */
 export function registerWal(program: Command, { platform, exit }: OfflineContext): void {
   const wal = addCommand(program, "wal");
-  const logArgument = "a data directory, or the directory of the log";
   addCommand(wal, "verify")
-    .argument("<dir>", logArgument)
-    .action(async (dir: string) => exit(await verify(platform, resolve(dir))));
+    .argument("<dir>", SOURCE_HELP.log)
+    .action(async (dir: string) => exit(await verify(platform, dir)));
   addCommand(wal, "dump")
-    .argument("<dir>", logArgument)
+    .argument("<dir>", SOURCE_HELP.log)
     .option("--from <index>", "index of the first entry to print", parseIndex)
     .option("--to <index>", "index of the last entry to print", parseIndex)
     .option("--json", "print a JSON object for each record, with all bytes in base64", false)
@@ -38,20 +39,24 @@ export function registerWal(program: Command, { platform, exit }: OfflineContext
       false,
     )
     .action(async (dir: string, options: DumpCommandOptions) => {
-      exit(await dump(platform, resolve(dir), options));
+      exit(await dump(platform, dir, options));
     });
   addCommand(wal, "repair")
-    .argument("<dir>", logArgument)
-    .action(async (dir: string) => exit(await repair(platform, resolve(dir))));
+    .argument("<dir>", SOURCE_HELP.log)
+    .action(async (dir: string) => exit(await repair(platform, dir)));
+}
+
+async function layoutOfLog({ disk }: NodePlatform, dir: string): Promise<Layout> {
+  return (await logOf(disk, await sourceAt(disk, dir))).layout;
 }
 
 async function verify(platform: NodePlatform, dir: string): Promise<number> {
-  const folder = await findWal(platform.disk, dir);
-  const { log, start } = await readLogAndDb(platform, folder, "Verifying");
+  const layout = await layoutOfLog(platform, dir);
+  const { log, start } = await readLogAndDb(platform, layout, "Verifying");
   const { nodeId, clusterId } = decodeWalMetadata(log.metadata);
   const { term, vote, commit } = log.hardState;
   print(
-    `log         ${folder}`,
+    `log         ${layout.walDir}`,
     `member      ${memberIdText(nodeId)} of cluster ${memberIdText(clusterId)}`,
     `segments    ${log.counts.segments}, ${log.counts.bytes} bytes, ${log.counts.records} records`,
     `entries     ${describeEntries(log)}`,
@@ -65,18 +70,18 @@ async function verify(platform: NodePlatform, dir: string): Promise<number> {
 /** Reads the whole log strictly, and finds out what a start does with it and the database file next to it. */
 async function readLogAndDb(
   platform: NodePlatform,
-  folder: string,
+  layout: Layout,
   title: string,
 ): Promise<{ readonly log: LogHistory; readonly start: LogVerdict }> {
-  const database = await readDatabaseBeside(platform, folder); // first, so that its memory is free again when the log is read
-  const { index: openAt } = await oldestReadable(platform, folder);
+  const database = await readDatabaseBeside(platform, layout); // first, so that its memory is free again when the log is read
+  const { index: openAt } = await oldestReadable(platform, layout.walDir);
   const log = await withBar(title, (show) =>
-    readHistory(platform, folder, {
+    readHistory(platform, layout.walDir, {
       openAt,
       onProgress: ({ bytesRead, bytesTotal }) => show(bytesRead, bytesTotal),
     }),
   );
-  return { log, start: await judgeLog(platform, folder, log, database) };
+  return { log, start: await judgeLog(platform, layout, log, database) };
 }
 
 const EXIT_CODES: Readonly<Record<LogVerdict["end"], number>> = {
@@ -118,7 +123,7 @@ interface DumpCommandOptions {
 }
 
 async function dump(platform: NodePlatform, dir: string, options: DumpCommandOptions): Promise<number> {
-  const folder = await findWal(platform.disk, dir);
+  const layout = await layoutOfLog(platform, dir);
   // Loaded only here: it decodes every kind of request, and `wal verify` must use little memory.
   const { DUMP_HEADING, dumpWal } = await import("../../inspect/wal-dump.js");
   // On a terminal the lines themselves show the progress.
@@ -126,7 +131,7 @@ async function dump(platform: NodePlatform, dir: string, options: DumpCommandOpt
   const outcome = { exitCode: 0 };
   try {
     if (!options.json) await writeSlowly(`${DUMP_HEADING}\n`);
-    const lines = dumpWal(platform, folder, {
+    const lines = dumpWal(platform, layout.walDir, {
       ...options,
       onProgress: ({ bytesRead, bytesTotal }) => bar?.show(bytesRead, bytesTotal),
       onDamage: (verdict) => {
@@ -149,13 +154,13 @@ async function dump(platform: NodePlatform, dir: string, options: DumpCommandOpt
 }
 
 async function repair(platform: NodePlatform, dir: string): Promise<number> {
-  const folder = await findWal(platform.disk, dir);
-  const { log, start } = await readLogAndDb(platform, folder, "Reading");
+  const layout = await layoutOfLog(platform, dir);
+  const { log, start } = await readLogAndDb(platform, layout, "Reading");
   if (log.damagedTail !== undefined && start.end === "refused") {
     print("nothing was changed: the server would not start with a repaired log either", ...verdictLines(log, start));
     return EXIT_DAMAGE;
   }
-  const report = await repairWal(platform, folder);
+  const report = await repairWal(platform, layout.walDir);
   if (!report.changed) {
     print(`${report.segment} ends correctly at byte ${report.offset}: nothing was changed`);
     return 0;

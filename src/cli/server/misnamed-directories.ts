@@ -3,8 +3,9 @@
  * A member that has its data in such a directory keeps using it: in the one that was meant, it would start empty.
  */
 import { readdirSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { describeError } from "../../base/errors.js";
+import { layoutOf } from "../../data-directory/layout.js";
 import type { MemberOptions } from "../../server/options.js";
 import type { Environment } from "../environment.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
@@ -37,7 +38,7 @@ export function directoriesInUse(
   };
   const name = commandLine.get("name") ?? (written("name") || flagDescription("name").default);
   const dataDir = choose("data-dir", meant.dataDir, resolve(written("data-dir") || `${name}.etcd`), hasMember);
-  const inside = join(dataDir, "member", "wal");
+  const inside = layoutOf(dataDir).walDir;
   const walDir = choose("wal-dir", meant.walDir ?? inside, resolve(written("wal-dir") || inside), hasLog);
   return { dataDir, walDir: walDir === inside ? undefined : walDir, warnings };
 }
@@ -51,7 +52,8 @@ function ambiguous(flag: FlagName, right: string, misnamed: string): ArgumentErr
 }
 
 function hasMember(dataDir: string): boolean {
-  return namesIn(join(dataDir, "member", "snap")).length > 0 || hasLog(join(dataDir, "member", "wal"));
+  const { snapDir, walDir } = layoutOf(dataDir);
+  return namesIn(snapDir).length > 0 || hasLog(walDir);
 }
 
 function hasLog(walDir: string): boolean {

@@ -176,7 +176,10 @@ function canKeep(folder: string): boolean {
   }
 }
 
-/** A home folder may be the data directory of a service. It belongs to the member alone. */
+/**
+ * A home folder may be the data directory of a service. It belongs to the member alone. The path is not taken from `data-directory/`, because
+ * this file runs before any other module is loaded.
+ */
 function isInDataDirectory(folder: string): boolean {
   for (let at = folder; dirname(at) !== at; at = dirname(at)) {
     if (statSync(join(at, "member", "snap"), { throwIfNoEntry: false }) !== undefined) return true;

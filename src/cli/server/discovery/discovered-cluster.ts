@@ -1,6 +1,6 @@
 /** Finds the cluster of a new member by a discovery service or by DNS. A member that has a log reads its cluster from there. */
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { layoutOf } from "../../../data-directory/layout.js";
 import type { Log } from "../../../platform/log.js";
 import { checkOptions, type MemberOptions } from "../../../server/options.js";
 import type { GivenFlags } from "../arguments.js";
@@ -18,7 +18,7 @@ export async function withDiscoveredCluster(
   log: Log,
 ): Promise<ClusterSettings> {
   const { member, peerTls, discovery, discoveryService } = settings;
-  const walDir = member.walDir ?? join(member.dataDir, "member", "wal");
+  const { walDir } = layoutOf(member.dataDir, member.walDir);
   if (mayHaveLog(walDir)) {
     if (discoveryService !== undefined) {
       log.warn("discovery token is ignored since cluster already initialized; valid logs are found", {

@@ -1,0 +1,304 @@
+/**
+ * Each kind of source, given to each command that reads one (docs/inspecting.md, "Sources").
+ *
+ * All sources have the key `color`: `green` at revision 2, `blue` at revision 3. The archive's snapshot is of revision 2; its log has both.
+ */
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { Command } from "commander";
+import { utf8FromText } from "../../src/base/text.js";
+import { processIo, registerClientCommands } from "../../src/cli/commands/index.js";
+import { offlineProgram } from "../../src/cli/offline/program.js";
+import { Walnut } from "../../src/embed/index.js";
+import { until } from "../../src/base/testing/until.js";
+import type { AnswerLine, SourceView, VerdictView, VersionsView } from "../../src/explorer/views.js";
+import { CommandRunner, type CommandOutput } from "../support/command-runner.js";
+
+const SEGMENT = "0000000000000000-0000000000000000.wal";
+
+/** `db` is a part of a directory, but some commands treat it as a file. `serverUrl` stands for the URL of the running server. */
+const SOURCES = {
+  directory: ["data", "data/member", "data/member/wal", `data/member/wal/${SEGMENT}`, "data/member/snap"],
+  db: ["data/member/snap/db"],
+  snapshot: ["backup.db"],
+  archive: ["archive", "archive/wal", "archive/snapshots"],
+  server: ["serverUrl"],
+  empty: ["empty"],
+  missing: ["missing"],
+} as const;
+
+/** Checks the outcome of a command. */
+type Cell = (output: CommandOutput, given: string) => void;
+
+interface Row extends Record<keyof typeof SOURCES, Cell> {
+  /** The words after the name. `SOURCE` is replaced by the source, and `NEW` by a path that does not exist. */
+  readonly words: string;
+  /** For a command that runs until Ctrl-C: waits until it has done its work, and returns what is checked in place of its output. */
+  readonly observe?: (output: CommandOutput, made: string) => Promise<string>;
+}
+
+const prints =
+  (stdout: RegExp, stderr = /^$/, code = 0): Cell =>
+  (output) => {
+    assert.match(output.stderr, stderr);
+    assert.match(output.stdout, stdout);
+    assert.equal(output.code, code);
+  };
+
+/** One line on standard error, and nothing else. */
+const fails =
+  (text: RegExp, code = 1): Cell =>
+  (output, given) => {
+    prints(/^$/, text, code)(output, given);
+    assert.match(output.stderr, /^.*\n$/);
+    assert.ok(output.stderr.includes(given), output.stderr);
+  };
+
+const refuses = (kind: string, need: string, wayOut: string, code = 1): Cell =>
+  fails(new RegExp(` is ${kind}.*: this command needs ${need}; .*${wayOut}`), code);
+
+const [DIRECTORY, FILE, ARCHIVE, URL] = ["a data directory", "a single file", "an archive", "the URL of a server"];
+const NEWEST_SNAPSHOT = /^walnut: \S+ is an archive: reading its newest snapshot, of revision 2\. .*recover .*\n$/;
+const NOT_THERE = fails(/stat .*: no such file or directory/);
+
+const NO_LOG = {
+  server: refuses(URL, "a log", "name a data directory"),
+  empty: fails(/no \.wal file at empty, which is neither .*: name a data directory/),
+  missing: fails(/no \.wal file at missing, which does not exist: name a data directory/),
+};
+
+const noDb = (code = 1): Pick<Row, "empty" | "missing"> => ({
+  empty: fails(/no db at \S*empty, which is neither .*: name a data directory/, code),
+  missing: fails(/no db at \S*missing, which does not exist: name a data directory/, code),
+});
+
+function readsLog(words: string, result: Cell, archive = result): Row {
+  const snapshot = refuses(FILE, "a log", "name a data directory");
+  return { words, directory: result, db: result, archive, snapshot, ...NO_LOG };
+}
+
+function readsLogOrFile(words: string, withLog: Cell, alone: Cell): Row {
+  return { words, directory: withLog, archive: withLog, db: alone, snapshot: alone, ...NO_LOG };
+}
+
+/** @param archived the output for the archive's snapshot */
+function readsDatabase(words: string, newest: RegExp, archived: RegExp): Row {
+  const result = prints(newest);
+  const server = refuses(URL, "a database file", "walnut snapshot save FILE --endpoints=http");
+  const archive = prints(archived, NEWEST_SNAPSHOT);
+  return { words, directory: result, db: result, snapshot: result, archive, server, ...noDb() };
+}
+
+function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp): Row {
+  return { ...readsDatabase(words, newest, archived), server: prints(newest) };
+}
+
+function readsMember(words: string, result: Cell, unknown: Cell): Row {
+  return {
+    words,
+    directory: result,
+    db: result,
+    snapshot: refuses(FILE, DIRECTORY, "walnut db check"),
+    archive: refuses(ARCHIVE, DIRECTORY, "walnut archive verify"),
+    server: refuses(URL, DIRECTORY, "--data-dir of a stopped member"),
+    empty: unknown,
+    missing: unknown,
+  };
+}
+
+const notArchive = (kind: string): Cell => refuses(kind, ARCHIVE, "--to");
+const VERIFIED = prints(/entries 1 to \d+[^]*revision 3/);
+const RESTORED = prints(/^$/, /is member \w+ of cluster/);
+const DEFRAGMENTED = prints(/^$/, /^walnut: the size of \S+ is/);
+const OPENED = (kind: string, versions: string, stderr?: RegExp): Cell =>
+  prints(new RegExp(`^${kind}: ${versions}$`), stderr);
+
+/** The commands that change a source come last. */
+const TABLE: Readonly<Record<string, Row>> = {
+  log: readsLog("SOURCE", prints(/put "color" "green"[^]*put "color" "blue"/)),
+  "wal dump": readsLog("SOURCE", prints(/put "color" "green"[^]*put "color" "blue"/)),
+  "wal verify": readsLog("SOURCE", prints(/verdict +whole\n$/), prints(/verdict +whole\n +not compared with db/)),
+  history: readsLogOrFile("SOURCE color", prints(/green[^]*blue/), prints(/green[^]*blue/, /has no requests/)),
+  recover: readsLogOrFile(
+    "SOURCE --to rev:3 -o NEW",
+    prints(/at revision 3\n(Includes all log entries|The keys are from the history in \S+\/data\/member\/snap\/db)/),
+    prints(/at revision 3\nThe keys are from the history/),
+  ),
+  undo: readsLogOrFile("SOURCE --revision 3", prints(/overwritten +color/), prints(/overwritten +color/)),
+  sizes: readsDatabaseOrServer("SOURCE", /2 versions, revision 3/, /1 version, revision 2/),
+  export: readsDatabaseOrServer("SOURCE", /"color".*"blue"/, /"color".*"green"/),
+  diff: {
+    ...readsDatabaseOrServer("backup.db SOURCE", /Both are at revision 3/, /^$/),
+    archive: prints(/a continues the history of b, with revision 3/, NEWEST_SNAPSHOT, 1),
+    ...noDb(2),
+  },
+  open: {
+    words: "SOURCE",
+    observe: readPage,
+    directory: OPENED("healthy directory", "blue by a request, green by a request"),
+    db: OPENED("file", "blue, green"),
+    snapshot: OPENED("file", "blue, green"),
+    archive: OPENED("archive", "blue by a request, green by a request", /is an archive: .* newest snapshot/),
+    server: OPENED("server", "blue, green"),
+    ...noDb(),
+  },
+  "db check": readsDatabase("SOURCE", /db: consistent/, /snapshots\/\S+\.db: consistent/),
+  "db stats": readsDatabase("SOURCE", /^key +2 /m, /^key +1 /m),
+  hashkv: { ...readsDatabase("SOURCE", /^\d+, 3, -1\n$/, /^\d+, 2, -1\n$/), missing: NOT_THERE },
+  "snapshot status": { ...readsDatabase("SOURCE", /^\w+, 3, /, /^\w+, 2, /), missing: NOT_THERE },
+  "snapshot restore": {
+    words: "SOURCE --data-dir NEW --skip-hash-check",
+    directory: refuses(DIRECTORY, "a snapshot file", "walnut recover \\S+ --to end"),
+    db: RESTORED,
+    snapshot: RESTORED,
+    archive: refuses(ARCHIVE, "a snapshot file", "walnut recover \\S+ --to end"),
+    server: refuses(URL, "a snapshot file", "walnut snapshot save"),
+    empty: fails(/open \S+: no such file or directory/),
+    missing: fails(/open \S+: no such file or directory/),
+  },
+  doctor: readsMember("SOURCE", prints(/^\S+\/data\s[^]*ealthy/), fails(/DIRECTORY_NOT_FOUND: \S+ is no data directory/)),
+  "check v2store": readsMember("--data-dir SOURCE", prints(/^No custom content/), fails(/WAL_NOT_FOUND/)),
+  "archive verify": {
+    words: "SOURCE",
+    // `member` has a folder `wal`, like an archive without snapshots.
+    directory: (output, given) => (given === "data/member" ? VERIFIED : notArchive(DIRECTORY))(output, given),
+    db: notArchive(DIRECTORY),
+    snapshot: notArchive(FILE),
+    archive: VERIFIED,
+    server: notArchive(URL),
+    empty: fails(/ARCHIVE_NOT_FOUND/),
+    missing: fails(/ARCHIVE_NOT_FOUND/),
+  },
+  "wal repair": readsLog("SOURCE", prints(/ends correctly at byte \d+: nothing was changed/)),
+  migrate: readsMember("--data-dir SOURCE --target-version 3.5", prints(/^$/, /\/data is 3\.5 already/), NOT_THERE),
+  defrag: {
+    words: "--data-dir SOURCE",
+    directory: DEFRAGMENTED,
+    db: DEFRAGMENTED,
+    snapshot: DEFRAGMENTED,
+    archive: refuses(ARCHIVE, DIRECTORY, "--data-dir of a stopped member"),
+    server: refuses(URL, DIRECTORY, "--endpoints"),
+    ...noDb(),
+  },
+  // Last, because it lowers the priority of the process.
+  "archive run": {
+    ...readsLog("SOURCE --to NEW --endpoints serverUrl", prints(new RegExp(`^${SEGMENT}$`))),
+    observe: firstSegment,
+  },
+};
+
+const folder = mkdtempSync(join(tmpdir(), "walnut-sources-"));
+const runner = new CommandRunner(folder);
+let server: Walnut;
+let paths = 0;
+
+const start = (name: string): Promise<Walnut> =>
+  Walnut.start({ dataDir: join(folder, name), member: { emulate: "3.5", segmentBytes: 64 * 1024 } });
+
+async function paint({ member }: Walnut, color: string): Promise<void> {
+  const plain = { key: utf8FromText("color"), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
+  await member.put({ ...plain, value: utf8FromText(color) });
+}
+
+const namesIn = (path: string): string[] => (existsSync(join(folder, path)) ? readdirSync(join(folder, path)) : []);
+
+before(async () => {
+  mkdirSync(join(folder, "empty"));
+  const first = await start("data");
+  try {
+    const endpoints = `--endpoints=${first.clientUrls[0]!}`;
+    await paint(first, "green");
+    const archiver = runner.start(["archive", "run", "data", "--to", "archive", "--copy-interval=10ms", endpoints]);
+    await until(() => namesIn("archive/snapshots").some((name) => name.endsWith(".db")), "a snapshot");
+    await paint(first, "blue");
+    // The put can be recovered once a hard state commits it. That is written with the next entry at the latest.
+    await first.member.deleteRange({ key: utf8FromText("no such key"), rangeEnd: new Uint8Array(0), prevKv: false });
+    const segment = join(folder, "archive", "wal", SEGMENT);
+    await until(() => existsSync(segment) && readFileSync(segment).includes("no such key"), "the archived put");
+    runner.interrupt();
+    assert.equal((await archiver.ended).code, 0);
+    assert.equal((await runner.start(["snapshot", "save", "backup.db", endpoints]).ended).code, 0);
+  } finally {
+    await first.stop();
+  }
+  server = await start("running");
+  for (const color of ["green", "blue"]) await paint(server, color);
+});
+
+after(async () => {
+  await runner.close();
+  await server.stop();
+  rmSync(folder, { recursive: true });
+});
+
+async function firstSegment(output: CommandOutput, archive: string): Promise<string> {
+  const copied = (): boolean => namesIn(`${archive}/wal`).includes(SEGMENT);
+  await until(() => output.code !== undefined || copied(), "a copy of the log");
+  return copied() ? SEGMENT : output.stdout;
+}
+
+/** The kind of source that the page shows, and the versions of `color`. */
+async function readPage(output: CommandOutput): Promise<string> {
+  await until(() => output.code !== undefined || output.stdout !== "", "the address");
+  if (output.code !== undefined) return output.stdout;
+  const view = async <View>(path: string): Promise<View> => {
+    const text = await (await fetch(`${output.stdout.split("\n")[0]!}api/${path}`)).text();
+    const last = JSON.parse(text.trimEnd().split("\n").at(-1)!) as AnswerLine<View>;
+    assert.equal(last.kind, "result", text);
+    return last.result;
+  };
+  const { kind } = await view<SourceView>("source");
+  const verdict = kind === "directory" ? `${(await view<VerdictView>("verdict")).kind} ` : "";
+  const { versions } = await view<VersionsView>(`versions?key=${Buffer.from("color").toString("base64url")}`);
+  const values = versions.map(({ value, request }) => `${value}${request === null ? "" : " by a request"}`);
+  return `${verdict}${kind}: ${values.join(", ")}`;
+}
+
+async function runCell(name: string, { words, observe }: Row, given: string): Promise<CommandOutput> {
+  const made = `new-${++paths}`;
+  const values: Record<string, string> = { SOURCE: given, NEW: made, serverUrl: server.clientUrls[0]! };
+  const { output, ended } = runner.start(`${name} ${words}`.split(" ").map((word) => values[word] ?? word));
+  if (observe === undefined) return ended;
+  let observed: string;
+  try {
+    observed = await observe(output, made);
+  } finally {
+    if (output.code === undefined) runner.interrupt();
+    await ended;
+  }
+  return { ...output, stdout: observed };
+}
+
+for (const [name, row] of Object.entries(TABLE)) {
+  test(`${name} reads or refuses each kind of source`, async (t) => {
+    for (const kind of Object.keys(SOURCES) as (keyof typeof SOURCES)[]) {
+      for (const source of SOURCES[kind]) {
+        const given = kind === "server" ? server.clientUrls[0]! : source;
+        await t.test(source, async () => row[kind](await runCell(name, row, given), given));
+      }
+    }
+  });
+}
+
+/** The commands below `parent`, with their full names. */
+function commandsOf(parent: Command, prefix = ""): (readonly [string, Command])[] {
+  return parent.commands.flatMap((command) => {
+    const name = `${prefix}${command.name()}`;
+    return command.commands.length === 0 ? [[name, command] as const] : commandsOf(command, `${name} `);
+  });
+}
+
+test("the table has every command that reads a source", () => {
+  const client = new Command();
+  registerClientCommands(client, processIo(), undefined);
+  const withPath = commandsOf(client).filter(
+    ([, command]) =>
+      /<(file|path|dir)/.test(command.usage()) || command.options.some(({ long }) => long === "--data-dir"),
+  );
+  const onlyWriting = ["archive fetch", "snapshot save"];
+  const names = [...commandsOf(offlineProgram(() => undefined)), ...withPath].map(([name]) => name);
+  assert.deepEqual(Object.keys(TABLE).sort(), names.filter((name) => !onlyWriting.includes(name)).sort());
+});

@@ -1,6 +1,7 @@
 /** Reads the log of an archive from beginning to end, and finds where it is interrupted or damaged. */
 import { SegmentFollower } from "../wal/follow/segment-follower.js";
 import { joinPath, type Disk, type DiskFile } from "../platform/disk.js";
+import type { LogDamage } from "../wal/history.js";
 import { listSegments, type SegmentName } from "../wal/index.js";
 import { WAL_FOLDER } from "./layout.js";
 
@@ -12,16 +13,13 @@ export interface LogPart {
   readonly bytes: number;
 }
 
-/** Bytes that cannot be read. */
-export interface LogDamage {
-  readonly segment: string;
-  readonly offset: number;
-}
+/** Where bytes begin that cannot be read. */
+export type DamagedPlace = Pick<LogDamage, "segment" | "offset">;
 
 export interface ArchivedLog {
   /** Oldest first. Between two parts, entries are missing. */
   readonly parts: readonly LogPart[];
-  readonly damage: readonly LogDamage[];
+  readonly damage: readonly DamagedPlace[];
 }
 
 /** Reads all segments; no parts when there are none. */
@@ -47,7 +45,7 @@ export async function readArchivedLog(
 }
 
 class PartsReader {
-  readonly damage: LogDamage[] = [];
+  readonly damage: DamagedPlace[] = [];
   readonly #parts: LogPart[] = [];
   #part: { first: number; last: number; segments: number; bytes: number } | undefined;
   #before: { readonly sequence: number; readonly crc: number | undefined } | undefined;

@@ -58,7 +58,8 @@ async function locateFolder(disk: Disk, folder: string): Promise<Layout | undefi
 }
 
 const hasSegments = async (disk: Disk, folder: string): Promise<boolean> =>
-  (await disk.stat(folder))?.kind === "folder" && segmentsAmong((await disk.list(folder)).map(({ name }) => name)).length > 0;
+  (await disk.stat(folder))?.kind === "folder" &&
+  segmentsAmong((await disk.list(folder)).map(({ name }) => name)).length > 0;
 
 const hasDb = async (disk: Disk, folder: string): Promise<boolean> =>
   (await disk.stat(folder))?.kind === "folder" && (await disk.stat(joinPath(folder, PART_NAMES.db)))?.kind === "file";

@@ -26,7 +26,10 @@ export type DatabaseBeside = { readonly facts: DatabaseFacts } | { readonly unkn
 type VerdictPlatform = Pick<Platform, "disk" | "clock">;
 
 /** Reads what a start needs to know of `db`. */
-export async function readDatabaseBeside({ disk, clock }: VerdictPlatform, { dbPath }: Layout): Promise<DatabaseBeside> {
+export async function readDatabaseBeside(
+  { disk, clock }: VerdictPlatform,
+  { dbPath }: Layout,
+): Promise<DatabaseBeside> {
   const found = await disk.stat(dbPath);
   if (found?.kind !== "file" || found.size === 0) return { unknown: `there is no ${dbPath}` };
   try {

@@ -119,7 +119,8 @@ function hasMembersOnlyInLog(log: LogHistory, { snapshots, db }: StartFacts): bo
 async function findDirectory(disk: Disk, path: string, walDir: string | undefined): Promise<string> {
   const found = await maybeDataDirAround(disk, path);
   if (found !== undefined) return found;
-  if (walDir !== undefined && (await disk.stat(path))?.kind === "folder" && (await walExists(disk, walDir))) return path;
+  if (walDir !== undefined && (await disk.stat(path))?.kind === "folder" && (await walExists(disk, walDir)))
+    return path;
   throw new DirectoryError(
     "DIRECTORY_NOT_FOUND",
     `${path} is no data directory: it has no folder "member". Name the directory in --data-dir of the server`,

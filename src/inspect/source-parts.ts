@@ -108,7 +108,9 @@ export function directoryPathOf(source: Source): string {
   if (source.kind === "directory" || source.kind === "unknown") return source.path;
   const check = { archive: "archive verify", file: "db check" } as const;
   const other =
-    source.kind === "server" ? "" : `, or check this one with \`walnut ${check[source.kind]} ${shellPath(source.given)}\``;
+    source.kind === "server"
+      ? ""
+      : `, or check this one with \`walnut ${check[source.kind]} ${shellPath(source.given)}\``;
   const detail = describeWrongKind(source, "a data directory", `name the --data-dir of a stopped member${other}`);
   throw new SourceError("DIRECTORY_NOT_FOUND", detail);
 }

@@ -46,7 +46,8 @@ export async function findSource(disk: Disk, given: string, path: string = given
 
 /** An archive has a folder `wal`, as `member` has; its other files tell them apart. One that was fetched may lack any of these. */
 async function isArchive(disk: Disk, folder: string, layout: Layout | undefined): Promise<boolean> {
-  const isFolder = async (name: string): Promise<boolean> => (await disk.stat(joinPath(folder, name)))?.kind === "folder";
+  const isFolder = async (name: string): Promise<boolean> =>
+    (await disk.stat(joinPath(folder, name)))?.kind === "folder";
   try {
     if (layout !== undefined && (await disk.stat(layout.snapDir)) !== undefined) return false;
     if ((await disk.stat(joinPath(folder, STATE_FILE))) !== undefined) return true;

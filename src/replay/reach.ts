@@ -129,7 +129,11 @@ export async function replayTo(
   return { replayed: undefined, failures };
 }
 
-function isBefore({ consistentIndex: index, revision }: BaseFile, to: ReplayTarget | undefined, mayStartThere: boolean): boolean {
+function isBefore(
+  { consistentIndex: index, revision }: BaseFile,
+  to: ReplayTarget | undefined,
+  mayStartThere: boolean,
+): boolean {
   if (index === 0) return false; // the file does not say where in the log it belongs
   if (to === undefined) return true;
   if ("revision" in to) return revision < to.revision;
@@ -158,7 +162,8 @@ export function notReached(
   byRevision: string,
 ): ReplayError {
   // A database that has applied the entry may have its revision, but does not record which entry made it.
-  const isApplied = to !== undefined && "index" in to && found.some(({ consistentIndex }) => consistentIndex >= to.index);
+  const isApplied =
+    to !== undefined && "index" in to && found.some(({ consistentIndex }) => consistentIndex >= to.index);
   const advice = isApplied
     ? [
         "use a revision instead: `walnut history DIR KEY` shows the revision N of each entry that changed the key",

@@ -159,7 +159,11 @@ const TABLE: Readonly<Record<string, Row>> = {
     empty: fails(/open \S+: no such file or directory/),
     missing: fails(/open \S+: no such file or directory/),
   },
-  doctor: readsMember("SOURCE", prints(/^\S+\/data\s[^]*ealthy/), fails(/DIRECTORY_NOT_FOUND: \S+ is no data directory/)),
+  doctor: readsMember(
+    "SOURCE",
+    prints(/^\S+\/data\s[^]*ealthy/),
+    fails(/DIRECTORY_NOT_FOUND: \S+ is no data directory/),
+  ),
   "check v2store": readsMember("--data-dir SOURCE", prints(/^No custom content/), fails(/WAL_NOT_FOUND/)),
   "archive verify": {
     words: "SOURCE",

@@ -4,7 +4,8 @@ import { isOfflineCommand } from "../../src/cli/offline/is-offline-command.js";
 import { runOfflineCommand } from "../../src/cli/offline/program.js";
 
 /** Output of the running command, or its end. */
-export type CommandMessage = { readonly stream: "stdout" | "stderr"; readonly text: string } | { readonly code: number };
+export type CommandMessage =
+  { readonly stream: "stdout" | "stderr"; readonly text: string } | { readonly code: number };
 
 const send = (message: CommandMessage): void => void process.send!(message);
 

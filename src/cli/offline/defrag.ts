@@ -20,7 +20,8 @@ export function defragmentDirectory(dataDir: string, timeoutMs: number, io: Comm
 async function defragment(dataDir: string, timeoutMs: number, { err }: CommandIo): Promise<void> {
   const platform = nodePlatform({ log: { level: "warn" } });
   const source = await sourceAt(platform.disk, dataDir);
-  if (source.kind === "server") throw wrongKind(source, "a data directory", "give the URL to --endpoints, without --data-dir");
+  if (source.kind === "server")
+    throw wrongKind(source, "a data directory", "give the URL to --endpoints, without --data-dir");
   // A snapshot would lose its checksum, and the archive with it a state to recover from.
   if (source.kind === "archive") throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
   const { path } = await databaseOf(platform.disk, source);

@@ -75,7 +75,8 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
   const { disk } = platform;
   const found = await logOf(disk, await sourceAt(disk, dir), await maybeSourceAt(disk, flags.walDir));
-  const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } = await import("../../history/index.js");
+  const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } =
+    await import("../../history/index.js");
   const source: LogSource = {
     ...(await logSourceOf(disk, found)),
     viewOf: (path) => openView(disk, path),

@@ -50,7 +50,9 @@ async function open(platform: NodePlatform, path: string | undefined, flags: Ope
   const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   if (source.kind !== "server") {
     if (source.kind === "archive" && (await maybeDatabaseOf(platform.disk, source)) !== undefined) {
-      note(`${source.given} is an archive: the page lists the keys of its newest snapshot, with their versions up to the end of its log`);
+      note(
+        `${source.given} is an archive: the page lists the keys of its newest snapshot, with their versions up to the end of its log`,
+      );
     }
     const walDir = flags.walDir === undefined ? undefined : resolve(flags.walDir);
     return serve(platform, { path: source.path, walDir }, flags);

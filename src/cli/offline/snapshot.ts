@@ -72,7 +72,5 @@ export const snapshotStatusOf: Run<object> = async ({ io, printer, globals }, ar
   }
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findDatabaseFile(platform.disk, path, io));
-  printer.snapshotStatus(
-    await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)),
-  );
+  printer.snapshotStatus(await withPlainErrors(snapshotStatus(platform, file, globals.behaviour.snapshotCounts)));
 };

@@ -8,7 +8,7 @@ import { EntryParts } from "../proto/entry-parts.js";
 import { EntryType } from "../proto/raft.js";
 import { contentOf } from "../doctor/judge.js";
 import type { DirectoryFacts } from "../doctor/read-directory.js";
-import { IgnoringReceiver, type LogDamage, LogReader, type ReadPosition } from "../wal/follow/log-reader.js";
+import { IgnoringReceiver, type ScannedDamage, LogReader, type ReadPosition } from "../wal/follow/log-reader.js";
 import type { EntryFields } from "../wal/log-rules.js";
 import type { SegmentName } from "../wal/segment-names.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
@@ -96,7 +96,7 @@ class Outline extends IgnoringReceiver {
     this.#times.onSnapshot(index);
   }
 
-  override onDamage({ segment, offset, why }: LogDamage): void {
+  override onDamage({ segment, offset, why }: ScannedDamage): void {
     this.damage.push({ index: this.last, place: placeOf(segment, offset), reason: why });
   }
 

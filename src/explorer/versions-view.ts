@@ -1,6 +1,5 @@
 /** The versions of a key with their differences: who made them, and when. */
-import { leaseText } from "../base/lease-text.js";
-import { type KeyVersion, readKeyHistory } from "../history/index.js";
+import { type KeyVersion, readKeyHistory, whatHappened } from "../history/index.js";
 import { fileTimes } from "../platform/node/file-times.js";
 import { listSegments } from "../wal/index.js";
 import type { DataSource } from "./data-source.js";
@@ -102,11 +101,4 @@ function versionView(
     isCut: shown?.isCut ?? false,
     managers: value === undefined ? [] : managerLines(name, value),
   };
-}
-
-function whatHappened({ deleted, version, lease = 0n }: KeyVersion): string {
-  if (deleted) return "deleted";
-  const attached = lease === 0n ? "" : `, lease ${leaseText(lease)}`;
-  if (version === undefined) return `put${attached}`;
-  return `${version === 1 ? "created" : `changed, version ${version}`}${attached}`;
 }

@@ -89,7 +89,8 @@ function changesOfObject(before: ReadObject, after: ReadObject): string[] {
   return describeChanges(utf8FromText(before.json), utf8FromText(after.json));
 }
 
-function whatHappened({ deleted, version, lease }: KeyVersion): string {
+/** For example `changed, version 3`. */
+export function whatHappened({ deleted, version, lease }: KeyVersion): string {
   if (deleted) return "deleted";
   const attached = lease === undefined || lease === 0n ? "" : `, lease ${leaseText(lease)}`;
   if (version === undefined) return `put${attached}`;

@@ -3,7 +3,7 @@ export { type FileTimes, type ReadFileTimes } from "./file-dates.js";
 export { spanOfKey, spanOfPrefix, type Span } from "./key-span.js";
 export { writeLog, type LogDependencies, type LogOptions, type LogOutput, type LogSummary } from "./log-lines.js";
 export { type TimeBounds, type TimeText } from "./time-text.js";
-export { historyLines, type HistoryLineOptions } from "./history-lines.js";
+export { historyLines, type HistoryLineOptions, whatHappened } from "./history-lines.js";
 export {
   readKeyHistory,
   readStoredHistory,

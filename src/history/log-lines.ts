@@ -15,7 +15,7 @@ import { InternalRaftRequest } from "../proto/generated/etcdserverpb/raft_intern
 import { EntryType } from "../proto/raft.js";
 import { decodeRaftRequest } from "../proto/raft-request.js";
 import { encodeV2Request, type V2Request } from "../proto/v2-request.js";
-import { IgnoringReceiver, LogReader, type LogDamage, type ReadPosition } from "../wal/follow/log-reader.js";
+import { IgnoringReceiver, LogReader, type ScannedDamage, type ReadPosition } from "../wal/follow/log-reader.js";
 import type { SegmentName } from "../wal/index.js";
 import type { EntryFields } from "../wal/log-rules.js";
 import { EntryFilter, type FilterOptions } from "./entry-filter.js";
@@ -190,7 +190,7 @@ class LogLines extends IgnoringReceiver {
     if (index > this.#commit) this.#commit = index;
   }
 
-  override onDamage({ segment, offset, size, why }: LogDamage): void {
+  override onDamage({ segment, offset, size, why }: ScannedDamage): void {
     this.isDamaged = true;
     this.#isAfterDamage = true;
     this.#output.note(`${segment}, byte ${offset}: ${size} bytes are damaged, entries are missing here (${why})`);

@@ -14,8 +14,8 @@ import { scanWal, type ScannedRecord } from "../scan.js";
 import { parseSegmentName, segmentsHolding, type SegmentName } from "../segment-names.js";
 import { SegmentReader, type RecordReceiver } from "./segment-reader.js";
 
-/** A place in a log that cannot be read. */
-export type LogDamage = Extract<ScannedRecord, { kind: "damage" }>;
+/** What `scanWal` reports in place of records that cannot be read. */
+export type ScannedDamage = Extract<ScannedRecord, { kind: "damage" }>;
 
 /** How much of the log was read. */
 export interface ReadPosition {
@@ -28,7 +28,7 @@ export interface LogReceiver extends RecordReceiver {
   /** Called before `onSegment`, to read other files that belong to the segment. */
   beforeSegment?(segment: SegmentName): Promise<void>;
   onSegment(segment: SegmentName): void;
-  onDamage(damage: LogDamage): void;
+  onDamage(damage: ScannedDamage): void;
   /** Called between chunks, so that output can be written. Returns false to end the reading. */
   onPause(progress: ReadPosition): Promise<boolean>;
   /** Called before each pause in which a running member may append records. */
@@ -57,7 +57,7 @@ export class IgnoringReceiver implements LogReceiver {
     // ignored
   }
 
-  onDamage(_damage: LogDamage): void {
+  onDamage(_damage: ScannedDamage): void {
     // ignored
   }
 

@@ -1,5 +1,5 @@
 /** A receiver that notes each record as a word, for comparison. */
-import { IgnoringReceiver, type LogDamage } from "../follow/log-reader.js";
+import { IgnoringReceiver, type ScannedDamage } from "../follow/log-reader.js";
 import type { EntryFields } from "../log-rules.js";
 
 export class NotedRecords extends IgnoringReceiver {
@@ -22,7 +22,7 @@ export class NotedRecords extends IgnoringReceiver {
     this.#notes.push(`snapshot:${index}`);
   }
 
-  override onDamage({ offset }: LogDamage): void {
+  override onDamage({ offset }: ScannedDamage): void {
     this.#notes.push(`damage:${offset}`);
   }
 }

@@ -7,11 +7,11 @@ import test from "node:test";
 import { until } from "../base/testing/until.js";
 import { PEER_CALLS_MAX } from "../base/limits.js";
 import { CodedError } from "../base/errors.js";
-import { silentLog } from "../platform/index.js";
+import { type Clock, silentLog } from "../platform/index.js";
 import { makeMessage, MessageType } from "../proto/raft.js";
 import { loadTls, type ServerTls } from "../tls/index.js";
 import { TestAuthority } from "../tls/testing/authority.js";
-import { PeerFixture } from "./testing/fixture.js";
+import { PeerFixture, wrongWallClock } from "./testing/fixture.js";
 
 const VERSIONS = { server: "3.5.30", cluster: "3.5.0" };
 
@@ -75,7 +75,15 @@ test("a member that is starting is not dialed again for each refused stream and 
   const counting = countHandshakes(server);
   const fixture = PeerFixture.for(t);
   const timeouts = { dialMs: 60_000, connectionMs: 60_000, consensusMs: 60_000, requestMs: 60_000 };
-  const starting = await fixture.openPort({ listenUrls: ["https://127.0.0.1:0"], tls: { server: counting }, timeouts });
+  // A request for a stream waits for half of `connectionMs` before it is refused. Only that wait is cut short.
+  const clock: Clock = {
+    ...wrongWallClock(fixture.clock, 0),
+    after: (delayMs, run) => fixture.clock.after(delayMs === timeouts.connectionMs / 2 ? 0 : delayMs, run),
+  };
+  const starting = await fixture.openPort(
+    { listenUrls: ["https://127.0.0.1:0"], tls: { server: counting }, timeouts },
+    clock,
+  );
   const leader = await fixture.startNode(1n, { tls: { client }, timeouts });
   leader.peers.add(2n, starting.listenUrls);
   for (let count = 1; count <= 5; count++) {

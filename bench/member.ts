@@ -10,18 +10,18 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Walnut } from "../src/embed/walnut.js";
+import { Walnut } from "../src/server/embed/walnut.js";
 import { latin1FromBytes } from "../src/base/text.js";
-import type { GetRequest } from "../src/proto/fast/get.js";
-import { decodeTxn } from "../src/proto/fast/txn.js";
-import type { MemberService } from "../src/embed/index.js";
-import type { Receiver } from "../src/server/contract.js";
+import type { GetRequest } from "../src/base/proto/fast/get.js";
+import { decodeTxn } from "../src/base/proto/fast/txn.js";
+import type { MemberService } from "../src/server/embed/index.js";
+import type { Receiver } from "../src/server/member/contract.js";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type PutRequest,
   TxnRequest,
-} from "../src/proto/generated/etcdserverpb/kv.js";
+} from "../src/base/proto/generated/etcdserverpb/kv.js";
 import { describeMachine } from "./figures.js";
 
 let VALUE = new Uint8Array(256).fill(0x76);

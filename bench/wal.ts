@@ -10,10 +10,10 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { silentLog } from "../src/platform/log.js";
-import { nodePlatform } from "../src/platform/node/index.js";
-import type { Entry } from "../src/proto/raft.js";
-import { createWal, openWal, readWal, verifyWal } from "../src/wal/index.js";
+import { silentLog } from "../src/base/platform/log.js";
+import { nodePlatform } from "../src/base/platform/node/index.js";
+import type { Entry } from "../src/base/proto/raft.js";
+import { createWal, openWal, readWal, verifyWal } from "../src/storage/wal/index.js";
 
 const { disk, clock } = nodePlatform();
 const dependencies = { disk, clock, log: silentLog };

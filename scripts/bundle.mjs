@@ -1,6 +1,6 @@
 // Makes dist/package from the compiled modules: what npm installs. It has the command `walnut.cjs`, an entry for each export of package.json, the
 // chunks that they share, and their types (docs/decisions/packaging.md). Positions in log lines stay those of the source
-// (`src/platform/node/source-positions.ts`).
+// (`src/base/platform/node/source-positions.ts`).
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { builtinModules, SourceMap } from "node:module";
@@ -30,12 +30,15 @@ const GROUPS = [
   { name: "prom-client", modules: ["node_modules/prom-client/**"] },
   {
     name: "common",
-    modules: ["src/base/*", "src/platform/**"],
-    except: ["src/platform/node/log.js", "src/platform/node/index.js"],
+    modules: ["src/base/*", "src/base/platform/**"],
+    except: ["src/base/platform/node/log.js", "src/base/platform/node/index.js"],
   },
   // Loaded by the server and by tokens, which are loaded later.
-  { name: "auth", modules: ["src/auth/**", "src/credentials/errors.js", "src/credentials/auth-token.js"] },
-  { name: "messages", modules: ["src/proto/**", "src/grpc/status.js"] },
+  {
+    name: "auth",
+    modules: ["src/server/auth/**", "src/server/credentials/errors.js", "src/server/credentials/auth-token.js"],
+  },
+  { name: "messages", modules: ["src/base/proto/**", "src/net/grpc/status.js"] },
   {
     name: "flags",
     modules: [
@@ -50,8 +53,8 @@ const GROUPS = [
 
 /** Modules that find a file by their own place, and their code in the bundle. */
 const REPLACED = {
-  "src/embed/version.js": `export const VERSION = ${JSON.stringify(version)};`,
-  "src/explorer/page-folder.js": 'export const PAGE_FOLDER = __dirname + "/page";',
+  "src/server/embed/version.js": `export const VERSION = ${JSON.stringify(version)};`,
+  "src/tools/explorer/page-folder.js": 'export const PAGE_FOLDER = __dirname + "/page";',
 };
 
 /** Native parts of `ws`, which it can do without. As they are, each bundler of a program would report them as missing. */
@@ -150,8 +153,8 @@ function declarationsOf(paths) {
 
 /** The page of `walnut open`: its modules become one script. */
 async function pageFiles() {
-  const source = join(root, "src/explorer/page");
-  const page = await rolldown({ input: join(compiled, "explorer/page/main.js"), platform: "browser" });
+  const source = join(root, "src/tools/explorer/page");
+  const page = await rolldown({ input: join(compiled, "tools/explorer/page/main.js"), platform: "browser" });
   const { output } = await page.generate({ format: "iife", strict: true });
   return [
     ["page/page.js", output[0].code.replace(/^\/\/# sourceMappingURL=.*\n?/gm, "")],

@@ -1,4 +1,4 @@
-// The entry points of the package, from the exports of package.json: `walnut/client` is the module src/client, and `walnut` is src/embed.
+// The entry points of the package, from the exports of package.json. The path of an entry's types is that of its module.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -9,12 +9,12 @@ import { join } from "node:path";
  */
 export function entryPoints(root) {
   const { name, exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  return Object.keys(exports).map((entry) => {
+  return Object.entries(exports).map(([entry, { types }]) => {
     const path = entry.slice(2);
     return {
       name: name + entry.slice(1),
       file: path.replaceAll("/", "-") || "index",
-      module: `${path || "embed"}/index.js`,
+      module: types.replace(/^\.\/dist\/package\/types\/(.*)\.d\.ts$/, "$1.js"),
     };
   });
 }

@@ -1,4 +1,4 @@
-// Generates src/kubernetes/generated/schema.ts: the fields of Kubernetes' built-in kinds as they are stored in etcd, and their names in JSON.
+// Generates src/tools/kubernetes/generated/schema.ts: the fields of Kubernetes' built-in kinds as they are stored in etcd, and their names in JSON.
 //   node scripts/generate-kubernetes.mjs DIR [OUT]      OUT: another output file, used by a test
 //
 // Kinds and fields that the file already has and DIR does not are kept: clusters that were upgraded still store them. So a new version of
@@ -19,7 +19,7 @@ if (source === undefined) {
   );
   process.exit(1);
 }
-const out = resolve(target ?? join(import.meta.dirname, "..", "src", "kubernetes", "generated", "schema.ts"));
+const out = resolve(target ?? join(import.meta.dirname, "..", "src", "tools", "kubernetes", "generated", "schema.ts"));
 
 /** Groups of requests, which are never stored. */
 const REQUESTS = /^(admission|apidiscovery|authentication|authorization|imagepolicy|testapigroup)\//;

@@ -1,8 +1,8 @@
-// Generates src/proto/generated from src/proto/definitions, offline: the codecs, and a table of all fields (descriptors.ts) for code that
+// Generates src/base/proto/generated from src/base/proto/definitions, offline: the codecs, and a table of all fields (descriptors.ts) for code that
 // accesses fields by name, such as the JSON gateway.
 //   node scripts/generate-proto.mjs [OUT]      OUT: another output folder, used by a test
 //
-// buf parses the definitions, and ts-proto generates the code. Then the code is changed to use src/proto/binary.ts, which has the reasons.
+// buf parses the definitions, and ts-proto generates the code. Then the code is changed to use src/base/proto/binary.ts, which has the reasons.
 // Each change is a pattern. What must not remain afterwards is listed too, to detect changes in a newer generator.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { dirname, join, posix, resolve } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 const tools = join(root, "node_modules", ".bin");
-const out = resolve(process.argv[2] ?? join(root, "src", "proto", "generated"));
+const out = resolve(process.argv[2] ?? join(root, "src", "base", "proto", "generated"));
 
 const OPTIONS = [
   "forceLong=bigint", // IDs ...
@@ -69,10 +69,10 @@ const FORBIDDEN = [
 /** Names that the changed code may use, and the module below src/ that exports them. */
 const IMPORTS = [
   ["EMPTY_BYTES", "base/bytes.js"],
-  ["base64FromBytes", "proto/base64.js"],
-  ["bytesFromBase64", "proto/base64.js"],
-  ["BinaryReader", "proto/binary.js"],
-  ["BinaryWriter", "proto/binary.js"],
+  ["base64FromBytes", "base/proto/base64.js"],
+  ["bytesFromBase64", "base/proto/base64.js"],
+  ["BinaryReader", "base/proto/binary.js"],
+  ["BinaryWriter", "base/proto/binary.js"],
 ];
 
 const scratch = mkdtempSync(join(tmpdir(), "walnut-proto-"));
@@ -81,7 +81,7 @@ try {
   const template = { version: "v2", plugins: [{ local: plugin, out: scratch, opt: OPTIONS }] };
   execFileSync(
     join(tools, "buf"),
-    ["generate", join(root, "src", "proto", "definitions"), "--template", JSON.stringify(template)],
+    ["generate", join(root, "src", "base", "proto", "definitions"), "--template", JSON.stringify(template)],
     { stdio: ["ignore", "inherit", "inherit"] },
   );
   rmSync(out, { recursive: true, force: true });
@@ -99,7 +99,7 @@ try {
 function adapt(name, generated) {
   let text = generated;
   for (const [pattern, replacement] of CHANGES) text = text.replace(pattern, replacement);
-  const folder = posix.dirname(posix.join("proto/generated", name));
+  const folder = posix.dirname(posix.join("base/proto/generated", name));
   const modules = new Map();
   for (const [symbol, module] of IMPORTS) {
     if (!new RegExp(`\\b${symbol}\\b`).test(text.replace(/^import .*$/gm, ""))) continue;
@@ -115,9 +115,9 @@ function adapt(name, generated) {
   return text;
 }
 
-/** Returns the text of descriptors.ts. `proto/descriptors.ts` reads it and documents the rows. */
+/** Returns the text of descriptors.ts. `base/proto/descriptors.ts` reads it and documents the rows. */
 function describeFields() {
-  const definitions = join(root, "src", "proto", "definitions");
+  const definitions = join(root, "src", "base", "proto", "definitions");
   const image = execFileSync(
     join(tools, "buf"),
     ["build", definitions, "--exclude-source-info", "-o", "-#format=json"],

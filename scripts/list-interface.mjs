@@ -69,8 +69,8 @@ async function offlineCommands() {
 /** The paths that the client port serves. */
 async function httpRoutes() {
   const [{ createHttpTable, profileEndpoints }, { GATEWAY_ROUTES }] = await Promise.all([
-    built("api/index.js"),
-    built("gateway/routes.js"),
+    built("server/api/index.js"),
+    built("server/gateway/routes.js"),
   ]);
   const plain = createHttpTable({ member: {}, metrics: {}, exposition: () => undefined });
   return [...plain.keys(), ...profileEndpoints().keys(), ...GATEWAY_ROUTES.keys()].map(String).sort();

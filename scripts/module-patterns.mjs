@@ -1,7 +1,7 @@
 // The patterns with which bundle.mjs names modules. In a pattern, `*` stands for any text without a slash, and `**` for any text.
 import { relative, sep } from "node:path";
 
-/** What patterns are compared with: `src/wal/reader.js` for a file below `dist`, `node_modules/ws/index.js` for one of a package. */
+/** What patterns are compared with: `src/storage/wal/reader.js` for a file below `dist`, `node_modules/ws/index.js` for one of a package. */
 export function moduleName(id, dist) {
   const name = (id.startsWith(dist + sep) ? relative(dist, id) : id).replaceAll(sep, "/");
   return name.slice(Math.max(0, name.lastIndexOf("node_modules/")));

@@ -17,14 +17,14 @@ const isClone = process.env._PACOTE_NO_PREPARE_ !== undefined;
 if (isClone) {
   const modules = entryPoints(root).map(({ module }) => `src/${dirname(module)}`);
   const compiler = join(root, "node_modules/typescript/bin/tsc");
-  run(process.execPath, compiler, "-b", "--noCheck", "src/cli", "src/explorer/page", ...modules); // tests have checked the types
+  run(process.execPath, compiler, "-b", "--noCheck", "src/cli", "src/tools/explorer/page", ...modules); // tests have checked the types
   run(process.execPath, "scripts/bundle.mjs");
 } else {
   const isInstalling = ["ci", "install"].includes(process.env.npm_command ?? "");
   const quiet = ["--ignore-scripts", "--no-audit", "--no-fund"];
   if (isInstalling) {
     run("npm", "install", "--workspaces", "--include-workspace-root", "--no-save", ...quiet);
-    run("npm", "ci", "--prefix", "tools/runtime", "--no-bin-links", ...quiet);
+    run("npm", "ci", "--prefix", "toolchain/runtime", "--no-bin-links", ...quiet);
   }
   run("npm", "run", "build");
 }

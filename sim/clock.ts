@@ -1,6 +1,6 @@
 /** A clock that advances only on request. */
 import { invariant } from "../src/base/errors.js";
-import type { Clock, Timer } from "../src/platform/index.js";
+import type { Clock, Timer } from "../src/base/platform/index.js";
 
 interface Alarm {
   at: number;

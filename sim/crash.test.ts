@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { DiskFile } from "../src/platform/index.js";
+import type { DiskFile } from "../src/base/platform/index.js";
 import { SeededRandom } from "../src/base/testing/seeded-random.js";
 import { CRASH_MODES, exploreCrashes, Marks, SimDisk, type Fate } from "./index.js";
 

@@ -9,7 +9,7 @@
  */
 import { invariant, unreachable } from "../src/base/errors.js";
 import { SECTOR_BYTES } from "../src/base/limits.js";
-import type { Random } from "../src/platform/index.js";
+import type { Random } from "../src/base/platform/index.js";
 import { Content } from "./content.js";
 import { SeededRandom } from "../src/base/testing/seeded-random.js";
 

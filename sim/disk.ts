@@ -1,7 +1,7 @@
 /**
  * A disk in memory that can lose power.
  *
- * It guarantees exactly what `platform/disk.ts` documents. Every operation that changes something is recorded in a journal, so that one
+ * It guarantees exactly what `base/platform/disk.ts` documents. Every operation that changes something is recorded in a journal, so that one
  * run is enough to get the possible disk contents after a power failure at any point. Promises resolve in microtasks, in the order of the
  * calls: a run with the same seed repeats exactly.
  *
@@ -19,7 +19,7 @@ import {
   type DiskFile,
   type OpenMode,
   type Random,
-} from "../src/platform/index.js";
+} from "../src/base/platform/index.js";
 import type { Content } from "./content.js";
 import { faultError, FaultPlan, type Fault, type FaultKind } from "./faults.js";
 import { SimFile, StoredFile, type FileBackend } from "./file.js";

@@ -1,6 +1,6 @@
 /** Faults that tests add to the simulated disk. */
 import { SECTOR_BYTES } from "../src/base/limits.js";
-import { diskErrorOf, type DiskError, type DiskErrorCode } from "../src/platform/index.js";
+import { diskErrorOf, type DiskError, type DiskErrorCode } from "../src/base/platform/index.js";
 
 /** Operations that can fail. `sync` is fsync, `datasync` fdatasync; `writeDurably` counts as a `write` and a `datasync`. */
 export type FaultKind =

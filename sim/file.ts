@@ -1,6 +1,6 @@
 /** An open file of the simulated disk, and access to the stored bytes for tests that corrupt them. */
 import { SECTOR_BYTES } from "../src/base/limits.js";
-import { diskErrorOf, type DiskError, type DiskFile, type LockKind } from "../src/platform/index.js";
+import { diskErrorOf, type DiskError, type DiskFile, type LockKind } from "../src/base/platform/index.js";
 import { joinedCopy, type Content } from "./content.js";
 import type { Fault, FaultKind } from "./faults.js";
 import { bytesThrough, faultError } from "./faults.js";

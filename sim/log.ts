@@ -1,5 +1,5 @@
 /** A log that keeps its messages, for tests. */
-import type { Log, LogFields, LogLevel } from "../src/platform/index.js";
+import type { Log, LogFields, LogLevel } from "../src/base/platform/index.js";
 
 export interface LogLine {
   readonly level: LogLevel;

@@ -1,5 +1,11 @@
 /** A network in memory: streams between addresses of the same `SimNetwork`, delivered in order, one microtask later. */
-import { NetworkError, type Address, type Connection, type Listener, type Network } from "../src/platform/index.js";
+import {
+  NetworkError,
+  type Address,
+  type Connection,
+  type Listener,
+  type Network,
+} from "../src/base/platform/index.js";
 
 /** Number of bytes in transit in one direction above which `write` returns false, like a socket's buffer. */
 const HIGH_WATER_BYTES = 64 * 1024;

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DiskError, type Disk, type DiskFile, type LockKind, type OpenMode } from "../src/platform/index.js";
-import { MemoryDisk } from "../src/platform/memory/index.js";
-import { NodeDisk } from "../src/platform/node/index.js";
+import { DiskError, type Disk, type DiskFile, type LockKind, type OpenMode } from "../src/base/platform/index.js";
+import { MemoryDisk } from "../src/base/platform/memory/index.js";
+import { NodeDisk } from "../src/base/platform/node/index.js";
 import { SimDisk } from "./index.js";
 
 const path = fc.constantFrom("/a", "/b", "/f", "/f/a", "/f/b", "/g", "/g/h", "/f/a/x");

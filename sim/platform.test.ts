@@ -1,7 +1,7 @@
 /** Tests of the simulated clock, random numbers, log and network. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection } from "../src/platform/index.js";
+import type { Connection } from "../src/base/platform/index.js";
 import { SeededRandom } from "../src/base/testing/seeded-random.js";
 import { recordingLog, settle, SimClock, SimNetwork } from "./index.js";
 

@@ -1,5 +1,5 @@
 /** The whole simulated environment, with one seed. */
-import type { Platform } from "../src/platform/index.js";
+import type { Platform } from "../src/base/platform/index.js";
 import { SimClock } from "./clock.js";
 import { SimDisk, type SimDiskOptions } from "./disk.js";
 import { recordingLog, type RecordingLog } from "./log.js";

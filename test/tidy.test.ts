@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import test from "node:test";
 import { catalogued, collectCodes } from "./support/error-codes.js";
 import { PROJECT } from "./support/binaries.js";
@@ -25,26 +25,31 @@ const sources: readonly Source[] = FOLDERS.flatMap((folder) =>
 
 /** A tsconfig.json, as far as it matters here. Those of the project have no comments. */
 interface Config {
-  readonly compilerOptions?: { readonly types?: readonly string[] };
+  readonly compilerOptions?: { readonly types?: readonly string[]; readonly lib?: readonly string[] };
   readonly exclude?: readonly string[];
 }
 
-const configOf = (module: string): Config | undefined => {
-  const path = join(PROJECT, "src", module, "tsconfig.json");
-  return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Config) : undefined;
-};
+/** The folders below `src/` that have a tsconfig.json. */
+const modules = readdirSync(join(PROJECT, "src"), { recursive: true, encoding: "utf8" })
+  .filter((path) => basename(path) === "tsconfig.json")
+  .map((path) => dirname(path));
 
-/** A module is pure when its tsconfig does not include Node's types. */
-const pureModules = readdirSync(join(PROJECT, "src")).filter((module) => {
-  const config = configOf(module);
-  return config !== undefined && (config.compilerOptions?.types ?? []).length === 0;
+const configOf = (module: string): Config =>
+  JSON.parse(readFileSync(join(PROJECT, "src", module, "tsconfig.json"), "utf8")) as Config;
+
+/** A module is pure when its tsconfig includes neither Node's types nor those of a browser. */
+const pureModules = modules.filter((module) => {
+  const { types = [], lib } = configOf(module).compilerOptions ?? {};
+  return types.length === 0 && lib === undefined;
 });
 
 /** Folders that a pure module's tsconfig excludes: tests, and commands that belong to the module. */
 const excluded = pureModules.flatMap((module) =>
-  (configOf(module)?.exclude ?? [])
-    .filter((pattern) => /^\.\/[a-z-]+\/\*\*/.test(pattern))
-    .map((pattern) => `src/${module}/${pattern.split("/")[1]}/`),
+  (configOf(module).exclude ?? [])
+    .filter((pattern) => /^\.\/[a-z\d-]+\/\*\*/.test(pattern))
+    .map((pattern) => `${module}/${pattern.split("/")[1]}`)
+    .filter((folder) => !pureModules.includes(folder))
+    .map((folder) => `src/${folder}/`),
 );
 
 /** `src/testing/` is no test: it is a part of the product. */
@@ -75,8 +80,9 @@ function expectNone(found: readonly string[], advice: string): void {
 
 test("the source files and the pure modules are found", () => {
   assert.ok(sources.length > 50, `${sources.length} files`);
-  assert.ok(pureModules.includes("base"), `pure modules: ${pureModules.join(", ")}`);
-  assert.ok(pureModules.includes("raft"), `pure modules: ${pureModules.join(", ")}`);
+  const files = ["base/errors.ts", "base/proto/raft.ts", "raft/core.ts", "server/member/member.ts"];
+  for (const file of files) assert.ok(isPure(`src/${file}`), file);
+  assert.ok(!isPure("src/base/platform/node/disk.ts"));
 });
 
 test("there are no default exports", () => {
@@ -98,7 +104,10 @@ test("pure modules use no clock, no randomness and no process", () => {
 test("real time comes from platform/node/real-time.ts: tests replace the global timers", () => {
   // The command runs in a process of its own. The client takes its own time.
   const isLibrary = (path: string): boolean =>
-    path.startsWith("src/") && !/^src\/(cli|client|channel)\//.test(path) && !isPure(path) && !isTest(path);
+    path.startsWith("src/") &&
+    !/^src\/(cli|client(?!\/etcd3\/)|net\/channel)\//.test(path) &&
+    !isPure(path) &&
+    !isTest(path);
   const asked = /\b(Date\.now|new Date\(\)|performance\.(now|timeOrigin)|process\.(nextTick|hrtime))\b/;
   const called = /(?<!\.)\b(setTimeout|setInterval|setImmediate|queueMicrotask)\(/;
   const found = sources
@@ -186,9 +195,7 @@ test("every module is listed in docs/architecture.md", () => {
   const page = join(PROJECT, "docs", "architecture.md");
   assert.ok(existsSync(page), "write docs/architecture.md: the dependencies between modules, and a reading order");
   const text = readFileSync(page, "utf8");
-  const folders = readdirSync(join(PROJECT, "src"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
-  const withCode = folders.filter(({ name }) => sources.some(({ path }) => path.startsWith(`src/${name}/`)));
-  const found = withCode.map(({ name }) => `src/${name}`).filter((path) => !text.includes(`\`${path.slice(4)}/\``));
+  const found = modules.filter((module) => !text.includes(`\`${module}/\``));
   expectNone(found, "add the module to the table there, with its responsibility");
 });
 
@@ -205,8 +212,8 @@ test("docs/errors.md lists every error code, and no others", () => {
   expectNone(empty, "describe what it means and what to do");
 });
 
-test("imports have no cycles, and the diagram in docs/architecture.md is up to date", () => {
-  const run = spawnSync(process.execPath, [join(PROJECT, "scripts", "import-graph.mjs"), "--check"], {
+test("imports have no cycles, and imports and references follow the diagram in docs/architecture.md", () => {
+  const run = spawnSync(process.execPath, [join(PROJECT, "scripts", "check-imports.mjs")], {
     encoding: "utf8",
   });
   assert.equal(run.status, 0, run.stderr);

@@ -1,6 +1,6 @@
 /** Calls as the API server of Kubernetes sends them, with the project's own client. */
 import { Client, type RequestOp, RangeRequest, TxnRequest } from "../../src/client/index.js";
-import { Compare, Compare_CompareResult, Compare_CompareTarget, PutRequest } from "../../src/proto/index.js";
+import { Compare, Compare_CompareResult, Compare_CompareTarget, PutRequest } from "../../src/base/proto/index.js";
 import { Histogram } from "../load/histogram.js";
 
 /** A usual size of an object. */

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from "node:http";
 import { PEER_MESSAGE_BYTES_MAX } from "../../src/base/limits.js";
-import { AppendDecoder } from "../../src/peer/append-stream.js";
-import { isLinkHeartbeat, MessageDecoder, type StreamDecoder } from "../../src/peer/message-stream.js";
+import { AppendDecoder } from "../../src/server/peer/append-stream.js";
+import { isLinkHeartbeat, MessageDecoder, type StreamDecoder } from "../../src/server/peer/message-stream.js";
 import { freePort } from "../../test/support/ports.js";
 import type { MemberConfig } from "../../test/support/servers.js";
 

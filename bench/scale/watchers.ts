@@ -1,7 +1,7 @@
 /** Opens watchers in a burst, as after a restart of many clients. A usual client would send them too slowly to cause a stall. */
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { WatchRequest, WatchResponse } from "../../src/proto/generated/etcdserverpb/watch.js";
+import { WatchRequest, WatchResponse } from "../../src/base/proto/generated/etcdserverpb/watch.js";
 import { keyOf } from "../load/requests.js";
 import { type OnMessage, StreamConnection } from "../load/streams.js";
 import { DEADLINE_MS } from "./cost.js";

@@ -9,7 +9,7 @@ import { debuglog } from "node:util";
 import { Script } from "node:vm";
 import { moduleLoader, wrapped } from "../../src/cli/start/module-loader.js";
 import { roleOf, setFlagsOf } from "../../src/cli/start/role.js";
-import { EMBEDDED_FILES, type EmbeddedFiles } from "../../src/platform/node/own-files.js";
+import { EMBEDDED_FILES, type EmbeddedFiles } from "../../src/base/platform/node/own-files.js";
 import { compiledName, NATIVE_INDEX } from "./assets.js";
 import { loadLibrary } from "./native-library.js";
 

@@ -1,5 +1,5 @@
 /**
- * A simple model of users, roles and permissions: each change creates a new state, and the previous one stays unchanged. It is independent of src/auth, so
+ * A simple model of users, roles and permissions: each change creates a new state, and the previous one stays unchanged. It is independent of src/server/auth, so
  * that it can be used to check it.
  *
  * Invariants:

@@ -1,5 +1,5 @@
 /**
- * Converts etcd's messages, as decoded by src/proto, to the form of a history, so that recording a run needs little code. The messages are accepted by
+ * Converts etcd's messages, as decoded by src/base/proto, to the form of a history, so that recording a run needs little code. The messages are accepted by
  * their structure: this module imports no codec.
  *
  * Requests that the model does not support are rejected, so that no response is checked against another request than the actual one.

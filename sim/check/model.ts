@@ -1,5 +1,5 @@
 /**
- * A simple model of etcd's key-value store: it keeps every version of every key, deletes nothing, and is not optimized. It is independent of src/mvcc, so
+ * A simple model of etcd's key-value store: it keeps every version of every key, deletes nothing, and is not optimized. It is independent of src/storage/mvcc, so
  * that it can be used to check it.
  *
  * Invariants:

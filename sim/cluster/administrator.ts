@@ -6,8 +6,8 @@
  */
 import { CodedError } from "../../src/base/errors.js";
 import { bytesFromLatin1 } from "../../src/base/text.js";
-import { Permission_Type as PermissionType } from "../../src/proto/generated/authpb/auth.js";
-import type { AuthRequestKind, AuthRequests, CallContext, Member } from "../../src/server/index.js";
+import { Permission_Type as PermissionType } from "../../src/base/proto/generated/authpb/auth.js";
+import type { AuthRequestKind, AuthRequests, CallContext, Member } from "../../src/server/member/index.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { ROOT, USERS, type Accounts } from "./simulated-users.js";
 import type { Cluster, ClusterEnvironment } from "./cluster.js";

@@ -13,7 +13,7 @@ export interface Canary {
   /** Description of the bug. */
   readonly what: string;
   readonly changes: readonly {
-    /** Relative to the folder of the compiled sources, such as `src/wal/writer.js`. */
+    /** Relative to the folder of the compiled sources, such as `src/storage/wal/writer.js`. */
     readonly file: string;
     readonly find: string;
     readonly replace: string;
@@ -34,7 +34,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a save is acknowledged before its sync",
     changes: [
       change(
-        "src/server/log/ready-loop.js",
+        "src/server/member/log/ready-loop.js",
         "await wal.save(hardState, message.entries, { alone });",
         "void wal.save(hardState, message.entries, { alone });",
       ),
@@ -46,7 +46,7 @@ export const CANARIES: readonly Canary[] = [
     members: 1,
     changes: [
       change(
-        "src/server/log/ready-loop.js",
+        "src/server/member/log/ready-loop.js",
         "await wal.save(hardState, message.entries, { alone });",
         "void wal.save(hardState, message.entries, { alone });",
       ),
@@ -57,7 +57,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a save without entries resolves before an earlier one",
     changes: [
       change(
-        "src/wal/writer.js",
+        "src/storage/wal/writer.js",
         "given === undefined && entries.length === 0 && this.#running === undefined",
         "given === undefined && entries.length === 0",
       ),
@@ -90,7 +90,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a save that only changes the vote is not synced",
     changes: [
       change(
-        "src/wal/writer.js",
+        "src/storage/wal/writer.js",
         "return entries.length > 0 || state.term !== (before?.term ?? 0) || state.vote !== (before?.vote ?? 0n);",
         "return entries.length > 0;",
       ),
@@ -101,7 +101,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a failed sync is ignored, and the next one is trusted",
     changes: [
       change(
-        "src/wal/writer.js",
+        "src/storage/wal/writer.js",
         "catch (error) {\n            throw this.#failure(code, what, error);\n        }",
         'catch (error) {\n            if (code !== "FSYNC_FAILED")\n                throw this.#failure(code, what, error);\n        }',
       ),
@@ -112,7 +112,7 @@ export const CANARIES: readonly Canary[] = [
     what: "the last segment is not written again at the start, although a failed sync may have lost parts of it",
     changes: [
       change(
-        "src/wal/open.js",
+        "src/storage/wal/open.js",
         "await copyBytes(file, file, end.offset);\n    await writeZeros(file, end.offset, fileSize);\n    await file.sync();",
         "",
       ),
@@ -135,7 +135,7 @@ export const CANARIES: readonly Canary[] = [
     what: "entries are acknowledged in a segment whose name is not durable",
     changes: [
       change(
-        "src/wal/writer.js",
+        "src/storage/wal/writer.js",
         'await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder));\n        this.#log.info("created',
         'this.#log.info("created',
       ),
@@ -146,11 +146,15 @@ export const CANARIES: readonly Canary[] = [
     what: "bytes after the end of the log are not removed when it is opened",
     changes: [
       change(
-        "src/wal/open.js",
+        "src/storage/wal/open.js",
         "await writeZeros(file, end.offset, fileSize);\n    await file.sync();",
         "await file.sync();",
       ),
-      change("src/wal/open.js", "await file.truncate(offset);\n    await file.sync(); //", "await file.sync(); //"),
+      change(
+        "src/storage/wal/open.js",
+        "await file.truncate(offset);\n    await file.sync(); //",
+        "await file.sync(); //",
+      ),
     ],
   },
   {
@@ -158,7 +162,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a snapshot record older than its segment is treated as the end of the log",
     changes: [
       change(
-        "src/wal/log-rules.js",
+        "src/storage/wal/log-rules.js",
         "snapshot.index > (this.last ?? this.#firstIndex - 2)",
         "snapshot.index > (this.last ?? -1)",
       ),
@@ -169,7 +173,7 @@ export const CANARIES: readonly Canary[] = [
     what: "entries that were overwritten below a snapshot reappear at the next start",
     changes: [
       change(
-        "src/wal/open.js",
+        "src/storage/wal/open.js",
         "entries.length = Math.max(0, position);\n            if (position < 0)\n                return undefined;",
         "if (position < 0)\n                return undefined;\n            entries.length = position;",
       ),
@@ -179,7 +183,11 @@ export const CANARIES: readonly Canary[] = [
     name: "replaced-entries-resurrected",
     what: "entries that a leader's snapshot replaced reappear at the next start",
     changes: [
-      change("src/wal/reader.js", "if (this.#rules.isReset)", "if (this.#rules.isReset && this.#stopAt === -1)"),
+      change(
+        "src/storage/wal/reader.js",
+        "if (this.#rules.isReset)",
+        "if (this.#rules.isReset && this.#stopAt === -1)",
+      ),
     ],
   },
   {
@@ -187,7 +195,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a snapshot file that is not recorded in the log is loaded",
     changes: [
       change(
-        "src/server/start/start-plan.js",
+        "src/server/member/start/start-plan.js",
         "return log.snapshots.some((record) => record.index === index && record.term === term);",
         "return true;",
       ),
@@ -196,25 +204,25 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "published-without-sync",
     what: "snapshot files and others get their name before their bytes are durable",
-    changes: [change("src/platform/publish.js", "await file.sync();", "")],
+    changes: [change("src/base/platform/publish.js", "await file.sync();", "")],
   },
   {
     name: "published-without-folder-sync",
     what: "the names of snapshot files are not durable when they are recorded in the log",
-    changes: [change("src/platform/publish.js", "await disk.syncFolder(parentPath(final));", "")],
+    changes: [change("src/base/platform/publish.js", "await disk.syncFolder(parentPath(final));", "")],
   },
   {
     name: "partial-database-installed",
     what: "an aborted stream leaves an incomplete database that is treated as complete",
     changes: [
       change(
-        "src/snap/snapshot-store.js",
+        "src/storage/snap/snapshot-store.js",
         "async (file) => {\n            for await (const chunk of stream) {",
         "async (file) => {\n            const untilBroken = async function* () { try { yield* stream; } catch { return; } };\n            for await (const chunk of untilBroken()) {",
       ),
       // A received database is checked before it is used, which would detect this bug.
       change(
-        "src/server/snapshots/snapshot-exchange.js",
+        "src/server/member/snapshots/snapshot-exchange.js",
         "await checkReceivedDatabase(platform, snapshots.databasePath(index), index);",
         "",
       ),
@@ -223,7 +231,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "db-older-than-snapshot",
     what: "a snapshot is taken without a commit of db before it",
-    changes: [change("src/server/snapshots/snapshotter.js", "await current.tables.backend.commitNow();", "")],
+    changes: [change("src/server/member/snapshots/snapshotter.js", "await current.tables.backend.commitNow();", "")],
   },
   // ---- db ----
   {
@@ -231,7 +239,7 @@ export const CANARIES: readonly Canary[] = [
     what: "the consistent index is committed after the changes up to it",
     changes: [
       change(
-        "src/mvcc/backend.js",
+        "src/storage/mvcc/backend.js",
         "this.#beforeCommit(this);\n            this.#disarmTimer();\n            landed = this.#write.commit();\n            this.#beginWrite(this.#database);",
         "this.#disarmTimer();\n            landed = this.#write.commit();\n            this.#beginWrite(this.#database);\n            this.#beforeCommit(this);",
       ),
@@ -242,7 +250,7 @@ export const CANARIES: readonly Canary[] = [
     what: "after a restart entries are applied again that are already in db",
     changes: [
       change(
-        "src/server/tables/applier.js",
+        "src/server/member/tables/applier.js",
         "const fresh = entry.index > this.#consistentIndex;",
         "const fresh = true;",
       ),
@@ -252,7 +260,11 @@ export const CANARIES: readonly Canary[] = [
     name: "defragmented-without-index",
     what: "the defragmented file has the last changes without their consistent index",
     changes: [
-      change("src/mvcc/defragmenter.js", "batches.beforeCommit();\n            copy.repeatAll();", "copy.repeatAll();"),
+      change(
+        "src/storage/mvcc/defragmenter.js",
+        "batches.beforeCommit();\n            copy.repeatAll();",
+        "copy.repeatAll();",
+      ),
     ],
   },
   {
@@ -260,12 +272,12 @@ export const CANARIES: readonly Canary[] = [
     what: "a compaction removes the newest revision, a deletion, and the revision decreases after a restart",
     changes: [
       change(
-        "src/mvcc/compaction.js",
+        "src/storage/mvcc/compaction.js",
         "return keep.has(mainOf(key), subOf(key)) ?",
         "return keep.has(mainOf(key), subOf(key)) && !isTombstoneKey(key) ?",
       ),
       change(
-        "src/mvcc/store.js",
+        "src/storage/mvcc/store.js",
         "this.#revision = Math.max(this.#revision, marks.finished ?? 0, marks.scheduled ?? 0);",
         "",
       ),
@@ -275,14 +287,14 @@ export const CANARIES: readonly Canary[] = [
     name: "compaction-not-marked",
     what: "revisions are deleted, two at a time, without recording the compaction: after a crash some of them are left",
     changes: [
-      change("src/mvcc/compaction.js", "options.compactionBatchMax ?? COMPACTION_BATCH_MAX", "2"),
+      change("src/storage/mvcc/compaction.js", "options.compactionBatchMax ?? COMPACTION_BATCH_MAX", "2"),
       change(
-        "src/mvcc/compaction.js",
+        "src/storage/mvcc/compaction.js",
         "const began = clock.now();\n        await backend.commitNow();",
         "const began = clock.now();",
       ),
       change(
-        "src/mvcc/compaction.js",
+        "src/storage/mvcc/compaction.js",
         "this.#d.backend.put(BUCKETS.meta, META_KEYS.scheduledCompaction, revisionBytes(revision, 0));",
         "",
       ),
@@ -292,11 +304,11 @@ export const CANARIES: readonly Canary[] = [
     name: "transaction-applied-in-part",
     what: "a transaction that reads a compacted revision is rejected after its first writes",
     changes: [
-      change("src/mvcc/txn.js", "throw compactedError(revision, view.compactRevision);", "return;"),
+      change("src/storage/mvcc/txn.js", "throw compactedError(revision, view.compactRevision);", "return;"),
       // Both variants: transactions in one turn of the event loop, and in steps.
       ...["export function* inTransactionInSteps", "function bugOrFailure"].map((next) =>
         change(
-          "src/mvcc/requests.js",
+          "src/storage/mvcc/requests.js",
           `throw bugOrFailure(error);\n    }\n    txn.end();\n    return answer;\n}\n${next}`,
           `txn.end();\n        throw error;\n    }\n    txn.end();\n    return answer;\n}\n${next}`,
         ),
@@ -308,12 +320,12 @@ export const CANARIES: readonly Canary[] = [
     what: "a meta page of db may reach the disk before the pages that it refers to",
     changes: [
       change(
-        "src/bolt/database.js",
+        "src/storage/bolt/database.js",
         "if (this.#settings.sync)\n                    await this.#file.datasync();\n                this.#completedWrites++;",
         "this.#completedWrites++;",
       ),
       change(
-        "src/bolt/database.js",
+        "src/storage/bolt/database.js",
         "await this.#file.writeDurably([bytes], id * this.pageSize);",
         "await this.#file.write([bytes], id * this.pageSize).then(() => this.#file.datasync());",
       ),
@@ -323,10 +335,14 @@ export const CANARIES: readonly Canary[] = [
     name: "db-of-a-killed-process-trusted",
     what: "pages that a killed process left in the system's cache are treated as durable",
     changes: [
-      change("src/bolt/open.js", "if (!readOnly && options.sync !== false)", "if (readOnly && options.sync !== false)"),
+      change(
+        "src/storage/bolt/open.js",
+        "if (!readOnly && options.sync !== false)",
+        "if (readOnly && options.sync !== false)",
+      ),
       // This sync, too, would hide the bug.
       change(
-        "src/bolt/database.js",
+        "src/storage/bolt/database.js",
         "return (this.#madeDurable ??= this.#writeMeta(this.#openedWith));",
         "return Promise.resolve();",
       ),
@@ -347,14 +363,16 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "read-on-a-lease",
     what: "linearizable reads depend on clocks that differ and event loops that stall",
-    changes: [change("src/server/start/boot.js", 'options.leaseReads ? "lease-based" : "safe"', '"lease-based"')],
+    changes: [
+      change("src/server/member/start/boot.js", 'options.leaseReads ? "lease-based" : "safe"', '"lease-based"'),
+    ],
   },
   {
     name: "read-index-used-again",
     what: "a late response to an earlier read confirms a later one",
     changes: [
       change(
-        "src/server/keys/linearizable-reads.js",
+        "src/server/member/keys/linearizable-reads.js",
         "!current.contexts.some((context) => equalBytes(context, state.context))",
         "current.waiting.length === 0",
       ),
@@ -365,7 +383,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a read does not wait until its index is applied",
     changes: [
       change(
-        "src/server/keys/linearizable-reads.js",
+        "src/server/member/keys/linearizable-reads.js",
         "current?.index === undefined || this.#dependencies.current.appliedIndex < current.index",
         "current?.index === undefined",
       ),
@@ -380,19 +398,19 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "watch-event-lost-when-behind",
     what: "a watcher that is blocked loses events",
-    changes: [change("src/mvcc/watchers.js", "watcher.next = revision;", "watcher.next = revision + 1;")],
+    changes: [change("src/storage/mvcc/watchers.js", "watcher.next = revision;", "watcher.next = revision + 1;")],
   },
   {
     name: "watch-event-repeated-when-behind",
     what: "a slow watcher receives the previous event again",
-    changes: [change("src/mvcc/watchers.js", "watcher.next = revision;", "watcher.next = revision - 1;")],
+    changes: [change("src/storage/mvcc/watchers.js", "watcher.next = revision;", "watcher.next = revision - 1;")],
   },
   {
     name: "watch-begins-one-late",
     what: "a watch that is resumed misses its first revision",
     changes: [
       change(
-        "src/mvcc/watchers.js",
+        "src/storage/mvcc/watchers.js",
         "watcher.next = startRevision > 0 ? startRevision : this.revision + 1;",
         "watcher.next = startRevision > 0 ? startRevision + 1 : this.revision + 1;",
       ),
@@ -403,7 +421,7 @@ export const CANARIES: readonly Canary[] = [
     what: "after a leader's snapshot watchers receive the last revision again",
     changes: [
       change(
-        "src/mvcc/watchers.js",
+        "src/storage/mvcc/watchers.js",
         "watcher.next = Math.max(watcher.next, this.#lastRevision + 1);",
         "watcher.next = Math.max(Math.min(watcher.next, this.#lastRevision), this.#lastRevision);",
       ),
@@ -414,7 +432,7 @@ export const CANARIES: readonly Canary[] = [
     what: "existing watchers do not receive the changes in a leader's snapshot",
     changes: [
       change(
-        "src/mvcc/watchers.js",
+        "src/storage/mvcc/watchers.js",
         "if (watcher.next > store.revision)\n                this.#addSynced(watcher);\n        }",
         "this.#addSynced(watcher);\n        }",
       ),
@@ -425,7 +443,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a progress notification is sent before a watcher has received all events",
     changes: [
       change(
-        "src/mvcc/watchers.js",
+        "src/storage/mvcc/watchers.js",
         'return watcher.state === "synced" && this.revision >= watcher.options.startRevision;',
         "return this.revision >= watcher.options.startRevision;",
       ),
@@ -434,19 +452,21 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "watch-torn-between-pieces",
     what: "when a part of the history ends within a revision, the rest of the revision is skipped",
-    changes: [change("src/mvcc/history-scan.js", "isPaused = true;", "this.#reached = revision + 1;")],
+    changes: [change("src/storage/mvcc/history-scan.js", "isPaused = true;", "this.#reached = revision + 1;")],
   },
   {
     name: "watch-compaction-not-reported",
     what: "a watcher whose history is compacted continues with the remaining part",
-    changes: [change("src/mvcc/watchers.js", "else if (watcher.next < store.compactRevision) {", "else if (false) {")],
+    changes: [
+      change("src/storage/mvcc/watchers.js", "else if (watcher.next < store.compactRevision) {", "else if (false) {"),
+    ],
   },
   {
     name: "watch-future-revision-reported-early",
     what: "a watcher with a future start revision receives earlier events",
     changes: [
       change(
-        "src/mvcc/watchers.js",
+        "src/storage/mvcc/watchers.js",
         "if (watcher.next > event.revision)\n                    continue; // it begins later",
         "",
       ),
@@ -457,7 +477,7 @@ export const CANARIES: readonly Canary[] = [
     what: "the previous value of a change is read one revision too early",
     changes: [
       change(
-        "src/mvcc/store.js",
+        "src/storage/mvcc/store.js",
         "this.#index.visitAt({ key, end: undefined }, revision - 1,",
         "this.#index.visitAt({ key, end: undefined }, revision - 2,",
       ),
@@ -469,12 +489,12 @@ export const CANARIES: readonly Canary[] = [
     what: "every member expires leases, not only the one that receives renewals",
     changes: [
       change(
-        "src/server/cluster/leader-changes.js",
+        "src/server/member/cluster/leader-changes.js",
         "leaseKeeper.onLeadership(leadership.isLeader);",
         "leaseKeeper.onLeadership(leadership.hasLeader);",
       ),
       change(
-        "src/server/leases/lease-keeper.js",
+        "src/server/member/leases/lease-keeper.js",
         "await this.#d.consensus.confirmLeadership();\n                this.#confirmedAt = asked;",
         "this.#confirmedAt = asked;",
       ),
@@ -485,7 +505,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a new leader restarts leases with half of their time",
     changes: [
       change(
-        "src/lease/lease-expiry.js",
+        "src/server/lease/lease-expiry.js",
         "now + secondsLeft(this.#rows, row) * 1000 + this.#extendMs",
         "now + secondsLeft(this.#rows, row) * 500",
       ),
@@ -496,7 +516,7 @@ export const CANARIES: readonly Canary[] = [
     what: "the keys of a lease are not deleted when it ends",
     changes: [
       change(
-        "src/lease/leases.js",
+        "src/server/lease/leases.js",
         "for (const [i, key] of keys.entries()) {\n            txn.deleteRange",
         "for (const [i, key] of [].entries()) {\n            txn.deleteRange",
       ),
@@ -507,7 +527,7 @@ export const CANARIES: readonly Canary[] = [
     what: "the keys of a lease are deleted in separate revisions",
     changes: [
       change(
-        "src/lease/leases.js",
+        "src/server/lease/leases.js",
         "const txn = begin();\n        for (const [i, key] of keys.entries()) {\n            txn.deleteRange({ key: latin1FromBytes(key), end: undefined });",
         "let txn = begin();\n        for (const [i, key] of keys.entries()) {\n            txn.deleteRange({ key: latin1FromBytes(key), end: undefined });\n            txn.end();\n            txn = begin();",
       ),
@@ -516,19 +536,23 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "attachment-lost-at-restart",
     what: "a restart, and a leader's snapshot, lose the attachment of keys to leases",
-    changes: [change("src/mvcc/store.js", "if (lease !== 0n && this.#leases.attach(lease, key))", "if (lease !== 0n)")],
+    changes: [
+      change("src/storage/mvcc/store.js", "if (lease !== 0n && this.#leases.attach(lease, key))", "if (lease !== 0n)"),
+    ],
   },
   {
     name: "lease-not-stored",
     what: "a lease is stored only in memory: a restart, and a leader's snapshot, lose it",
-    changes: [change("src/lease/leases.js", "this.#store(row);\n        this.#expiry.granted", "this.#expiry.granted")],
+    changes: [
+      change("src/server/lease/leases.js", "this.#store(row);\n        this.#expiry.granted", "this.#expiry.granted"),
+    ],
   },
   {
     name: "revocation-not-logged",
     what: "the leader removes expired leases only from its own state",
     changes: [
       change(
-        "src/server/leases/lease-consensus.js",
+        "src/server/member/leases/lease-consensus.js",
         "await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth));",
         "current.tables.leases.revoke(ID, current.tables.store);",
       ),
@@ -539,7 +563,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a deposed leader that was paused still renews leases",
     changes: [
       change(
-        "src/server/cluster/leadership.js",
+        "src/server/member/cluster/leadership.js",
         "this.isLeader && !this.#staleLeader.mayBeStale(this.#d.clock.now())",
         "this.isLeader",
       ),
@@ -550,7 +574,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a leader whose disk hangs does not find a lease that other members have already applied and returned",
     changes: [
       change(
-        "src/server/leases/lease-requests.js",
+        "src/server/member/leases/lease-requests.js",
         "current.appliedIndex >= commit",
         "current.appliedIndex >= current.commitIndex",
       ),
@@ -561,7 +585,7 @@ export const CANARIES: readonly Canary[] = [
     what: "a renewal restarts a lease only with the remaining time of the last checkpoint",
     changes: [
       change(
-        "src/server/leases/lease-keeper.js",
+        "src/server/member/leases/lease-keeper.js",
         "else if (this.#options.checkpoints && leases.isReducedByCheckpoint(id))",
         "else if (false)",
       ),
@@ -571,8 +595,8 @@ export const CANARIES: readonly Canary[] = [
     name: "stall-goes-unnoticed",
     what: "a leader whose disk hangs keeps leading, and leases expire while their renewals wait for it",
     changes: [
-      change("src/server/cluster/ticks.js", "this.#watchDisk();", ""),
-      change("src/server/leases/lease-keeper.js", "this.#held.keys()", "[]"),
+      change("src/server/member/cluster/ticks.js", "this.#watchDisk();", ""),
+      change("src/server/member/leases/lease-keeper.js", "this.#held.keys()", "[]"),
     ],
   },
   {
@@ -581,7 +605,7 @@ export const CANARIES: readonly Canary[] = [
     members: 3,
     changes: [
       change(
-        "src/server/leases/lease-requests.js",
+        "src/server/member/leases/lease-requests.js",
         "leadership.unlessChanged(call(transport, leader.peerUrls))",
         "call(transport, leader.peerUrls)",
       ),
@@ -591,32 +615,32 @@ export const CANARIES: readonly Canary[] = [
     name: "leases-expire-in-a-pause",
     what: "leases expire while the process does not run, although their renewals have arrived",
     members: 1,
-    changes: [change("src/server/leases/lease-keeper.js", "isStalled ? 0 : pauseAfterMs", "Infinity")],
+    changes: [change("src/server/member/leases/lease-keeper.js", "isStalled ? 0 : pauseAfterMs", "Infinity")],
   },
   // ---- authentication ----
   {
     name: "rights-kept-after-a-change",
     what: "cached permissions are not updated when users or roles change",
     changes: [
-      change("src/auth/auth-tables.js", "this.#revision++;\n        this.#rights.clear();", "this.#revision++;"),
+      change("src/server/auth/auth-tables.js", "this.#revision++;\n        this.#rights.clear();", "this.#revision++;"),
     ],
   },
   {
     name: "puts-not-checked-when-applied",
     what: "a put is applied without checking permissions",
-    changes: [change("src/server/tables/applier.js", "this.#dependencies.auth.checks?.put(caller, put);", "")],
+    changes: [change("src/server/member/tables/applier.js", "this.#dependencies.auth.checks?.put(caller, put);", "")],
   },
   {
     name: "auth-revision-not-compared",
     what: "a request that was authenticated before the last change of users is applied without another check",
-    changes: [change("src/auth/auth-tables.js", "if (revision < this.#revision) {", "if (false) {")],
+    changes: [change("src/server/auth/auth-tables.js", "if (revision < this.#revision) {", "if (false) {")],
   },
   {
     name: "token-outlives-its-user",
     what: "the tokens of a deleted user are valid for a new user with the same name",
     changes: [
       change(
-        "src/auth/auth-tables.js",
+        "src/server/auth/auth-tables.js",
         'this.#tokens.invalidate(name);\n        this.#log.info("deleted a user"',
         'this.#log.info("deleted a user"',
       ),
@@ -625,14 +649,14 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "nested-transactions-not-checked",
     what: "permissions are not checked in nested transactions",
-    changes: [change("src/auth/request-checks.js", "this.txn(caller, request.value);", "")],
+    changes: [change("src/server/auth/request-checks.js", "this.txn(caller, request.value);", "")],
   },
   {
     name: "previous-pair-without-permission",
     what: "a put returns the previous value to a user who may write but not read",
     changes: [
       change(
-        "src/auth/request-checks.js",
+        "src/server/auth/request-checks.js",
         'if (prevKv)\n            this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);',
         "",
       ),

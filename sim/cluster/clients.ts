@@ -7,7 +7,7 @@
  * When authentication may be enabled, a client has a user: it requests a new token when its token is rejected.
  */
 import { CodedError, describeError } from "../../src/base/errors.js";
-import type { CallContext, Member } from "../../src/server/index.js";
+import type { CallContext, Member } from "../../src/server/member/index.js";
 import type { HistoryRecorder, Request, Response } from "../check/history.js";
 import type { LeaseCall } from "../check/leases.js";
 import type { RightsCall } from "../check/rights.js";

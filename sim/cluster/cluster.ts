@@ -5,8 +5,8 @@
  * any other end is a violation.
  */
 import { CodedError, describeError, invariant } from "../../src/base/errors.js";
-import type { LogFields } from "../../src/platform/index.js";
-import { defaultOptions, type MemberOptions } from "../../src/server/index.js";
+import type { LogFields } from "../../src/base/platform/index.js";
+import { defaultOptions, type MemberOptions } from "../../src/server/member/index.js";
 import type { CrashMode, DiskOperation } from "../disk-state.js";
 import { CRASH_MODES } from "../disk-state.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";

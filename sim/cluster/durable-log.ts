@@ -7,11 +7,17 @@
  * A segment counts only when its name is durable, too; a file with another name (the next segment) does not.
  */
 import { crc32c, crc32cSpan } from "../../src/base/crc32c.js";
-import { parentPath } from "../../src/platform/index.js";
-import { decodeEntry, decodeHardState, EMPTY_HARD_STATE, EntryType, type HardState } from "../../src/proto/raft.js";
-import { decodeWalSnapshot } from "../../src/proto/wal.js";
-import { FrameParser } from "../../src/wal/frames.js";
-import { segmentsAmong } from "../../src/wal/segment-names.js";
+import { parentPath } from "../../src/base/platform/index.js";
+import {
+  decodeEntry,
+  decodeHardState,
+  EMPTY_HARD_STATE,
+  EntryType,
+  type HardState,
+} from "../../src/base/proto/raft.js";
+import { decodeWalSnapshot } from "../../src/base/proto/wal.js";
+import { FrameParser } from "../../src/storage/wal/frames.js";
+import { segmentsAmong } from "../../src/storage/wal/segment-names.js";
 import type { SimDisk } from "../disk.js";
 import type { DiskOperation, Inode } from "../disk-state.js";
 import { ROOT } from "../disk-state.js";

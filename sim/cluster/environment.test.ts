@@ -1,10 +1,10 @@
 /** Tests of the scheduler, clocks, links and disks of the simulated cluster. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { entry, METADATA, state } from "../../src/wal/testing/fixture.js";
-import { createWal, readWal } from "../../src/wal/index.js";
-import { makeMessage, MessageType, type Message } from "../../src/proto/raft.js";
-import type { PeerReceiver } from "../../src/membership/peer-transport.js";
+import { entry, METADATA, state } from "../../src/storage/wal/testing/fixture.js";
+import { createWal, readWal } from "../../src/storage/wal/index.js";
+import { makeMessage, MessageType, type Message } from "../../src/base/proto/raft.js";
+import type { PeerReceiver } from "../../src/storage/membership/peer-transport.js";
 import { SimClock } from "../clock.js";
 import { SimDisk } from "../disk.js";
 import { recordingLog } from "../log.js";

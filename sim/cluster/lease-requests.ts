@@ -1,7 +1,7 @@
 /** Requests of clients about leases, and their responses. */
 import { CodedError } from "../../src/base/errors.js";
 import { latin1FromBytes } from "../../src/base/text.js";
-import type { CallContext, Member } from "../../src/server/index.js";
+import type { CallContext, Member } from "../../src/server/member/index.js";
 import type { LeaseAnswer } from "../check/leases.js";
 
 export type LeaseRequest =

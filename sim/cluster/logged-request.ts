@@ -3,10 +3,10 @@ import { latin1FromBytes } from "../../src/base/text.js";
 import {
   Permission_Type as PermissionType,
   type Permission as WirePermission,
-} from "../../src/proto/generated/authpb/auth.js";
-import type { InternalRaftRequest } from "../../src/proto/generated/etcdserverpb/raft_internal.js";
-import { EntryType } from "../../src/proto/raft.js";
-import { decodeRaftRequest } from "../../src/proto/raft-request.js";
+} from "../../src/base/proto/generated/authpb/auth.js";
+import type { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb/raft_internal.js";
+import { EntryType } from "../../src/base/proto/raft.js";
+import { decodeRaftRequest } from "../../src/base/proto/raft-request.js";
 import { NO_USER, type AuthChange, type Caller, type Permission } from "../check/auth-model.js";
 import type { Span } from "../check/history.js";
 import { fromRequest } from "../check/messages.js";

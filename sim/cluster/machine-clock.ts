@@ -5,7 +5,7 @@
  * local time never decreases.
  */
 import { invariant } from "../../src/base/errors.js";
-import type { Clock, Timer } from "../../src/platform/index.js";
+import type { Clock, Timer } from "../../src/base/platform/index.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Owner, Scheduler } from "./scheduler.js";
 

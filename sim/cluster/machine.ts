@@ -7,9 +7,9 @@
  */
 import { invariant } from "../../src/base/errors.js";
 import { SECTOR_BYTES } from "../../src/base/limits.js";
-import type { LogFields, Network } from "../../src/platform/index.js";
-import { Member, type MemberOptions } from "../../src/server/index.js";
-import { layoutOf } from "../../src/data-directory/index.js";
+import type { LogFields, Network } from "../../src/base/platform/index.js";
+import { Member, type MemberOptions } from "../../src/server/member/index.js";
+import { layoutOf } from "../../src/storage/data-directory/index.js";
 import { SimDisk } from "../disk.js";
 import type { FaultKind } from "../faults.js";
 import type { CrashMode, DiskOperation } from "../disk-state.js";

@@ -5,8 +5,8 @@
  *
  * It runs after every event, so each check has constant cost, or is proportional to what is new.
  */
-import { MessageType, type ConfState, type Message } from "../../src/proto/raft.js";
-import type { MemberObservation } from "../../src/server/index.js";
+import { MessageType, type ConfState, type Message } from "../../src/base/proto/raft.js";
+import type { MemberObservation } from "../../src/server/member/index.js";
 import type { DiskOperation } from "../disk-state.js";
 import type { EntryMark } from "./durable-log.js";
 import type { Machine, MemberProcess } from "./machine.js";

@@ -4,10 +4,10 @@
  * Messages are encoded when they are sent and decoded when they arrive, so that members do not share objects. Each direction between two machines is
  * a separate link, with its own cuts and clogs; cuts are counted, so that partitions may overlap and end independently.
  */
-import { decodeMessage, encodeMessage, MessageType, type Message } from "../../src/proto/raft.js";
-import type { Clock } from "../../src/platform/index.js";
-import type { DatabaseStream } from "../../src/server/contract.js";
-import type { LocalIdentity, PeerReceiver } from "../../src/membership/peer-transport.js";
+import { decodeMessage, encodeMessage, MessageType, type Message } from "../../src/base/proto/raft.js";
+import type { Clock } from "../../src/base/platform/index.js";
+import type { DatabaseStream } from "../../src/server/member/contract.js";
+import type { LocalIdentity, PeerReceiver } from "../../src/storage/membership/peer-transport.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Counts } from "./counts.js";
 import type { Owner, Scheduler } from "./scheduler.js";

@@ -1,8 +1,11 @@
-/** The connection of a simulated member to the others: implements `src/membership/peer-transport.ts` with the simulated network. */
-import type { Clock } from "../../src/platform/index.js";
-import type { Member } from "../../src/membership/member.js";
-import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "../../src/proto/generated/etcdserverpb/lease.js";
-import type { HashKVResponse } from "../../src/proto/generated/etcdserverpb/maintenance.js";
+/** The connection of a simulated member to the others: implements `src/storage/membership/peer-transport.ts` with the simulated network. */
+import type { Clock } from "../../src/base/platform/index.js";
+import type { Member } from "../../src/storage/membership/member.js";
+import type {
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} from "../../src/base/proto/generated/etcdserverpb/lease.js";
+import type { HashKVResponse } from "../../src/base/proto/generated/etcdserverpb/maintenance.js";
 import type {
   LocalIdentity,
   PeerTransport,
@@ -10,7 +13,7 @@ import type {
   Peers,
   PeerVersions,
   RemoteCluster,
-} from "../../src/membership/peer-transport.js";
+} from "../../src/storage/membership/peer-transport.js";
 import type { NetworkMachine, PeerProcess, SimPeerNetwork } from "./peer-network.js";
 import type { Owner } from "./scheduler.js";
 

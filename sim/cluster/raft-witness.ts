@@ -11,8 +11,8 @@
  * such a log is tested with the server's reader. While a voter is not reported, majorities are not checked.
  */
 import { invariant } from "../../src/base/errors.js";
-import { MessageType, type ConfState, type Message } from "../../src/proto/raft.js";
-import type { MemberObservation } from "../../src/server/index.js";
+import { MessageType, type ConfState, type Message } from "../../src/base/proto/raft.js";
+import type { MemberObservation } from "../../src/server/member/index.js";
 import { RaftInvariants, type HardState, type LogEntry, type Observation } from "../check/raft-invariants.js";
 import type { LogRecord, SnapshotMark } from "./durable-log.js";
 import type { Machine, MemberProcess } from "./machine.js";

@@ -4,11 +4,11 @@
  */
 import { describeError } from "../../src/base/errors.js";
 import { checkHistory } from "../check/check-history.js";
-import type { LogFields } from "../../src/platform/index.js";
+import type { LogFields } from "../../src/base/platform/index.js";
 import { HistoryRecorder, type History, type Request, type Response } from "../check/history.js";
 import { describeViolation, type Violation } from "../check/report.js";
 import type { LeaseLife } from "../check/state-machine.js";
-import type { CallContext, Member } from "../../src/server/index.js";
+import type { CallContext, Member } from "../../src/server/member/index.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { Accounts, ROOT, USERS } from "./simulated-users.js";
 import { Administrator } from "./administrator.js";
@@ -25,7 +25,7 @@ import { Scheduler } from "./scheduler.js";
 import { Situations } from "./situations.js";
 import { StateWitness, type StateWitnessOptions } from "./state-witness.js";
 import { StoreLog } from "./store-log.js";
-import { MessageType } from "../../src/proto/raft.js";
+import { MessageType } from "../../src/base/proto/raft.js";
 import { drawPlan, type SeedPlan, type SwarmOptions } from "./swarm.js";
 import { tablesOf } from "./tables-on-disk.js";
 import { Trace } from "./trace.js";

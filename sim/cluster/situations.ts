@@ -5,7 +5,7 @@
  * Some of them are also moments at which the nemesis may inject a fault (`FAULT_TRIGGERS`): events between two steps that are milliseconds apart rarely happen
  * by chance.
  */
-import type { LogFields } from "../../src/platform/index.js";
+import type { LogFields } from "../../src/base/platform/index.js";
 import type { FaultTrigger } from "./fault-triggers.js";
 import type { ClusterEnvironment } from "./cluster.js";
 import type { Counts } from "./counts.js";

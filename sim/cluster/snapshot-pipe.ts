@@ -4,7 +4,7 @@
  * It ends in one of two ways: complete, and then the receiver reads the end; or broken, and then the receiver's next read fails like that of a
  * connection that was reset.
  */
-import { NetworkError } from "../../src/platform/index.js";
+import { NetworkError } from "../../src/base/platform/index.js";
 
 export class SnapshotPipe implements AsyncIterable<Uint8Array> {
   readonly from: string;

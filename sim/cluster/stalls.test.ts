@@ -1,8 +1,8 @@
 /** What a cluster does when disks hang, in simulated time. `test/cluster/stalled-disk.test.ts` does the same to processes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { putRequest, rangeRequest } from "../../src/server/testing/fixture.js";
-import type { Member } from "../../src/server/index.js";
+import { putRequest, rangeRequest } from "../../src/server/member/testing/fixture.js";
+import type { Member } from "../../src/server/member/index.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { Cluster, type ClusterObserver } from "./cluster.js";
 import { Counts } from "./counts.js";

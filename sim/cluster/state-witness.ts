@@ -4,7 +4,7 @@
  *
  * It trusts the log: `oracle.ts` checks that committed entries are the same everywhere and never change.
  */
-import type { MemberObservation } from "../../src/server/index.js";
+import type { MemberObservation } from "../../src/server/member/index.js";
 import type { Change, HistoryRecorder } from "../check/history.js";
 import { checkLeases, type HeldLease, type LeaseCall, type LeaderPeriod } from "../check/leases.js";
 import { checkRights, type RightsCall } from "../check/rights.js";

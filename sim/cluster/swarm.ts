@@ -2,8 +2,8 @@
  * The plan of a seed: every seed selects its own sizes, limits, speeds and a few kinds of faults. A run with all faults at once soon makes no progress; many
  * runs with two or three of them detect more (swarm testing).
  */
-import type { MemberOptions } from "../../src/server/index.js";
-import { MessageType } from "../../src/proto/raft.js";
+import type { MemberOptions } from "../../src/server/member/index.js";
+import { MessageType } from "../../src/base/proto/raft.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { ClientHabits } from "./clients.js";
 import { FAULT_KINDS, type FaultKind } from "./fault-kinds.js";

@@ -2,9 +2,9 @@
  * The contents of a stopped member's `db` other than keys: leases, users, roles and the authentication status. The keys are compared with hashes while
  * members are serving.
  */
-import { openBolt } from "../../src/bolt/index.js";
+import { openBolt } from "../../src/storage/bolt/index.js";
 import { hexText, utf8FromText } from "../../src/base/text.js";
-import { layoutOf } from "../../src/data-directory/index.js";
+import { layoutOf } from "../../src/storage/data-directory/index.js";
 import { SimClock } from "../clock.js";
 import { recordingLog } from "../log.js";
 import type { Machine } from "./machine.js";

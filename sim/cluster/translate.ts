@@ -15,10 +15,10 @@ import {
   type ResponseOp,
   type TxnRequest as WireTxn,
   type TxnResponse as WireTxnResponse,
-} from "../../src/proto/generated/etcdserverpb/kv.js";
-import type { ResponseHeader } from "../../src/proto/generated/etcdserverpb/header.js";
-import type { KeyValue as WireKeyValue } from "../../src/proto/generated/mvccpb/kv.js";
-import type { CallContext, Member } from "../../src/server/index.js";
+} from "../../src/base/proto/generated/etcdserverpb/kv.js";
+import type { ResponseHeader } from "../../src/base/proto/generated/etcdserverpb/header.js";
+import type { KeyValue as WireKeyValue } from "../../src/base/proto/generated/mvccpb/kv.js";
+import type { CallContext, Member } from "../../src/server/member/index.js";
 import type {
   Compare,
   DeleteRequest,

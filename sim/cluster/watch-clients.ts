@@ -3,12 +3,12 @@
  * each watcher. They stop reading for a while, request progress notifications, cancel watchers and create others.
  *
  * Events are recorded when they are received, in the middle of the member's work; the clients' own actions are separate events. They use only the
- * interface `src/server/watches/watch-contract.ts`: splitting responses for the network is tested elsewhere.
+ * interface `src/server/member/watches/watch-contract.ts`: splitting responses for the network is tested elsewhere.
  */
 import { CodedError } from "../../src/base/errors.js";
 import { latin1FromBytes } from "../../src/base/text.js";
-import { Event } from "../../src/proto/generated/mvccpb/kv.js";
-import type { Member, WatchNotice, WatchStream, WatchStreamReceiver } from "../../src/server/index.js";
+import { Event } from "../../src/base/proto/generated/mvccpb/kv.js";
+import type { Member, WatchNotice, WatchStream, WatchStreamReceiver } from "../../src/server/member/index.js";
 import type { Change, Span } from "../check/history.js";
 import type { ReceivedEvent, WatchMessage, WatcherRecord } from "../check/watches.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";

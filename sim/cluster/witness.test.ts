@@ -1,8 +1,8 @@
 /** Tests of the reports to the raft invariants, and of the detection of situations: from log messages, disks and messages. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EntryType, makeMessage, MessageType } from "../../src/proto/raft.js";
-import { SERVERS } from "../../src/versions/index.js";
+import { EntryType, makeMessage, MessageType } from "../../src/base/proto/raft.js";
+import { SERVERS } from "../../src/base/versions/index.js";
 import { Counts } from "./counts.js";
 import type { ClusterEnvironment } from "./cluster.js";
 import type { EntryMark } from "./durable-log.js";

@@ -1,5 +1,5 @@
 /** The setting `--emulate`, for the server and for the commands. */
-import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../versions/index.js";
+import { ETCD_VERSIONS, isEtcdVersion, type EtcdVersion } from "../base/versions/index.js";
 import { cleanEnvironment, type Environment } from "./environment.js";
 import { ArgumentError } from "./server/arguments.js";
 

@@ -1,6 +1,6 @@
 /** What `walnut version` and `walnut --version` print. */
-import { VERSION } from "../embed/version.js";
-import { NEW_CLUSTER_VERSION, SERVERS, type EtcdVersion } from "../versions/index.js";
+import { VERSION } from "../server/embed/version.js";
+import { NEW_CLUSTER_VERSION, SERVERS, type EtcdVersion } from "../base/versions/index.js";
 import { emulatedVersion } from "./emulated-version.js";
 import { cleanEnvironment } from "./environment.js";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { GrpcError, GrpcServer, GrpcStatus, type Handler, HttpServer, SharedPort } from "../grpc/index.js";
-import { testClock } from "../grpc/testing/fixture.js";
+import { GrpcError, GrpcServer, GrpcStatus, type Handler, HttpServer, SharedPort } from "../net/grpc/index.js";
+import { testClock } from "../net/grpc/testing/fixture.js";
 import {
   AuthenticateResponse,
   PutRequest,
@@ -11,7 +11,7 @@ import {
   RangeRequest,
   RangeResponse,
   SnapshotResponse,
-} from "../proto/index.js";
+} from "../base/proto/index.js";
 import { Client, type ClientOptions, LoginError, parseEndpoint, RpcError } from "./index.js";
 
 interface FakeServer {

@@ -9,9 +9,9 @@
  * - The first call of a client with a password requests a token. An invalid token, or one from before a change of
  *   users or roles, is renewed and the call is retried: a server that rejects a token has not executed the call.
  */
-import { Channel, type Metadata, type Security, type StreamCall } from "../channel/index.js";
-import { GrpcError, GrpcStatus } from "../grpc/status.js";
-import type { BinaryWriter } from "../proto/binary.js";
+import { Channel, type Metadata, type Security, type StreamCall } from "../net/channel/index.js";
+import { GrpcError, GrpcStatus } from "../net/grpc/status.js";
+import type { BinaryWriter } from "../base/proto/binary.js";
 import {
   type AlarmRequest,
   type AlarmResponse,
@@ -53,7 +53,7 @@ import {
   type TxnResponse,
   type WatchCreateRequest,
   WatchDefinition,
-} from "../proto/index.js";
+} from "../base/proto/index.js";
 import { type Endpoint, parseEndpoint } from "./endpoint.js";
 import { isTransient, LoginError, RpcError } from "./errors.js";
 import { renewOnStream } from "./lease-renewal.js";

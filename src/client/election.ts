@@ -13,7 +13,7 @@ import {
   Event_EventType,
   type KeyValue,
   type RangeResponse,
-} from "../proto/index.js";
+} from "../base/proto/index.js";
 import { SessionError } from "./errors.js";
 import { prefixEnd } from "./prefix-ranges.js";
 import {

@@ -1,7 +1,7 @@
 /** Errors of calls, locks and elections, with etcd's texts. */
 import { CodedError } from "../base/errors.js";
-import { CLOSED_TEXT } from "../channel/index.js";
-import { GRPC_STATUS_NAMES, GrpcStatus } from "../grpc/status.js";
+import { CLOSED_TEXT } from "../net/channel/index.js";
+import { GRPC_STATUS_NAMES, GrpcStatus } from "../net/grpc/status.js";
 
 /** A failed call. `message` has the format of etcd's own client. */
 export class RpcError extends Error {

@@ -64,7 +64,7 @@ export {
   RangeRequest_SortTarget,
   TxnRequest,
   WatchCreateRequest,
-} from "../proto/index.js";
+} from "../base/proto/index.js";
 export type {
   AlarmResponse,
   CompactionResponse,
@@ -95,4 +95,4 @@ export type {
   StatusResponse,
   TxnResponse,
   WatchResponse,
-} from "../proto/index.js";
+} from "../base/proto/index.js";

@@ -1,5 +1,5 @@
 /** Limits on the size of each message that a client sends and receives, with gRPC's errors. */
-import { GrpcStatus } from "../grpc/status.js";
+import { GrpcStatus } from "../net/grpc/status.js";
 import { RpcError } from "./errors.js";
 import type { WatchCall } from "./watch-stream.js";
 

@@ -5,7 +5,7 @@
  * A holder that is cut off may still believe that it holds the lock after its session has ended and another one has
  * it. Add `isHeld` to transactions that need the lock, and they fail in that case.
  */
-import { type Compare, DeleteRangeRequest } from "../proto/index.js";
+import { type Compare, DeleteRangeRequest } from "../base/proto/index.js";
 import { SessionError } from "./errors.js";
 import {
   createOrRead,

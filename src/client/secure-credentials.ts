@@ -3,7 +3,7 @@
  * signed by the given authority, or by one of the system's, and be valid for the endpoint's host.
  */
 import type { SecureContext, TLSSocket } from "node:tls";
-import type { Security } from "../channel/index.js";
+import type { Security } from "../net/channel/index.js";
 import {
   clientContext,
   pemBlocks,
@@ -12,7 +12,7 @@ import {
   systemAuthorities,
   trustedFrom,
   serverCertificateProblem,
-} from "../tls/index.js";
+} from "../net/tls/index.js";
 
 /** PEM files, and how to verify the server. */
 export interface ClientTls {

@@ -23,7 +23,7 @@ import {
   type TxnResponse,
   WatchCreateRequest,
   type WatchResponse,
-} from "../proto/index.js";
+} from "../base/proto/index.js";
 import type { CallOptions } from "./client.js";
 import { SessionError } from "./errors.js";
 import { prefixEnd } from "./prefix-ranges.js";

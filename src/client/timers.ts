@@ -1,5 +1,5 @@
 /** The timers of `walnut/client` and `walnut/etcd3`, which keep working when a test replaces the global ones. */
-import { afterTurn, monotonicNow, startTimer, stopTimer } from "../channel/index.js";
+import { afterTurn, monotonicNow, startTimer, stopTimer } from "../net/channel/index.js";
 
 export { afterTurn, monotonicNow, startTimer, stopTimer };
 

@@ -1,5 +1,5 @@
 /** The error of a call for which no endpoint could be reached in time. */
-import { GrpcStatus } from "../grpc/status.js";
+import { GrpcStatus } from "../net/grpc/status.js";
 import { RpcError } from "./errors.js";
 
 /** What happened at one endpoint. */

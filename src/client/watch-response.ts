@@ -3,8 +3,8 @@
  * they are decoded in slices, so that the event loop is not blocked.
  */
 import { WireReader } from "../base/bytes.js";
-import { realClock } from "../channel/index.js";
-import { Event, WatchResponse } from "../proto/index.js";
+import { realClock } from "../net/channel/index.js";
+import { Event, WatchResponse } from "../base/proto/index.js";
 
 /** About 2 ms of work. */
 const SLICE_BYTES = 256 * 1024;

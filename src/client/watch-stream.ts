@@ -8,9 +8,9 @@
  * - The server confirms watches in the order in which they were requested, each before its first event.
  * - The stream is read only as fast as `answers` is.
  */
-import type { StreamCall } from "../channel/index.js";
-import { GrpcStatus } from "../grpc/status.js";
-import { type Event, type WatchCreateRequest, WatchRequest, type WatchResponse } from "../proto/index.js";
+import type { StreamCall } from "../net/channel/index.js";
+import { GrpcStatus } from "../net/grpc/status.js";
+import { type Event, type WatchCreateRequest, WatchRequest, type WatchResponse } from "../base/proto/index.js";
 import { isTransient, RpcError } from "./errors.js";
 import { pause } from "./timers.js";
 import { decodeWatchResponse } from "./watch-response.js";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
-import { GrpcStatus } from "../grpc/index.js";
-import { WatchCreateRequest, WatchRequest, WatchResponse } from "../proto/index.js";
+import { GrpcStatus } from "../net/grpc/index.js";
+import { WatchCreateRequest, WatchRequest, WatchResponse } from "../base/proto/index.js";
 import { RpcError } from "./errors.js";
 import { decodeWatchResponse } from "./watch-response.js";
 import { type Subscription, type WatchCall, WatchStream } from "./watch-stream.js";

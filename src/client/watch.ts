@@ -5,7 +5,7 @@
  * Invariants: it has a stream of its own; events arrive in order, without gaps and without duplicates; a watch that the
  * server cancels is not reopened.
  */
-import type { WatchCreateRequest, WatchResponse } from "../proto/index.js";
+import type { WatchCreateRequest, WatchResponse } from "../base/proto/index.js";
 import { isClosed } from "./errors.js";
 import { type Subscription, WatchStream, type WatchStreams } from "./watch-stream.js";
 

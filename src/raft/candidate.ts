@@ -1,5 +1,5 @@
 /** How a candidate or pre-candidate handles messages of its own term. */
-import { MessageType, type Message } from "../proto/raft.js";
+import { MessageType, type Message } from "../base/proto/raft.js";
 import type { RaftState, StepOutcome } from "./state.js";
 import { acceptAppend, acceptHeartbeat, acceptSnapshot } from "./follower.js";
 import { idText, NONE } from "./ids.js";

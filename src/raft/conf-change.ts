@@ -8,7 +8,7 @@
  * Invariant: the given membership is never modified, even if the change is refused.
  */
 import { invariant } from "../base/errors.js";
-import { ConfChangeType, type ConfChangeSingle, type ConfState } from "../proto/raft.js";
+import { ConfChangeType, type ConfChangeSingle, type ConfState } from "../base/proto/raft.js";
 import { isJoint, type Configuration } from "./configuration.js";
 import type { Inflights } from "./inflights.js";
 import { Progress } from "./progress.js";

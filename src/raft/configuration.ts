@@ -24,7 +24,7 @@ import {
   type ConfChangeV2,
   type ConfState,
   type Entry,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import { describeJointVoters, describeVoterSet, sortedIds, type JointVoters, type VoterSet } from "./quorum.js";
 
 export interface Configuration {

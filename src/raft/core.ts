@@ -28,7 +28,7 @@ import {
   type HardState,
   type Message,
   type Snapshot,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import { stepCandidate } from "./candidate.js";
 import { changeSimply, enterJoint, leaveJoint, restoreMembership, type ChangeOutcome } from "./conf-change.js";
 import { completeConfig, type CompleteConfig, type RaftConfig } from "./config.js";

@@ -8,7 +8,7 @@ import {
   EntryType,
   makeMessage,
   MessageType,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import {
   describeConfChange,
   describeConfState,

@@ -14,7 +14,7 @@ import {
   type HardState,
   type Message,
   type Snapshot,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import { asConfChangeV2, confChangeOf, describeConfChanges } from "./configuration.js";
 import type { RaftRole, SoftState } from "./state.js";
 import { idText, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NONE } from "./ids.js";

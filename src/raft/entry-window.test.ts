@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { InvariantError } from "../base/errors.js";
-import { entrySize, type Entry } from "../proto/raft.js";
+import { entrySize, type Entry } from "../base/proto/raft.js";
 import { encodedBytes, EntryWindow, payloadBytes } from "./entry-window.js";
 import { entriesOf, entry, termsOf } from "./testing/messages.js";
 

@@ -10,7 +10,7 @@
  */
 import { invariant } from "../base/errors.js";
 import { EMPTY_BYTES } from "../base/bytes.js";
-import { entrySize, EntryType, type Entry } from "../proto/raft.js";
+import { entrySize, EntryType, type Entry } from "../base/proto/raft.js";
 
 const REMOVED: Entry = { type: EntryType.normal, term: 0, index: 0, data: EMPTY_BYTES };
 

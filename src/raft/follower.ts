@@ -1,5 +1,5 @@
 /** How a follower handles messages of its own term. */
-import { makeMessage, MessageType, type Message } from "../proto/raft.js";
+import { makeMessage, MessageType, type Message } from "../base/proto/raft.js";
 import type { RaftState, StepOutcome } from "./state.js";
 import { idText, NONE } from "./ids.js";
 

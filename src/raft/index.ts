@@ -51,4 +51,4 @@ export {
   type Snapshot,
   type SnapshotMetadata,
   isLocalMessage,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";

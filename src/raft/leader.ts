@@ -1,7 +1,7 @@
 /** How a leader handles messages of its own term. */
 import { EMPTY_BYTES } from "../base/bytes.js";
 import { invariant } from "../base/errors.js";
-import { EntryType, makeMessage, MessageType, type Entry, type Message } from "../proto/raft.js";
+import { EntryType, makeMessage, MessageType, type Entry, type Message } from "../base/proto/raft.js";
 import { confChangeOf, describeConfiguration, isConfChange, isJoint } from "./configuration.js";
 import type { RaftState, StepOutcome } from "./state.js";
 import { describeConfChange } from "./describe.js";

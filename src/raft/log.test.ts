@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { InvariantError } from "../base/errors.js";
-import { entrySize } from "../proto/raft.js";
+import { entrySize } from "../base/proto/raft.js";
 import { RaftLog } from "./log.js";
 import { SILENT_LOGGER } from "./logger.js";
 import { MemoryStorage } from "./storage.js";

@@ -13,7 +13,7 @@
  * Reading an entry that does not exist returns `undefined`. Entries before `firstIndex` are compacted.
  */
 import { invariant } from "../base/errors.js";
-import type { Entry, Snapshot } from "../proto/raft.js";
+import type { Entry, Snapshot } from "../base/proto/raft.js";
 import { encodedBytes } from "./entry-window.js";
 import { RaftError } from "./errors.js";
 import type { RaftLogger } from "./logger.js";

@@ -1,5 +1,5 @@
 /** Properties and protocol names of message types. */
-import { MessageType } from "../proto/raft.js";
+import { MessageType } from "../base/proto/raft.js";
 
 const NAMES: readonly string[] = [
   "MsgHup",

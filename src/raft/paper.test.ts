@@ -1,7 +1,7 @@
 /** The behaviour that the Raft paper requires, by section. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeMessage, MessageType, type Message } from "../proto/raft.js";
+import { makeMessage, MessageType, type Message } from "../base/proto/raft.js";
 import { entriesOf, entry, termsOf, textsOf } from "./testing/messages.js";
 import { memberOf, type LoneMember } from "./testing/member.js";
 

@@ -10,7 +10,7 @@ import {
   MessageType,
   type ConfChange,
   type Message,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import type { RaftConfig } from "./config.js";
 import type { RaftErrorCode } from "./errors.js";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD } from "./ids.js";

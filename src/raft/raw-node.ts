@@ -30,7 +30,7 @@ import {
   type Message,
   type Snapshot,
   isLocalMessage,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import type { RaftConfig } from "./config.js";
 import { asConfChangeV2, confChangeEntry, confChangeOf, isConfChange } from "./configuration.js";
 import { RaftCore } from "./core.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { makeMessage, MessageType } from "../proto/raft.js";
+import { makeMessage, MessageType } from "../base/proto/raft.js";
 import { ReadQueue } from "./read-index.js";
 
 const VOTERS = { incoming: [1n, 2n, 3n], outgoing: [] };

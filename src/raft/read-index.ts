@@ -12,7 +12,7 @@
  *               confirmed ^
  */
 import { EMPTY_BYTES, readUint32LE, readUint64LE, writeUint64LE } from "../base/bytes.js";
-import type { Message } from "../proto/raft.js";
+import type { Message } from "../base/proto/raft.js";
 import { jointCommittedIndex, type JointVoters } from "./quorum.js";
 
 /** How a leader confirms that it may answer reads: by a quorum, or by the clock. */

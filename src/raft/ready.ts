@@ -1,5 +1,5 @@
 /** The work that `RawNode` requests from its caller. */
-import type { Entry, HardState, Message, Snapshot } from "../proto/raft.js";
+import type { Entry, HardState, Message, Snapshot } from "../base/proto/raft.js";
 import type { ReadState } from "./read-index.js";
 import type { SoftState } from "./state.js";
 

@@ -1,5 +1,5 @@
 /** The state that is shared by all roles. `RaftCore` implements it. */
-import type { Entry, HardState, Message, Snapshot } from "../proto/raft.js";
+import type { Entry, HardState, Message, Snapshot } from "../base/proto/raft.js";
 import type { CompleteConfig } from "./config.js";
 import type { RaftLog } from "./log.js";
 import type { RaftLogger } from "./logger.js";

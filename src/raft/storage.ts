@@ -18,7 +18,7 @@ import {
   type Entry,
   type HardState,
   type Snapshot,
-} from "../proto/raft.js";
+} from "../base/proto/raft.js";
 import { EntryWindow } from "./entry-window.js";
 import { RaftError } from "./errors.js";
 

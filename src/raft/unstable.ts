@@ -13,7 +13,7 @@
  *
  * Invariants: `offset <= offsetInProgress <= window.end`; if there is a snapshot, the entries come after it.
  */
-import type { Entry, Snapshot } from "../proto/raft.js";
+import type { Entry, Snapshot } from "../base/proto/raft.js";
 import { EntryWindow } from "./entry-window.js";
 import type { RaftLogger } from "./logger.js";
 

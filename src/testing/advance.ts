@@ -2,8 +2,8 @@
  * Moves the time of members forward in steps, and lets them finish their work after each: leases expire, sampled revisions are compacted, and
  * followers hear from their leader, in the order in which it would happen.
  */
-import { nextTurn } from "../platform/node/real-time.js";
-import type { Member } from "../server/index.js";
+import { nextTurn } from "../base/platform/node/real-time.js";
+import type { Member } from "../server/member/index.js";
 import type { MovableClock } from "./clock.js";
 
 /** A step; longer ones for times above `STEPS_MAX` steps. Timers that run more often run once per step. */

@@ -1,9 +1,9 @@
 /** A member of a cluster in memory. Its data and its URLs stay when it stops. */
 import { invariant } from "../base/errors.js";
-import { platformOf, Surroundings } from "../embed/surroundings.js";
-import type { SharedPort } from "../grpc/index.js";
-import { MemoryDisk } from "../platform/memory/index.js";
-import type { Platform } from "../platform/index.js";
+import { platformOf, Surroundings } from "../server/embed/surroundings.js";
+import type { SharedPort } from "../net/grpc/index.js";
+import { MemoryDisk } from "../base/platform/memory/index.js";
+import type { Platform } from "../base/platform/index.js";
 import type { Timed } from "./advance.js";
 import { MovableClock } from "./clock.js";
 import type { CallFaults } from "./faults.js";

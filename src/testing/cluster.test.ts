@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLog, type Log } from "../platform/log.js";
+import { silentLog, type Log } from "../base/platform/log.js";
 import { startCluster } from "./index.js";
 
 test("a cluster loses its leader and a majority, recovers, and keeps its leader while time moves", async () => {

@@ -5,8 +5,8 @@
  */
 import { invariant } from "../base/errors.js";
 import { Etcd } from "../client/index.js";
-import { keepingAlive } from "../embed/surroundings.js";
-import { setTimeout } from "../platform/node/real-time.js";
+import { keepingAlive } from "../server/embed/surroundings.js";
+import { setTimeout } from "../base/platform/node/real-time.js";
 import { advanceAll, type Timed } from "./advance.js";
 import { TestMember } from "./cluster-member.js";
 import { CallFaults, FaultyCalls } from "./faults.js";

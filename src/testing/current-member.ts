@@ -4,9 +4,9 @@
  * Invariant: a stream belongs to one member at a time. When it gets another one with other data, its watchers are canceled with a reason,
  * because their revisions mean nothing there; the stream itself stays open.
  */
-import { GrpcError, GrpcStatus } from "../grpc/status.js";
-import type { RevisionRange, Watcher, WatchEvents } from "../mvcc/index.js";
-import { setImmediate } from "../platform/node/real-time.js";
+import { GrpcError, GrpcStatus } from "../net/grpc/status.js";
+import type { RevisionRange, Watcher, WatchEvents } from "../storage/mvcc/index.js";
+import { setImmediate } from "../base/platform/node/real-time.js";
 import type {
   CallContext,
   MemberServices,
@@ -15,7 +15,7 @@ import type {
   WatchStream,
   WatchStreamOptions,
   WatchStreamReceiver,
-} from "../server/index.js";
+} from "../server/member/index.js";
 
 /** The reason of canceled watchers. */
 const RESET = new GrpcError(GrpcStatus.aborted, "walnut/testing: the server was reset");

@@ -4,9 +4,9 @@ import { request } from "node:http";
 import { performance } from "node:perf_hooks";
 import { createRequire } from "node:module";
 import { test } from "node:test";
-import { Walnut } from "../embed/index.js";
-import { MemoryDisk } from "../platform/memory/index.js";
-import { nodePlatform } from "../platform/node/index.js";
+import { Walnut } from "../server/embed/index.js";
+import { MemoryDisk } from "../base/platform/memory/index.js";
+import { nodePlatform } from "../base/platform/node/index.js";
 import { startCluster, startEtcd } from "./index.js";
 
 const TIMERS = ["setTimeout", "setInterval", "setImmediate", "queueMicrotask"];

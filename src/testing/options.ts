@@ -1,5 +1,5 @@
 /** The options of members in memory, with their defaults for tests. */
-import type { EtcdVersion, WalnutOptions } from "../embed/index.js";
+import type { EtcdVersion, WalnutOptions } from "../server/embed/index.js";
 
 /** Options of `startEtcd`: those of `Walnut.start` that make sense for a member in memory. All are optional. */
 export type StartEtcdOptions = Pick<

@@ -4,13 +4,18 @@
  * Invariant: the port and its connections stay when the member behind them is replaced by `reset` or `restart`.
  */
 import { Etcd } from "../client/index.js";
-import { keepingAlive, platformOf, Surroundings } from "../embed/surroundings.js";
-import type { SharedPort } from "../grpc/index.js";
-import type { DiskImage } from "../platform/memory/index.js";
-import { MemoryDisk } from "../platform/memory/index.js";
-import type { Platform } from "../platform/index.js";
-import { AlarmRequest_AlarmAction as AlarmAction, AlarmType, DeleteRangeRequest, PutRequest } from "../proto/index.js";
-import { type Member, RequestError } from "../server/index.js";
+import { keepingAlive, platformOf, Surroundings } from "../server/embed/surroundings.js";
+import type { SharedPort } from "../net/grpc/index.js";
+import type { DiskImage } from "../base/platform/memory/index.js";
+import { MemoryDisk } from "../base/platform/memory/index.js";
+import type { Platform } from "../base/platform/index.js";
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmType,
+  DeleteRangeRequest,
+  PutRequest,
+} from "../base/proto/index.js";
+import { type Member, RequestError } from "../server/member/index.js";
 import { advanceAll } from "./advance.js";
 import { MovableClock } from "./clock.js";
 import { CallFaults, FaultyCalls } from "./faults.js";

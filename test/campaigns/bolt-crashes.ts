@@ -3,7 +3,7 @@
  * `node dist/test/campaigns/bolt-crashes.js [COMMITS] [SEEDS] [DRAWS]`; default: 100, 4 and 4. Every other seed writes the free list in each
  * commit.
  */
-import { runCrashes } from "../../src/bolt/testing/crash-campaign.js";
+import { runCrashes } from "../../src/storage/bolt/testing/crash-campaign.js";
 
 const commits = Number(process.argv[2] ?? 100);
 const seeds = Number(process.argv[3] ?? 4);

@@ -1,14 +1,14 @@
 /**
- * Measures the speed of `src/bolt`: `node dist/test/campaigns/bolt-speed.js [FOLDER] [COMMITS]`; default: a temporary file and 50 commits of
+ * Measures the speed of `src/storage/bolt`: `node dist/test/campaigns/bolt-speed.js [FOLDER] [COMMITS]`; default: a temporary file and 50 commits of
  * 10,000 keys. It measures elapsed time, so the machine should be idle.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
-import { silentLog } from "../../src/platform/log.js";
-import { NodeClock, NodeDisk } from "../../src/platform/node/index.js";
-import { openBolt, type BoltDatabase, type Bucket } from "../../src/bolt/index.js";
+import { silentLog } from "../../src/base/platform/log.js";
+import { NodeClock, NodeDisk } from "../../src/base/platform/node/index.js";
+import { openBolt, type BoltDatabase, type Bucket } from "../../src/storage/bolt/index.js";
 
 const KEYS_PER_COMMIT = 10_000;
 const VALUE = new Uint8Array(256).fill(7);

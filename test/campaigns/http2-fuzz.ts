@@ -23,7 +23,7 @@ import {
   type Http2Stream,
   OutgoingFields,
   PREFACE,
-} from "../../src/http2/index.js";
+} from "../../src/net/http2/index.js";
 import {
   AnswerReader,
   data,
@@ -37,7 +37,7 @@ import {
   settingsAck,
   TRAILERS,
   windowUpdate,
-} from "../../src/http2/testing/peer.js";
+} from "../../src/net/http2/testing/peer.js";
 import { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import { chooseSeed } from "../support/random.js";
 

@@ -12,12 +12,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Walnut } from "../../src/embed/index.js";
-import { nodePlatform } from "../../src/platform/node/index.js";
-import { silentLog } from "../../src/platform/log.js";
-import { InternalRaftRequest } from "../../src/proto/generated/etcdserverpb/raft_internal.js";
-import type { Entry } from "../../src/proto/raft.js";
-import { openWal } from "../../src/wal/index.js";
+import { Walnut } from "../../src/server/embed/index.js";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { silentLog } from "../../src/base/platform/log.js";
+import { InternalRaftRequest } from "../../src/base/proto/generated/etcdserverpb/raft_internal.js";
+import type { Entry } from "../../src/base/proto/raft.js";
+import { openWal } from "../../src/storage/wal/index.js";
 import { walnut } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
 

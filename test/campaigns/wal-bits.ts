@@ -5,7 +5,13 @@
  *
  * With `3.7` the log has the form of etcd 3.7, which omits zero values.
  */
-import { DamageCampaign, noCounts, sampleLog, withoutZeros, type Counts } from "../../src/wal/testing/bits-campaign.js";
+import {
+  DamageCampaign,
+  noCounts,
+  sampleLog,
+  withoutZeros,
+  type Counts,
+} from "../../src/storage/wal/testing/bits-campaign.js";
 
 const step = Number(process.argv[2] ?? 1);
 const started = performance.now();

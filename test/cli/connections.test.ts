@@ -6,10 +6,10 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
-import { proxyFor } from "../../src/channel/proxy.js";
+import { proxyFor } from "../../src/net/channel/proxy.js";
 import { resolveGlobals } from "../../src/cli/commands/global-flags.js";
 import { processIo } from "../../src/cli/commands/index.js";
-import { Walnut } from "../../src/embed/index.js";
+import { Walnut } from "../../src/server/embed/index.js";
 import { runInProcess } from "../compat/command-lines.js";
 
 test("commands choose the proxy by HTTPS_PROXY and NO_PROXY alone, as etcdctl does", async () => {

@@ -6,7 +6,7 @@ import test from "node:test";
 import { ArgumentError, parseArguments } from "../../src/cli/server/arguments.js";
 import { flagDescription, isFlagName } from "../../src/cli/server/flags.js";
 import { settingsOf } from "../../src/cli/server/settings.js";
-import { SERVERS } from "../../src/versions/index.js";
+import { SERVERS } from "../../src/base/versions/index.js";
 import { etcd, skipReason, walnut, type ServerBinary } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
 import { runToEnd, TestServers } from "../support/servers.js";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import test from "node:test";
-import { NodeClock, NodeDisk } from "../../src/platform/node/index.js";
-import { readHistory } from "../../src/wal/history.js";
+import { NodeClock, NodeDisk } from "../../src/base/platform/node/index.js";
+import { readHistory } from "../../src/storage/wal/history.js";
 import { walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
 import { runToEnd, TestServers } from "../support/servers.js";

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
 import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
-import { Walnut } from "../../src/embed/index.js";
-import { storedObject } from "../../src/kubernetes/testing/stored-object.js";
+import { Walnut } from "../../src/server/embed/index.js";
+import { storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { run } from "../support/tools.js";
 import { END_OF_COMMAND } from "./end-of-command.js";
@@ -114,7 +114,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
   ];
   const names = new Set(all.flatMap((args) => [args[0]!, args.slice(0, 2).join(" ")]));
   const inGroups = Object.entries(OFFLINE_GROUPS).flatMap(([group, each]) => each.map((name) => `${group} ${name}`));
-  // `open` prints only its address; src/explorer tests what the page shows. The other two print names of files.
+  // `open` prints only its address; src/tools/explorer tests what the page shows. The other two print names of files.
   const missing = [...OFFLINE_SINGLE, ...inGroups].filter((name) => !names.has(name));
   assert.deepEqual(missing, ["open", "archive run", "archive fetch"], "a new command belongs into this test");
 

@@ -150,7 +150,7 @@ test(
 
 test("log segments are locked exactly once where the kernel has no OFD locks", { skip }, async (t) => {
   const testServers = TestServers.for(t);
-  const disk = new URL("../../src/platform/node/disk.js", import.meta.url).href;
+  const disk = new URL("../../src/base/platform/node/disk.js", import.meta.url).href;
   const script = `
     import { NodeDisk } from ${JSON.stringify(disk)};
     const disk = new NodeDisk();

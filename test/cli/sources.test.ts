@@ -12,9 +12,9 @@ import { Command } from "commander";
 import { utf8FromText } from "../../src/base/text.js";
 import { processIo, registerClientCommands } from "../../src/cli/commands/index.js";
 import { offlineProgram } from "../../src/cli/offline/program.js";
-import { Walnut } from "../../src/embed/index.js";
+import { Walnut } from "../../src/server/embed/index.js";
 import { until } from "../../src/base/testing/until.js";
-import type { AnswerLine, SourceView, VerdictView, VersionsView } from "../../src/explorer/views.js";
+import type { AnswerLine, SourceView, VerdictView, VersionsView } from "../../src/tools/explorer/views.js";
 import { CommandRunner, type CommandOutput } from "../support/command-runner.js";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";

@@ -9,8 +9,8 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { nodePlatform } from "../../src/platform/node/index.js";
-import { replay } from "../../src/replay/index.js";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { replay } from "../../src/tools/replay/index.js";
 import { ArchiverProcess } from "../support/archiver-process.js";
 import { serverNamed, type ServerBinary } from "../support/binaries.js";
 import { fastPutter } from "../support/fast-puts.js";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import test from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { until } from "../../src/base/testing/until.js";
-import { type CertificateFiles, TestAuthority } from "../../src/tls/testing/authority.js";
+import { type CertificateFiles, TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import { asReference, etcd, reference, skipReason, walnut, type ServerBinary } from "../support/binaries.js";
 import { all } from "../support/cluster.js";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import * as npm from "etcd3";
 import { until } from "../../src/base/testing/until.js";
-import * as adapter from "../../src/etcd3/index.js";
+import * as adapter from "../../src/client/etcd3/index.js";
 import { skipReason, underTest } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { TcpProxy } from "../support/tcp-proxy.js";

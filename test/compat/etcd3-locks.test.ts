@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import * as npm from "etcd3";
 import { until } from "../../src/base/testing/until.js";
 import { Etcd } from "../../src/client/index.js";
-import * as adapter from "../../src/etcd3/index.js";
+import * as adapter from "../../src/client/etcd3/index.js";
 import { skipReason, underTest, walnut } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import type { Library } from "./etcd3-programs.js";

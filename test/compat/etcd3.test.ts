@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import * as npm from "etcd3";
-import * as adapter from "../../src/etcd3/index.js";
+import * as adapter from "../../src/client/etcd3/index.js";
 import { reference, skipReason, underTest } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { type Library, PROGRAMS, type Scene } from "./etcd3-programs.js";

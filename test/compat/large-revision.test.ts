@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test, { type TestContext } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
-import { Event, WatchCreateRequest, WatchRequest, WatchResponse } from "../../src/proto/index.js";
+import { Event, WatchCreateRequest, WatchRequest, WatchResponse } from "../../src/base/proto/index.js";
 import { etcd, skipReason, underTest } from "../support/binaries.js";
 import { AnswerStream } from "../support/answer-stream.js";
 import { TestServers, type Server } from "../support/servers.js";

@@ -5,10 +5,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import test from "node:test";
-import { historyLines, readKeyHistory, type KeyVersion } from "../../src/history/index.js";
-import { readLog, UTC } from "../../src/history/testing/read-log.js";
-import { nodePlatform } from "../../src/platform/node/index.js";
-import { fileTimes } from "../../src/platform/node/file-times.js";
+import { historyLines, readKeyHistory, type KeyVersion } from "../../src/tools/history/index.js";
+import { readLog, UTC } from "../../src/tools/history/testing/read-log.js";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { fileTimes } from "../../src/base/platform/node/file-times.js";
 import { runPages } from "../docs/page.js";
 import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";

@@ -8,16 +8,16 @@ import * as http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import { computeClusterId, computeMemberId, memberIdText } from "../../src/membership/index.js";
-import { HttpPeers, type LocalIdentity, type Peers } from "../../src/peer/index.js";
-import { NodeClock, nodePlatform } from "../../src/platform/node/index.js";
-import { silentLog } from "../../src/platform/index.js";
-import { encodeMessage, makeMessage, type Message, MessageType } from "../../src/proto/raft.js";
-import type { PeerTransport } from "../../src/server/index.js";
+import { computeClusterId, computeMemberId, memberIdText } from "../../src/storage/membership/index.js";
+import { HttpPeers, type LocalIdentity, type Peers } from "../../src/server/peer/index.js";
+import { NodeClock, nodePlatform } from "../../src/base/platform/node/index.js";
+import { silentLog } from "../../src/base/platform/index.js";
+import { encodeMessage, makeMessage, type Message, MessageType } from "../../src/base/proto/raft.js";
+import type { PeerTransport } from "../../src/server/member/index.js";
 import { etcd, type EtcdName, skipReason } from "../support/binaries.js";
-import { ScriptedMember } from "../../src/peer/testing/scripted-member.js";
-import { autoTls, loadTls, type TlsSettings } from "../../src/tls/index.js";
-import { TestAuthority } from "../../src/tls/testing/authority.js";
+import { ScriptedMember } from "../../src/server/peer/testing/scripted-member.js";
+import { autoTls, loadTls, type TlsSettings } from "../../src/net/tls/index.js";
+import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { type MemberConfig, type Server, TestServers } from "../support/servers.js";
 
 /** A request that both servers must answer equally. */
@@ -161,7 +161,7 @@ async function startCluster(
   const memberId = computeMemberId([ownUrl], TOKEN);
   const local = { memberId, clusterId: computeClusterId([etcdId, memberId]) };
   const scripted = new ScriptedMember(local);
-  // `server/` and `peer/` declare this interface independently; the compiler checks here that both match.
+  // `server/member/` and `peer/` declare this interface independently; the compiler checks here that both match.
   const transport: PeerTransport = peerServer;
   const peers = transport.connect(local, scripted);
   scripted.peers = peers;

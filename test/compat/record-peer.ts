@@ -1,7 +1,7 @@
 /**
  * Records what etcd sends to another member: its two streams, and the request with a snapshot.
  *
- *   node dist/test/compat/record-peer.js [--etcd newest|3.5.16]      writes src/peer/testing/golden/
+ *   node dist/test/compat/record-peer.js [--etcd newest|3.5.16]      writes src/server/peer/testing/golden/
  *
  * The other member is a `ScriptedMember`. This program opens the streams itself, so that it can record their bytes (without the
  * chunk headers of HTTP). The scripted member answers with separate requests.
@@ -11,13 +11,13 @@ import * as http from "node:http";
 import * as net from "node:net";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { computeClusterId, computeMemberId, memberIdText } from "../../src/membership/index.js";
-import { HttpPeers } from "../../src/peer/index.js";
-import { AppendDecoder } from "../../src/peer/append-stream.js";
-import { isLinkHeartbeat, MessageDecoder, type StreamDecoder } from "../../src/peer/message-stream.js";
-import { ScriptedMember } from "../../src/peer/testing/scripted-member.js";
-import { silentLog } from "../../src/platform/index.js";
-import { NodeClock } from "../../src/platform/node/index.js";
+import { computeClusterId, computeMemberId, memberIdText } from "../../src/storage/membership/index.js";
+import { HttpPeers } from "../../src/server/peer/index.js";
+import { AppendDecoder } from "../../src/server/peer/append-stream.js";
+import { isLinkHeartbeat, MessageDecoder, type StreamDecoder } from "../../src/server/peer/message-stream.js";
+import { ScriptedMember } from "../../src/server/peer/testing/scripted-member.js";
+import { silentLog } from "../../src/base/platform/index.js";
+import { NodeClock } from "../../src/base/platform/node/index.js";
 import { etcd, type EtcdName, PROJECT } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 
@@ -91,7 +91,7 @@ function requestOf(bytes: Buffer, line: string): { readonly head: string; readon
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: { etcd: { type: "string", default: "newest" } } });
   const release = etcd(values.etcd as EtcdName);
-  const folder = join(PROJECT, "src", "peer", "testing", "golden");
+  const folder = join(PROJECT, "src", "server", "peer", "testing", "golden");
   mkdirSync(folder, { recursive: true });
   await TestServers.with(async (testServers) => {
     const peerServer = await HttpPeers.open(

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { SERVERS, type EtcdVersion } from "../../src/versions/index.js";
+import { SERVERS, type EtcdVersion } from "../../src/base/versions/index.js";
 import { walnutAs } from "../peers/programs.js";
 import { restoreFlags } from "../peers/members.js";
 import { PROJECT, skipReason } from "../support/binaries.js";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { silentLog } from "../../src/platform/index.js";
-import { NodeDisk } from "../../src/platform/node/index.js";
-import { decodeV2Store, encodeV2Store, SnapshotStore } from "../../src/snap/index.js";
+import { silentLog } from "../../src/base/platform/index.js";
+import { NodeDisk } from "../../src/base/platform/node/index.js";
+import { decodeV2Store, encodeV2Store, SnapshotStore } from "../../src/storage/snap/index.js";
 import { etcd, skipReason, type EtcdName } from "../support/binaries.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";

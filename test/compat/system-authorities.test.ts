@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { TestAuthority } from "../../src/tls/testing/authority.js";
+import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { etcd, reference, skipReason, walnut } from "../support/binaries.js";
 import { clusterSeats } from "../support/clusters.js";
 import { TestServers } from "../support/servers.js";

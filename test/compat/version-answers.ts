@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { join } from "node:path";
-import type { EtcdVersion } from "../../src/versions/index.js";
+import type { EtcdVersion } from "../../src/base/versions/index.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import { PROJECT, type ServerBinary } from "../support/binaries.js";
 import { eventually } from "../support/cluster.js";

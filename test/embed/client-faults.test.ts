@@ -5,15 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
 import { Client, type ClientOptions, Mutex, PutRequest, Session, WatchCreateRequest } from "../../src/client/index.js";
-import { Walnut } from "../../src/embed/index.js";
+import { Walnut } from "../../src/server/embed/index.js";
 import {
   AuthDefinition,
   AuthRoleAddRequest,
   AuthUserAddRequest,
   AuthUserGrantRoleRequest,
   type WatchResponse,
-} from "../../src/proto/index.js";
-import { TestAuthority } from "../../src/tls/testing/authority.js";
+} from "../../src/base/proto/index.js";
+import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { freePort } from "../support/ports.js";
 
 const TIMEOUTS = { dialTimeoutMs: 2_000, callTimeoutMs: 5_000 };

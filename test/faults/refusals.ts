@@ -8,9 +8,9 @@ import { createHash } from "node:crypto";
 import { chmodSync, cpSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { openBolt } from "../../src/bolt/index.js";
-import { silentLog } from "../../src/platform/log.js";
-import { NodeClock, NodeDisk } from "../../src/platform/node/index.js";
+import { openBolt } from "../../src/storage/bolt/index.js";
+import { silentLog } from "../../src/base/platform/log.js";
+import { NodeClock, NodeDisk } from "../../src/base/platform/node/index.js";
 import { etcd, serverNamed, type ServerBinary } from "../support/binaries.js";
 import {
   filesBelow,

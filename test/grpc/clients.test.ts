@@ -11,11 +11,11 @@ import test, { type TestContext } from "node:test";
 import tls from "node:tls";
 import { once } from "node:events";
 import * as grpcJs from "@grpc/grpc-js";
-import { frameMessage } from "../../src/grpc/framing.js";
-import { GrpcError, GrpcStatus, plainAnswer } from "../../src/grpc/index.js";
-import { GRPC_LIMITS } from "../../src/grpc/limits.js";
-import { echo, type Fixture, grpcFixture } from "../../src/grpc/testing/fixture.js";
-import { TestAuthority } from "../../src/tls/testing/authority.js";
+import { frameMessage } from "../../src/net/grpc/framing.js";
+import { GrpcError, GrpcStatus, plainAnswer } from "../../src/net/grpc/index.js";
+import { GRPC_LIMITS } from "../../src/net/grpc/limits.js";
+import { echo, type Fixture, grpcFixture } from "../../src/net/grpc/testing/fixture.js";
+import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { PROJECT } from "../support/binaries.js";
 import { run, skipWithout } from "../support/tools.js";
 

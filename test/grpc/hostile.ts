@@ -1,7 +1,7 @@
 /** Runs hostile scripts against a port. */
 import net from "node:net";
-import { ErrorCode, PREFACE } from "../../src/http2/frames.js";
-import { AnswerReader, joined, settings, settingsAck } from "../../src/http2/testing/peer.js";
+import { ErrorCode, PREFACE } from "../../src/net/http2/frames.js";
+import { AnswerReader, joined, settings, settingsAck } from "../../src/net/http2/testing/peer.js";
 import { countFrames, type HostileScript, type Verdict } from "./hostile-table.js";
 
 const GREETING = joined(PREFACE, settings(), settingsAck);

@@ -5,7 +5,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { until } from "../../src/base/testing/until.js";
-import { Deframer, frameMessage } from "../../src/grpc/framing.js";
+import { Deframer, frameMessage } from "../../src/net/grpc/framing.js";
 import { underTest } from "../support/binaries.js";
 import { memoryInUse, withMemoryProbe } from "../support/memory-in-use.js";
 import { decode, encode, type Message } from "../support/messages.js";

@@ -19,7 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { HTML, startMember, writeSampleKeys } from "../../src/explorer/testing/sample-keys.js";
+import { HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../support/tree.js";
 import { Chromium, type Page } from "./chromium.js";
 import { startOpen } from "./open-command.js";

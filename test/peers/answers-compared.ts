@@ -9,7 +9,7 @@ import { mkdirSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import test from "node:test";
-import type { EtcdVersion } from "../../src/versions/index.js";
+import type { EtcdVersion } from "../../src/base/versions/index.js";
 import { etcd } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { realEtcd } from "./programs.js";

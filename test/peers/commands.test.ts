@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
-import type { EtcdVersion } from "../../src/versions/index.js";
+import type { EtcdVersion } from "../../src/base/versions/index.js";
 import { AUTH_LINES } from "../compat/auth-command-lines.js";
 import { CLIENT_LINES, grantLeases } from "../compat/client-command-lines.js";
 import { CLUSTER_LINES, runOnCluster } from "../compat/cluster-command-lines.js";

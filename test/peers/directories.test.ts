@@ -6,7 +6,7 @@ import { request, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import test from "node:test";
-import { ETCD_VERSIONS, SERVERS, type EtcdVersion } from "../../src/versions/index.js";
+import { ETCD_VERSIONS, SERVERS, type EtcdVersion } from "../../src/base/versions/index.js";
 import { asBytes } from "../support/client.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
 import { clusterSeats } from "../support/clusters.js";

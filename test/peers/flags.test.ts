@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { ACCEPTED_GATES, resolveGates } from "../../src/cli/server/feature-gates.js";
 import { flagDescription, isFlagName, SERVER_FLAGS, type FlagName } from "../../src/cli/server/flags.js";
-import { ETCD_VERSIONS, FLAG_BEHAVIOURS, SERVERS, type EtcdVersion } from "../../src/versions/index.js";
+import { ETCD_VERSIONS, FLAG_BEHAVIOURS, SERVERS, type EtcdVersion } from "../../src/base/versions/index.js";
 import { discoveryFlags, sizeKey } from "../support/discovery.js";
 import { peerUrl, runToEnd, TestServers } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { ETCD_VERSIONS, type EtcdVersion } from "../../src/versions/index.js";
+import { ETCD_VERSIONS, type EtcdVersion } from "../../src/base/versions/index.js";
 import type { ServerBinary } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { versionReached } from "../support/versions.js";

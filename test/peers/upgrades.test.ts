@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { EtcdVersion } from "../../src/versions/index.js";
+import type { EtcdVersion } from "../../src/base/versions/index.js";
 import type { ServerBinary } from "../support/binaries.js";
 import { eventually, type ClusterMember } from "../support/cluster.js";
 import { getFromPeerPort, TestServers } from "../support/servers.js";

@@ -20,7 +20,7 @@ const NO_CODES = [
 ];
 
 /** Files with constants of gRPC, TLS and etcd, which are not error codes. */
-const VOCABULARY = ["src/proto/generated/", "src/grpc/status.ts", "src/tls/cipher-suites.ts"];
+const VOCABULARY = ["src/base/proto/generated/", "src/net/grpc/status.ts", "src/net/tls/cipher-suites.ts"];
 
 /** All error codes in the source, with the first file that contains each. */
 export function collectCodes(project: string): Map<string, string> {

@@ -4,14 +4,14 @@ import { concatBytes, equalBytes } from "../../base/bytes.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { prefixEnd, RpcError } from "../../client/index.js";
-import type { BinaryWriter } from "../../proto/binary.js";
+import type { BinaryWriter } from "../../base/proto/binary.js";
 import {
   AuthDefinition,
   type AuthRoleGetResponse,
   AuthRoleRevokePermissionRequest,
   authpb,
   type ResponseHeader,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import type { Run, CommandContext } from "./command-context.js";
 import type { CommandIo } from "./command-io.js";
 import { CommandFailure, ExitCode, rejectArguments } from "./failure.js";

@@ -10,7 +10,7 @@ import { quoteBytes } from "../../base/go-quote.js";
 import { shellWord } from "../../base/shell-word.js";
 import { utf8FromText } from "../../base/text.js";
 import { type Client, prefixRange } from "../../client/index.js";
-import { DeleteRangeRequest, RangeRequest } from "../../proto/index.js";
+import { DeleteRangeRequest, RangeRequest } from "../../base/proto/index.js";
 import type { Run, CommandContext } from "./command-context.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { openClient } from "./global-flags.js";

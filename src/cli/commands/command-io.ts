@@ -89,7 +89,7 @@ function every(intervalMs: number, call: () => void): () => void {
 async function resolveSrv(name: string): Promise<readonly SrvRecord[] | string> {
   const [{ getServers }, { lookUpSrv }] = await Promise.all([
     import("node:dns/promises"),
-    import("../../platform/node/srv-lookup.js"),
+    import("../../base/platform/node/srv-lookup.js"),
   ]); // only few commands need them
   try {
     const records = await lookUpSrv(name);

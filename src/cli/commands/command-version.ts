@@ -1,5 +1,5 @@
 /** Which version of `etcdctl` and `etcdutl` a command acts as. */
-import { DEFAULT_COMMAND_VERSION, type EtcdVersion } from "../../versions/index.js";
+import { DEFAULT_COMMAND_VERSION, type EtcdVersion } from "../../base/versions/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 
 export const EMULATE_FLAG = "--emulate";

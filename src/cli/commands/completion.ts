@@ -6,7 +6,7 @@
  * too, or `:none`.
  */
 import type { Command, Option } from "commander";
-import { ETCD_VERSIONS } from "../../versions/index.js";
+import { ETCD_VERSIONS } from "../../base/versions/index.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.js";
 import { arrangeArguments } from "./argument-order.js";
 import type { CommandIo } from "./command-io.js";

@@ -1,5 +1,5 @@
 /** `downgrade validate`, `downgrade enable` and `downgrade cancel`, with etcdctl's messages. */
-import { DowngradeRequest_DowngradeAction, DowngradeResponse, MaintenanceDefinition } from "../../proto/index.js";
+import { DowngradeRequest_DowngradeAction, DowngradeResponse, MaintenanceDefinition } from "../../base/proto/index.js";
 import type { CommandContext, Run } from "./command-context.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { headerJson } from "./messages-json.js";

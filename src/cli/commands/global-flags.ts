@@ -1,7 +1,7 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
 import { type Command, Option } from "commander";
 import { Client, type ClientOptions } from "../../client/index.js";
-import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../versions/index.js";
+import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../base/versions/index.js";
 import { proxyVariables } from "../proxy-variables.js";
 import type { CommandIo } from "./command-io.js";
 import { commandVersion } from "./command-version.js";

@@ -3,7 +3,7 @@
  * sizes.
  */
 import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go-quote.js";
-import { base64FromBytes } from "../../proto/index.js";
+import { base64FromBytes } from "../../base/proto/index.js";
 import { bytesFromRaw, rawByte } from "../raw-text.js";
 
 /** A string literal of Go, in double quotes or back quotes. */

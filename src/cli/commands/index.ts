@@ -1,10 +1,10 @@
 /**
- * The client's commands, with the syntax, output and exit codes of etcdctl and etcdutl (`versions/commands.ts` has what differs by version).
+ * The client's commands, with the syntax, output and exit codes of etcdctl and etcdutl (`base/versions/commands.ts` has what differs by version).
  *
  * `runClientCommand` runs a command line and returns its exit code. Global flags may precede the command, as in etcdctl.
  */
 import { Command, CommanderError } from "commander";
-import { COMMANDS } from "../../versions/index.js";
+import { COMMANDS } from "../../base/versions/index.js";
 import { hasRawBytes } from "../raw-text.js";
 import { clientVersions } from "../versions.js";
 import { arrangeArguments } from "./argument-order.js";

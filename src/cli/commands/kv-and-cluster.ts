@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { describeError } from "../../base/errors.js";
 import { parsePeerUrls } from "../../base/peer-urls.js";
 import { type Client, RpcError } from "../../client/index.js";
-import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest, RangeResponse } from "../../proto/index.js";
+import { AlarmRequest, AlarmRequest_AlarmAction, RangeRequest, RangeResponse } from "../../base/proto/index.js";
 import type { TimeoutFlag } from "../offline/file-flags.js";
 import type { CommandContext, Run } from "./command-context.js";
 import { readAll } from "./command-io.js";

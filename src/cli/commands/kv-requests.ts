@@ -6,7 +6,7 @@ import {
   RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import { EVERYTHING_FROM, prefixEnd } from "../../client/index.js";
 import { badArguments, CommandFailure, ExitCode } from "./failure.js";
 import { quoteText } from "./go-text.js";

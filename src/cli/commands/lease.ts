@@ -8,7 +8,7 @@ import {
   LeaseRevokeResponse,
   type LeaseTimeToLiveResponse,
   ResponseHeader,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import type { Run } from "./command-context.js";
 import { badArguments, CommandFailure, ExitCode } from "./failure.js";
 import type { Globals } from "./global-flags.js";

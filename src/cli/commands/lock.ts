@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { textFromUtf8 } from "../../base/text.js";
 import { Election, Mutex, RpcError, Session, type SessionOptions } from "../../client/index.js";
-import { RangeRequest } from "../../proto/index.js";
+import { RangeRequest } from "../../base/proto/index.js";
 import type { Run, CommandContext } from "./command-context.js";
 import { badArguments, CommandFailure, ExitCode } from "./failure.js";
 import { aborted, untilInterrupted } from "./interrupt.js";

@@ -14,8 +14,8 @@ import type {
   StatusResponse,
   TxnResponse,
   WatchResponse,
-} from "../../proto/index.js";
-import type { CommandBehaviour } from "../../versions/index.js";
+} from "../../base/proto/index.js";
+import type { CommandBehaviour } from "../../base/versions/index.js";
 import type { GoJson } from "./go-text.js";
 
 /** How IDs of members and clusters are shown. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { WatchResponse } from "../../proto/index.js";
+import { WatchResponse } from "../../base/proto/index.js";
 import { nextLimit, renaming, transactions } from "./mirror.js";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);

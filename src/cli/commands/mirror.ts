@@ -18,7 +18,7 @@ import {
   type RequestOp,
   WatchCreateRequest,
   type WatchResponse,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import { askSecret } from "./auth.js";
 import type { Run, CommandContext } from "./command-context.js";
 import { CommandFailure, ExitCode } from "./failure.js";

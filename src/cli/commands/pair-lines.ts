@@ -1,5 +1,5 @@
 /** Prints keys and values as lines, many in one write: with millions of lines, a system call for each would take most of the time. */
-import type { KeyValue } from "../../proto/index.js";
+import type { KeyValue } from "../../base/proto/index.js";
 import { hexEscaped } from "./go-text.js";
 
 /** Bytes that are gathered before they are written. */

@@ -1,8 +1,8 @@
 /** The expected texts were recorded from etcdctl and etcdutl 3.6.14 and 3.7.1, with the commands in the titles. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HashKVResponse, MemberAddResponse, MemberListResponse, StatusResponse } from "../../proto/index.js";
-import { COMMANDS, type EtcdVersion } from "../../versions/index.js";
+import { HashKVResponse, MemberAddResponse, MemberListResponse, StatusResponse } from "../../base/proto/index.js";
+import { COMMANDS, type EtcdVersion } from "../../base/versions/index.js";
 import type { CommandIo } from "./command-io.js";
 import { createPrinter, type Printer } from "./printer.js";
 

@@ -2,7 +2,7 @@
 import { WireReader } from "../../base/bytes.js";
 import { signedLeaseText } from "../../base/lease-text.js";
 import { utf8FromText } from "../../base/text.js";
-import type { HistoryHash } from "../../mvcc/index.js";
+import type { HistoryHash } from "../../storage/mvcc/index.js";
 import {
   AlarmResponse,
   AlarmType,
@@ -22,9 +22,9 @@ import {
   TxnResponse,
   Event_EventType,
   WatchResponse,
-} from "../../proto/index.js";
-import type { SnapshotStatus } from "../../restore/index.js";
-import type { CommandBehaviour } from "../../versions/index.js";
+} from "../../base/proto/index.js";
+import type { SnapshotStatus } from "../../tools/restore/index.js";
+import type { CommandBehaviour } from "../../base/versions/index.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { goJson, type GoJson } from "./go-text.js";

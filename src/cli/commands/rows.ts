@@ -1,8 +1,8 @@
 /** The columns of the responses that are printed as rows. The formats `table` and `simple` have the same ones. */
-import type { HistoryHash } from "../../mvcc/index.js";
-import type { HashKVResponse, MemberListResponse, StatusResponse } from "../../proto/index.js";
-import type { SnapshotStatus } from "../../restore/index.js";
-import type { CommandBehaviour } from "../../versions/index.js";
+import type { HistoryHash } from "../../storage/mvcc/index.js";
+import type { HashKVResponse, MemberListResponse, StatusResponse } from "../../base/proto/index.js";
+import type { SnapshotStatus } from "../../tools/restore/index.js";
+import type { CommandBehaviour } from "../../base/versions/index.js";
 import { humanBytes } from "./go-text.js";
 
 /** The response of one endpoint. */

@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import type { Client } from "../../client/index.js";
 import { concatBytes } from "../../base/bytes.js";
 import { describeError } from "../../base/errors.js";
-import { PutRequest } from "../../proto/index.js";
+import { PutRequest } from "../../base/proto/index.js";
 import type { CommandIo } from "./command-io.js";
 
 /** The statistics of a load. Times are in seconds. */

@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { Client } from "../../client/index.js";
-import { NodeDisk } from "../../platform/node/disk.js";
-import { publishFile } from "../../platform/publish.js";
+import { NodeDisk } from "../../base/platform/node/disk.js";
+import { publishFile } from "../../base/platform/publish.js";
 import type { CommandIo } from "./command-io.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { humanBytes } from "./go-text.js";

@@ -1,5 +1,5 @@
 /** Tables in etcdctl's form: centred headers in capitals, right-aligned cells. */
-import type { CommandBehaviour } from "../../versions/index.js";
+import type { CommandBehaviour } from "../../base/versions/index.js";
 import type { Rows } from "./rows.js";
 
 /** Width above which a cell is wrapped between words, in the style `ascii`. */

@@ -32,7 +32,7 @@ export async function readTls(flags: TlsFlags): Promise<Tls | undefined> {
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
   // It takes a while to load, and most commands need none.
-  const { pemBlocks, readPair, trustedFrom } = await import("../../tls/index.js");
+  const { pemBlocks, readPair, trustedFrom } = await import("../../net/tls/index.js");
   const pair = cert === "" ? undefined : { cert: read(cert), key: read(key) };
   if (pair !== undefined) assertUsable(() => readPair(pair.cert, pair.key));
   const ca = cacert === "" ? undefined : read(cacert);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Compare_CompareResult, Compare_CompareTarget } from "../../proto/index.js";
+import { Compare_CompareResult, Compare_CompareTarget } from "../../base/proto/index.js";
 import { CommandFailure } from "./failure.js";
 import { prefixEnd } from "../../client/index.js";
 import { rawLines, parseCompare, parseOperation, readTxn, splitWords } from "./txn-text.js";

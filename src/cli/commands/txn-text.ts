@@ -11,7 +11,7 @@ import {
   Compare_CompareTarget,
   type RequestOp,
   type TxnRequest,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import { bytesFromRaw, textFromRaw } from "../raw-text.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { GO_QUOTED, goUnquote, quoteText } from "./go-text.js";

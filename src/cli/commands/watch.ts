@@ -8,7 +8,7 @@
 import { Command, CommanderError } from "commander";
 import { quoteBytes } from "../../base/go-quote.js";
 import { prefixEnd, RpcError, type Watch } from "../../client/index.js";
-import { WatchCreateRequest, WatchResponse } from "../../proto/index.js";
+import { WatchCreateRequest, WatchResponse } from "../../base/proto/index.js";
 import { bytesFromRaw } from "../raw-text.js";
 import type { Run, CommandContext } from "./command-context.js";
 import { CommandFailure, ExitCode } from "./failure.js";

@@ -1,6 +1,6 @@
 /** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, or the command failed. */
 import type { Command } from "commander";
-import { boltStats, checkBolt } from "../../bolt/index.js";
+import { boltStats, checkBolt } from "../../storage/bolt/index.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";

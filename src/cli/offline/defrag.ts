@@ -1,7 +1,7 @@
 /** `defrag --data-dir`: defragments the database file of a stopped member. Loaded only for this command. */
-import { databaseOf, wrongKind } from "../../inspect/source-parts.js";
-import { Backend, boltEngine } from "../../mvcc/index.js";
-import { nodePlatform } from "../../platform/node/index.js";
+import { databaseOf, wrongKind } from "../../tools/inspect/source-parts.js";
+import { Backend, boltEngine } from "../../storage/mvcc/index.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
 import type { CommandIo } from "../commands/command-io.js";
 import { humanBytes } from "../commands/go-text.js";
 import { whenUnlocked, withPlainErrors } from "./file-access.js";

@@ -5,8 +5,8 @@
  */
 import { type Command, CommanderError } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../database-view/index.js";
-import type { Source } from "../../inspect/source.js";
+import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../tools/database-view/index.js";
+import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
@@ -68,13 +68,13 @@ async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFla
 }
 
 async function open(platform: NodePlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
-  const { openDatabase } = await import("../../database-view/index.js");
+  const { openDatabase } = await import("../../tools/database-view/index.js");
   const where = await databasePlace(platform.disk, source, note, clients);
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
 }
 
 async function compare(a: DatabaseFile, b: DatabaseFile, { prefix, json }: DiffFlags): Promise<number> {
-  const { diffDatabases } = await import("../../database-view/index.js");
+  const { diffDatabases } = await import("../../tools/database-view/index.js");
   const options = prefix === undefined ? {} : { prefix: Buffer.from(prefix) };
   let bar = openBar("Comparing");
   const endBar = (): void => {

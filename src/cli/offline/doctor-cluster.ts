@@ -1,8 +1,8 @@
 /** Compares the directories of several members of a cluster: which one is the newest, and what to do with the others. Pure. */
 import { shellPath, shellWord } from "../../base/shell-word.js";
-import { memberIdText } from "../../membership/member.js";
-import { groupByCluster, inferOwner, type ClusterDirectories, type Examined } from "../../doctor/clusters.js";
-import { contentOf, historyOf, identityOf, membersOf, ownerOf } from "../../doctor/judge.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import { groupByCluster, inferOwner, type ClusterDirectories, type Examined } from "../../tools/doctor/clusters.js";
+import { contentOf, historyOf, identityOf, membersOf, ownerOf } from "../../tools/doctor/judge.js";
 
 /**
  * Lines about each cluster of which there are several members.

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { judge } from "../../doctor/judge.js";
-import { readDirectory } from "../../doctor/read-directory.js";
+import { judge } from "../../tools/doctor/judge.js";
+import { readDirectory } from "../../tools/doctor/read-directory.js";
 import {
   DATA_DIR,
   machineOf,
@@ -11,7 +11,7 @@ import {
   stopMember,
   timePassesUntil,
   tinyOptions,
-} from "../../server/testing/fixture.js";
+} from "../../server/member/testing/fixture.js";
 import { whyNotFixed } from "./doctor-fix.js";
 
 test("--fix gives a reason for each directory that it leaves, except a healthy one", async () => {

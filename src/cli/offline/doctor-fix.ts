@@ -1,6 +1,6 @@
 /** Says why `doctor --fix` leaves a directory as it is. Pure. */
-import type { Examined } from "../../doctor/clusters.js";
-import { identityOf } from "../../doctor/judge.js";
+import type { Examined } from "../../tools/doctor/clusters.js";
+import { identityOf } from "../../tools/doctor/judge.js";
 
 /** For a directory that `--fix` has not changed: a sentence, or null if it is healthy. */
 export function whyNotFixed(examined: Examined): string | null {

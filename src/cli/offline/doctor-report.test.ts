@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { judge } from "../../doctor/judge.js";
-import { readDirectory } from "../../doctor/read-directory.js";
-import { waysOut } from "../../doctor/ways-out.js";
+import { judge } from "../../tools/doctor/judge.js";
+import { readDirectory } from "../../tools/doctor/read-directory.js";
+import { waysOut } from "../../tools/doctor/ways-out.js";
 import {
   DATA_DIR,
   putRequest,
@@ -12,7 +12,7 @@ import {
   timePassesUntil,
   tinyOptions,
   machineOf,
-} from "../../server/testing/fixture.js";
+} from "../../server/member/testing/fixture.js";
 import { verdictText } from "./doctor-report.js";
 
 test("doctor says so where Walnut starts, but etcd does not", async () => {

@@ -1,6 +1,6 @@
 /** The verdict on a directory as text and as JSON (docs/tools/doctor.md). Pure. */
 import { shellPath } from "../../base/shell-word.js";
-import type { IndexRange } from "../../wal/index.js";
+import type { IndexRange } from "../../storage/wal/index.js";
 import {
   contentOf,
   historyOf,
@@ -9,9 +9,9 @@ import {
   ownContentOf,
   ownerOf,
   type Verdict,
-} from "../../doctor/judge.js";
-import type { DirectoryFacts } from "../../doctor/read-directory.js";
-import { describeLoss, type WayOut } from "../../doctor/ways-out.js";
+} from "../../tools/doctor/judge.js";
+import type { DirectoryFacts } from "../../tools/doctor/read-directory.js";
+import { describeLoss, type WayOut } from "../../tools/doctor/ways-out.js";
 import { humanBytes } from "../commands/go-text.js";
 
 /** One object for each directory. */

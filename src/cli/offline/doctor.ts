@@ -7,9 +7,9 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { Examined } from "../../doctor/clusters.js";
-import type { VerdictKind } from "../../doctor/judge.js";
-import { directoryPathOf } from "../../inspect/source-parts.js";
+import type { Examined } from "../../tools/doctor/clusters.js";
+import type { VerdictKind } from "../../tools/doctor/judge.js";
+import { directoryPathOf } from "../../tools/inspect/source-parts.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { openBar } from "./progress-bar.js";
@@ -76,8 +76,8 @@ async function examine(platform: NodePlatform, dir: string, options: DoctorOptio
 }
 
 async function report(examined: readonly Treated[], options: DoctorOptions): Promise<void> {
-  const { inferOwner } = await import("../../doctor/clusters.js");
-  const { waysOut } = await import("../../doctor/ways-out.js");
+  const { inferOwner } = await import("../../tools/doctor/clusters.js");
+  const { waysOut } = await import("../../tools/doctor/ways-out.js");
   const { whyNotFixed } = await import("./doctor-fix.js");
   const { verdictJson, verdictText } = await import("./doctor-report.js");
   for (const [position, { facts, verdict, done }] of examined.entries()) {
@@ -94,8 +94,8 @@ async function report(examined: readonly Treated[], options: DoctorOptions): Pro
 }
 
 async function read(platform: NodePlatform, dir: string, walDir: string | undefined): Promise<Examined> {
-  const { judge } = await import("../../doctor/judge.js");
-  const { readDirectory } = await import("../../doctor/read-directory.js");
+  const { judge } = await import("../../tools/doctor/judge.js");
+  const { readDirectory } = await import("../../tools/doctor/read-directory.js");
   const bar = openBar("Reading");
   try {
     const facts = await readDirectory(platform, dir, {
@@ -112,7 +112,7 @@ async function read(platform: NodePlatform, dir: string, walDir: string | undefi
 
 /** Returns what was done; nothing when there is no way without a loss. */
 async function fix(platform: NodePlatform, { facts, verdict }: Examined, acceptLoss: boolean): Promise<string[]> {
-  const { completeRepair, repairDirectory } = await import("../../doctor/repair.js");
+  const { completeRepair, repairDirectory } = await import("../../tools/doctor/repair.js");
   if (await completeRepair(platform.disk, facts.layout)) return ["Completed a repair that had been interrupted."];
   const { recovery, lost } = verdict;
   if (recovery === undefined || (lost !== null && !acceptLoss)) return [];

@@ -1,8 +1,8 @@
 /** The last entry up to a time, for commands that go back to a moment. */
-import { entryAt } from "../../archive/arrival-times.js";
-import { listTimes } from "../../archive/layout.js";
+import { entryAt } from "../../tools/archive/arrival-times.js";
+import { listTimes } from "../../tools/archive/layout.js";
 import { shellPath } from "../../base/shell-word.js";
-import { fileTimes } from "../../platform/node/file-times.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
 import { LOCAL_TIME } from "./local-time.js";
 import type { NodePlatform } from "./offline-command.js";
 
@@ -20,7 +20,7 @@ export async function entryUpTo(
 ): Promise<number> {
   const isArchive = (await listTimes(platform.disk, path)).length > 0;
   if (isArchive || walFolder === undefined) return entryAt(platform.disk, path, ms);
-  const { HistoryError, indexAtTime } = await import("../../history/index.js");
+  const { HistoryError, indexAtTime } = await import("../../tools/history/index.js");
   const { low, high } = await indexAtTime({ ...platform, timesOf: fileTimes }, walFolder, ms);
   if (low === high && low > 0) return low;
   const time = LOCAL_TIME.local(ms);

@@ -1,6 +1,6 @@
 /** `walnut export`: keys and values of a database, as JSON lines or YAML. Exit codes: 0; 1 when the command failed. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { PairSource } from "../../database-view/index.js";
+import type { PairSource } from "../../tools/database-view/index.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -47,7 +47,7 @@ function parseRevision(text: string): number {
 
 async function exportKeys(platform: NodePlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
   const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
-  const { openPairs } = await import("../../database-view/index.js");
+  const { openPairs } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place = await databasePlace(platform.disk, named, note, clients);
   const options = {
@@ -76,7 +76,7 @@ async function writePairs(
   options: Parameters<PairSource["pairs"]>[0],
   { format, showSecrets }: ExportFlags,
 ): Promise<void> {
-  const { jsonLine, yamlDocument } = await import("../../kubernetes/index.js");
+  const { jsonLine, yamlDocument } = await import("../../tools/kubernetes/index.js");
   const shown = { showSecrets, decodeLatin1 };
   // The keys are brought into their order first. Then the output itself shows the progress.
   let bar = openBar("Reading");

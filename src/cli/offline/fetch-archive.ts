@@ -1,8 +1,8 @@
 /** `walnut archive fetch`. Loaded only for this command. */
 import { resolve } from "node:path";
-import { fetchArchive } from "../../archive/index.js";
+import { fetchArchive } from "../../tools/archive/index.js";
 import { shellPath } from "../../base/shell-word.js";
-import { NodeDisk } from "../../platform/node/index.js";
+import { NodeDisk } from "../../base/platform/node/index.js";
 import type { FetchFlags } from "./archive-flags.js";
 import { print } from "./print.js";
 import { withBar } from "./progress-bar.js";

@@ -1,10 +1,10 @@
 /** What the commands of etcdutl share: finding their files, waiting for a `db` that is in use, and errors in etcdutl's form. */
 import { escapeLines } from "../../base/control-characters.js";
 import { CodedError } from "../../base/errors.js";
-import { maybeDataDirAround } from "../../data-directory/index.js";
-import { directoryPathOf } from "../../inspect/source-parts.js";
-import type { Disk } from "../../platform/disk.js";
-import { RestoreError } from "../../restore/index.js";
+import { maybeDataDirAround } from "../../storage/data-directory/index.js";
+import { directoryPathOf } from "../../tools/inspect/source-parts.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { RestoreError } from "../../tools/restore/index.js";
 import type { CommandIo } from "../commands/command-io.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { databasePath, sourceAt } from "./source.js";

@@ -1,9 +1,9 @@
 /** `walnut history`: every version of one key that a data directory still knows, and who made it. Changes nothing in the directory. */
 import type { Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
-import type { DbView } from "../../history/index.js";
-import { logOf, maybeDatabaseFile } from "../../inspect/source-parts.js";
-import { fileTimes } from "../../platform/node/file-times.js";
+import type { DbView } from "../../tools/history/index.js";
+import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
 import { readerOfValues } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -33,7 +33,7 @@ export function registerHistory(program: Command, { platform, exit }: OfflineCon
 }
 
 async function history(platform: NodePlatform, dir: string, key: string, flags: HistoryFlags): Promise<number> {
-  const { historyLines, logSourceOf, readKeyHistory, readStoredHistory } = await import("../../history/index.js");
+  const { historyLines, logSourceOf, readKeyHistory, readStoredHistory } = await import("../../tools/history/index.js");
   const d = { ...platform, timesOf: fileTimes };
   const source = await sourceAt(d.disk, dir);
   const file = maybeDatabaseFile(source);

@@ -1,7 +1,7 @@
 /** Gives the files that root has created to the owner of the data directory, so that its server can open them. */
 import { existsSync, lchownSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Layout } from "../../data-directory/index.js";
+import type { Layout } from "../../storage/data-directory/index.js";
 
 /** Does nothing for other users, who create files with the right owner. */
 export function keepOwner({ dataDir, memberDir, walDir }: Layout): void {

@@ -1,9 +1,9 @@
 /** Loads the code that reads objects of Kubernetes, which takes a while, only for logs that have some. */
-import type { ObjectReader } from "../../history/index.js";
-import { isKubernetesObject } from "../../inspect/kubernetes-secrets.js";
+import type { ObjectReader } from "../../tools/history/index.js";
+import { isKubernetesObject } from "../../tools/inspect/kubernetes-secrets.js";
 import { textFromUtf8 } from "../../base/text.js";
-import { joinPath, type Disk } from "../../platform/disk.js";
-import { listSegments } from "../../wal/index.js";
+import { joinPath, type Disk } from "../../base/platform/disk.js";
+import { listSegments } from "../../storage/wal/index.js";
 
 /** Read from the first and from the last segment: an API server writes objects all the time. */
 const SAMPLE_BYTES = 2 * 1024 * 1024;
@@ -40,6 +40,6 @@ export async function readerOfLog(
 }
 
 async function load(showSecrets: boolean): Promise<ObjectReader> {
-  const { readableObject } = await import("../../kubernetes/index.js");
+  const { readableObject } = await import("../../tools/kubernetes/index.js");
   return (key, value) => readableObject(textFromUtf8(key), value, { showSecrets });
 }

@@ -6,10 +6,10 @@
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
-import { readDatabaseBeside } from "../../doctor/log-verdict.js";
-import type { LogSource } from "../../history/index.js";
-import { logOf } from "../../inspect/source-parts.js";
-import { fileTimes } from "../../platform/node/file-times.js";
+import { readDatabaseBeside } from "../../tools/doctor/log-verdict.js";
+import type { LogSource } from "../../tools/history/index.js";
+import { logOf } from "../../tools/inspect/source-parts.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
 import { readerOfLog } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
@@ -76,7 +76,7 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
   const { disk } = platform;
   const found = await logOf(disk, await sourceAt(disk, dir), await maybeSourceAt(disk, flags.walDir));
   const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } =
-    await import("../../history/index.js");
+    await import("../../tools/history/index.js");
   const source: LogSource = {
     ...(await logSourceOf(disk, found)),
     viewOf: (path) => openView(disk, path),

@@ -1,8 +1,8 @@
 /** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. Loaded only for them. */
 import { resolve } from "node:path";
-import { nodePlatform } from "../../platform/node/index.js";
-import { hasV2Content, migrateStorage } from "../../restore/index.js";
-import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../versions/index.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { hasV2Content, migrateStorage } from "../../tools/restore/index.js";
+import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../base/versions/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { quoteText } from "../commands/go-text.js";

@@ -1,8 +1,8 @@
 /** What the files of the offline commands share: how a command is registered. */
 import { Command, InvalidArgumentError } from "commander";
 import { escapeLines } from "../../base/control-characters.js";
-import { openFileMemory } from "../../platform/node/file-memory.js";
-import { nodePlatform } from "../../platform/node/index.js";
+import { openFileMemory } from "../../base/platform/node/file-memory.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
 import { describeCommand, examplesText, HELP_FORMAT } from "../commands/descriptions.js";
 
 export type NodePlatform = ReturnType<typeof offlinePlatform>;

@@ -8,8 +8,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import type { ExplorerPlace } from "../../explorer/index.js";
-import { maybeDatabaseOf } from "../../inspect/source-parts.js";
+import type { ExplorerPlace } from "../../tools/explorer/index.js";
+import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -70,7 +70,7 @@ async function open(platform: NodePlatform, path: string | undefined, flags: Ope
 
 /** Serves the page until the process is interrupted. */
 async function serve(platform: NodePlatform, place: ExplorerPlace, { port, browser }: OpenFlags): Promise<number> {
-  const { Explorer, serveExplorer } = await import("../../explorer/index.js");
+  const { Explorer, serveExplorer } = await import("../../tools/explorer/index.js");
   const { verdictParts } = await import("./doctor-report.js");
   const scratch = await mkdtemp(join(tmpdir(), "walnut-"));
   try {

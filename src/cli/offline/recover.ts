@@ -6,8 +6,8 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { shellPath } from "../../base/shell-word.js";
-import type { Recovered, ReplayProgress, ReplayTarget } from "../../replay/index.js";
-import { parsePoint } from "../../replay/point.js";
+import type { Recovered, ReplayProgress, ReplayTarget } from "../../tools/replay/index.js";
+import { parsePoint } from "../../tools/replay/point.js";
 import { entryUpTo } from "./entry-up-to.js";
 import { parseTime } from "./local-time.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -54,7 +54,7 @@ function parseTarget(text: string): RecoverFlags["to"] {
 }
 
 async function recoverTo(platform: NodePlatform, dir: string, flags: RecoverFlags): Promise<void> {
-  const { recover } = await import("../../replay/index.js");
+  const { recover } = await import("../../tools/replay/index.js");
   const output = resolve(flags.output);
   const time = flags.to?.time;
   const source = await sourceAt(platform.disk, dir);

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { HistoryOptions } from "../../history/index.js";
+import type { HistoryOptions } from "../../tools/history/index.js";
 import { withBar } from "./progress-bar.js";
 
 /** Runs `work` with a progress bar and the path of a scratch file, which is removed afterwards. It is in `TMPDIR`, not in the data directory. */

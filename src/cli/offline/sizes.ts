@@ -1,9 +1,9 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { type Command, InvalidArgumentError } from "commander";
 import { shellWord } from "../../base/shell-word.js";
-import { dataDirOfDb } from "../../data-directory/layout.js";
-import { FILE_PARTS } from "../../database-view/file-parts.js";
-import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../database-view/index.js";
+import { dataDirOfDb } from "../../storage/data-directory/layout.js";
+import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
+import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../tools/database-view/index.js";
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../commands/go-text.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
@@ -47,7 +47,7 @@ function parseDepth(text: string): number {
 
 async function sizes(platform: NodePlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
   const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
-  const { adviseOnSizes, measureSizes, openDatabase } = await import("../../database-view/index.js");
+  const { adviseOnSizes, measureSizes, openDatabase } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place = await databasePlace(platform.disk, named, note, clients);
   try {

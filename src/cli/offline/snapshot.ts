@@ -1,11 +1,11 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../inspect/source-parts.js";
-import { memberIdText } from "../../membership/index.js";
-import type { Disk } from "../../platform/disk.js";
-import { nodePlatform } from "../../platform/node/index.js";
-import { restoreSnapshot, snapshotStatus } from "../../restore/index.js";
+import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
+import { memberIdText } from "../../storage/membership/index.js";
+import type { Disk } from "../../base/platform/disk.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { restoreSnapshot, snapshotStatus } from "../../tools/restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";

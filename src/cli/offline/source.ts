@@ -1,11 +1,11 @@
-/** The argument that says what a command reads. `inspect/source.ts` finds its kind; here are its help, and what only a command line has. */
+/** The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here are its help, and what only a command line has. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import type { DatabasePlace } from "../../database-view/index.js";
-import type { DbView } from "../../history/index.js";
-import { databaseOf, snapshotAdvice, SourceError } from "../../inspect/source-parts.js";
-import { findSource, type Source } from "../../inspect/source.js";
-import type { Disk } from "../../platform/disk.js";
+import type { DatabasePlace } from "../../tools/database-view/index.js";
+import type { DbView } from "../../tools/history/index.js";
+import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
+import { findSource, type Source } from "../../tools/inspect/source.js";
+import type { Disk } from "../../base/platform/disk.js";
 import type { Clients } from "./client-flags.js";
 
 /** Help for the argument, by what the command needs. */
@@ -82,8 +82,8 @@ export async function databasePlace(
 
 /** Opens a database that a running member may have locked: the `viewOf` of a `DbSource`. */
 export async function openView(disk: Disk, path: string): Promise<DbView> {
-  const { cloneFile, openStable } = await import("../../database-view/stable-file.js");
-  const { oneFileDisk } = await import("../../database-view/one-file-disk.js");
+  const { cloneFile, openStable } = await import("../../tools/database-view/stable-file.js");
+  const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.js");
   const { file } = await openStable(path, { disk, temporaryFolder: tmpdir(), clone: cloneFile });
   return { disk: oneFileDisk(file), close: () => file.close() };
 }

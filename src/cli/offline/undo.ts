@@ -7,8 +7,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { shellPath } from "../../base/shell-word.js";
-import { memberIdText } from "../../membership/member.js";
-import type { ChangedKeys, KeyChange, PutBackOutcome, PutBackServer, ReplayProgress } from "../../replay/index.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import type {
+  ChangedKeys,
+  KeyChange,
+  PutBackOutcome,
+  PutBackServer,
+  ReplayProgress,
+} from "../../tools/replay/index.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { counted, note, print, writeSlowly } from "./print.js";
@@ -48,7 +54,7 @@ export function registerUndo(program: Command, { platform, exit }: OfflineContex
 }
 
 async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Promise<number> {
-  const { visitChanges } = await import("../../replay/index.js");
+  const { visitChanges } = await import("../../tools/replay/index.js");
   const sources = await replaySources(platform.disk, await sourceAt(platform.disk, dir), flags);
   const server = flags.endpoints === undefined ? undefined : await connect(platform, flags, sources.walFolder);
   const scratch = await mkdtemp(join(tmpdir(), "walnut-undo-"));
@@ -77,7 +83,7 @@ async function connect(
   walFolder: string | undefined,
 ): Promise<PutBackServer & { close(): void }> {
   const [{ clusterIdOf }, { CommandFailure, ExitCode }] = await Promise.all([
-    import("../../replay/index.js"),
+    import("../../tools/replay/index.js"),
     import("../commands/failure.js"),
   ]);
   const clients = await clientsOf({ ...flags });
@@ -135,7 +141,7 @@ class Report {
 
   /** Restored keys are only counted, unless JSON was asked for. */
   async putBack(server: PutBackServer): Promise<void> {
-    const { putBack } = await import("../../replay/index.js");
+    const { putBack } = await import("../../tools/replay/index.js");
     this.#isWritten = true;
     try {
       await putBack(server, this.#changed.changes, {

@@ -5,14 +5,14 @@
  */
 import type { Command } from "commander";
 import { escapeLine } from "../../base/control-characters.js";
-import type { Layout } from "../../data-directory/index.js";
-import { oldestReadable } from "../../inspect/oldest-readable.js";
-import { logOf } from "../../inspect/source-parts.js";
-import { memberIdText } from "../../membership/member.js";
-import { decodeWalMetadata } from "../../proto/wal.js";
-import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../doctor/log-verdict.js";
-import { readHistory, type LogHistory } from "../../wal/history.js";
-import { repairWal } from "../../wal/index.js";
+import type { Layout } from "../../storage/data-directory/index.js";
+import { oldestReadable } from "../../tools/inspect/oldest-readable.js";
+import { logOf } from "../../tools/inspect/source-parts.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import { decodeWalMetadata } from "../../base/proto/wal.js";
+import { judgeLog, readDatabaseBeside, type LogVerdict } from "../../tools/doctor/log-verdict.js";
+import { readHistory, type LogHistory } from "../../storage/wal/history.js";
+import { repairWal } from "../../storage/wal/index.js";
 import { isOutputLost } from "../output.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { print, writeSlowly } from "./print.js";
@@ -125,7 +125,7 @@ interface DumpCommandOptions {
 async function dump(platform: NodePlatform, dir: string, options: DumpCommandOptions): Promise<number> {
   const layout = await layoutOfLog(platform, dir);
   // Loaded only here: it decodes every kind of request, and `wal verify` must use little memory.
-  const { DUMP_HEADING, dumpWal } = await import("../../inspect/wal-dump.js");
+  const { DUMP_HEADING, dumpWal } = await import("../../tools/inspect/wal-dump.js");
   // On a terminal the lines themselves show the progress.
   const bar = process.stdout.isTTY ? undefined : openBar("Dumping");
   const outcome = { exitCode: 0 };

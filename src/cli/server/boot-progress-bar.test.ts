@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Writable } from "node:stream";
 import { test } from "node:test";
-import { LineWriter, NodeLog } from "../../platform/node/log.js";
+import { LineWriter, NodeLog } from "../../base/platform/node/log.js";
 import { BootProgressBar, SHOWN_AFTER_MS } from "./boot-progress-bar.js";
 
 test("only a long phase gets a bar, and no line of the log shares its line", () => {

@@ -1,7 +1,7 @@
 /** The progress bar of a long start, on a terminal. */
 import { SingleBar } from "cli-progress";
-import { monotonicNow } from "../../platform/node/real-time.js";
-import type { BootProgress } from "../../server/index.js";
+import { monotonicNow } from "../../base/platform/node/real-time.js";
+import type { BootProgress } from "../../server/member/index.js";
 
 const TITLES = { log: "Reading the log", keys: "Restoring keys" } as const;
 

@@ -10,8 +10,8 @@
 import { lookup } from "node:dns/promises";
 import { describeError } from "../../base/errors.js";
 import { canonicalAddress } from "../../base/ip-address.js";
-import type { Log } from "../../platform/log.js";
-import { lookUpSrv } from "../../platform/node/srv-lookup.js";
+import type { Log } from "../../base/platform/log.js";
+import { lookUpSrv } from "../../base/platform/node/srv-lookup.js";
 import { ArgumentError } from "./arguments.js";
 
 /** Where the records are. */

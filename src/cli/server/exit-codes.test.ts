@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { InvariantError } from "../../base/errors.js";
-import { DiskError } from "../../platform/disk.js";
-import { MemberError } from "../../server/errors.js";
+import { DiskError } from "../../base/platform/disk.js";
+import { MemberError } from "../../server/member/errors.js";
 import { EXIT_BUG, exitCodeOfFailure } from "./exit-codes.js";
 
 test("a member that was removed from its cluster exits with 0, as in etcd", () => {

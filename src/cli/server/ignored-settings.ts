@@ -1,5 +1,5 @@
 /** Settings that are deprecated or have no effect here: the warnings in the log, and the two that a new member must not start with. */
-import { FLAG_BEHAVIOURS, type EtcdVersion } from "../../versions/index.js";
+import { FLAG_BEHAVIOURS, type EtcdVersion } from "../../base/versions/index.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { warningsOfCompaction } from "./compaction-settings.js";
 import { flagDescription, ignoredReason, type FlagName } from "./flags.js";

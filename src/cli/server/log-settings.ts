@@ -1,5 +1,5 @@
 /** Interprets the flags of the log: its outputs and the rotation of its file. Invalid values are rejected as in etcd. */
-import type { LogRotation } from "../../platform/node/index.js";
+import type { LogRotation } from "../../base/platform/node/index.js";
 import { ArgumentError } from "./arguments.js";
 
 const MEBIBYTE = 1024 * 1024;

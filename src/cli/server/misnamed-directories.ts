@@ -5,8 +5,8 @@
 import { readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { describeError } from "../../base/errors.js";
-import { layoutOf } from "../../data-directory/layout.js";
-import type { MemberOptions } from "../../server/options.js";
+import { layoutOf } from "../../storage/data-directory/layout.js";
+import type { MemberOptions } from "../../server/member/options.js";
 import type { Environment } from "../environment.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { flagDescription, variableOf, type FlagName } from "./flags.js";

@@ -7,8 +7,8 @@
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import { shellWord } from "../../base/shell-word.js";
-import type { Log } from "../../platform/log.js";
-import { nodeLog } from "../../platform/node/log.js";
+import type { Log } from "../../base/platform/log.js";
+import { nodeLog } from "../../base/platform/node/log.js";
 import { writeOutput } from "../output.js";
 import { isLogOnStream } from "./log-settings.js";
 

@@ -1,10 +1,10 @@
 /** Runs a server in this process, until a signal or a failure ends it. */
 import { describeError } from "../../base/errors.js";
-import type { Walnut } from "../../embed/index.js";
-import { SERVERS } from "../../versions/index.js";
-import type { Log } from "../../platform/log.js";
-import { nodeLog } from "../../platform/node/log.js";
-import { notifyServiceManager } from "../../platform/node/service-manager.js";
+import type { Walnut } from "../../server/embed/index.js";
+import { SERVERS } from "../../base/versions/index.js";
+import type { Log } from "../../base/platform/log.js";
+import { nodeLog } from "../../base/platform/node/log.js";
+import { notifyServiceManager } from "../../base/platform/node/service-manager.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
@@ -76,7 +76,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   process.on("unhandledRejection", (reason) => end("unhandled rejection", reason));
 
   // Loaded after the flags are checked, so that an invalid one is reported at once.
-  const { Walnut } = await import("../../embed/index.js");
+  const { Walnut } = await import("../../server/embed/index.js");
   const bar = new BootProgressBar(reporter.textStream("stderr"));
   log.beforeEachLine(() => bar.close());
   let walnut: Walnut;

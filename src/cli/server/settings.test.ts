@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
-import { defaultOptions } from "../../server/options.js";
+import { defaultOptions } from "../../server/member/options.js";
 import { ArgumentError, parseArguments } from "./arguments.js";
 import { gatherFlags } from "./gather-flags.js";
 import { settingsOf, type ServerSettings } from "./settings.js";

@@ -1,15 +1,15 @@
 /** Converts the server's flags to the options of the member, of its ports and of its log. */
 import { resolve } from "node:path";
 import { formatDuration } from "../../base/go-duration.js";
-import type { ClientHttpOptions } from "../../api/client-port.js";
+import type { ClientHttpOptions } from "../../server/api/client-port.js";
 import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
-import type { CredentialsOptions } from "../../credentials/index.js";
-import type { ClientLimits } from "../../embed/client-ports.js";
-import type { PeerTimeouts } from "../../embed/peer-port.js";
-import type { ClientTls, PeerTls, PortTlsOptions } from "../../embed/tls.js";
-import type { LogRotation } from "../../platform/node/index.js";
-import { defaultOptions, type MemberOptions } from "../../server/options.js";
-import { type TlsVersion, versionsProblem } from "../../tls/index.js";
+import type { CredentialsOptions } from "../../server/credentials/index.js";
+import type { ClientLimits } from "../../server/embed/client-ports.js";
+import type { PeerTimeouts } from "../../server/embed/peer-port.js";
+import type { ClientTls, PeerTls, PortTlsOptions } from "../../server/embed/tls.js";
+import type { LogRotation } from "../../base/platform/node/index.js";
+import { defaultOptions, type MemberOptions } from "../../server/member/options.js";
+import { type TlsVersion, versionsProblem } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { ArgumentError, type GivenFlags } from "./arguments.js";
 import { autoCompactionOf } from "./compaction-settings.js";

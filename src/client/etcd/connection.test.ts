@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { GrpcStatus } from "../../grpc/index.js";
+import { GrpcStatus } from "../../net/grpc/index.js";
 import type { Client } from "../client.js";
 import { RpcError } from "../errors.js";
 import { UnreachableError } from "../unreachable.js";

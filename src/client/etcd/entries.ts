@@ -1,6 +1,6 @@
 /** Keys with their values and revisions, as programs get them. */
 import { concatBytes } from "../../base/bytes.js";
-import type { KeyValue } from "../../proto/index.js";
+import type { KeyValue } from "../../base/proto/index.js";
 import { EVERYTHING_FROM, prefixEnd } from "../prefix-ranges.js";
 import { bytesOf, describe, type Format, textOf } from "./values.js";
 

@@ -1,6 +1,6 @@
 /** The errors of `Etcd`, from those of its calls. */
 import { CodedError } from "../../base/errors.js";
-import { GrpcStatus } from "../../grpc/status.js";
+import { GrpcStatus } from "../../net/grpc/status.js";
 import { isClosed, LoginError, RpcError } from "../errors.js";
 import { UnreachableError } from "../unreachable.js";
 

@@ -7,7 +7,7 @@ import {
   PutRequest,
   RangeRequest,
   type RangeResponse,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import { type CallOptions, checkCallOptions, type Connection, WRITE_OPTIONS, type WriteOptions } from "./connection.js";
 import { type Entry, type KeyRange, View } from "./entries.js";
 import { observeLeaders, readLeader } from "./leaders.js";

@@ -1,5 +1,5 @@
 /** Who leads an election, for those who do not take part. */
-import type { KeyValue } from "../../proto/index.js";
+import type { KeyValue } from "../../base/proto/index.js";
 import { headOf, prefixOf } from "../session-queue.js";
 import type { CallOptions, Connection } from "./connection.js";
 import { View } from "./entries.js";

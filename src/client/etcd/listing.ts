@@ -1,6 +1,6 @@
 /** Ranges of keys, read page by page at one revision. */
 import { concatBytes } from "../../base/bytes.js";
-import { type KeyValue, RangeRequest, RangeRequest_SortOrder, type RangeResponse } from "../../proto/index.js";
+import { type KeyValue, RangeRequest, RangeRequest_SortOrder, type RangeResponse } from "../../base/proto/index.js";
 import type { CallOptions } from "./connection.js";
 
 /** Options of a read. */

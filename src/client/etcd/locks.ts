@@ -1,5 +1,5 @@
 /** Locks and leaderships of a program. Each has a lease of its own, and ends with it. */
-import type { Compare } from "../../proto/index.js";
+import type { Compare } from "../../base/proto/index.js";
 import { Election } from "../election.js";
 import { isTransient, SessionError } from "../errors.js";
 import { Mutex } from "../mutex.js";

@@ -4,7 +4,7 @@
  * Invariant: the stream is always read. A watch whose reader is slow is removed and added again later, so that memory
  * stays bounded and the others do not wait.
  */
-import type { Event, WatchResponse } from "../../proto/index.js";
+import type { Event, WatchResponse } from "../../base/proto/index.js";
 import type { Client } from "../client.js";
 import { type Subscription, WatchStream } from "../watch-stream.js";
 import { asEtcdError, EtcdError } from "./errors.js";

@@ -4,7 +4,7 @@
  * All reads of an attempt see one revision. The writes are sent in one transaction, on the condition that no key that
  * was read or is written has changed since; if one has, the function is called again.
  */
-import { RangeRequest, type RangeResponse } from "../../proto/index.js";
+import { RangeRequest, type RangeResponse } from "../../base/proto/index.js";
 import { Isolation, StmAttempt, type StmStore, type StmWrite } from "../stm-attempt.js";
 import { monotonicNow } from "../timers.js";
 import type { CallOptions, Connection } from "./connection.js";

@@ -8,7 +8,7 @@ import {
   RangeRequest,
   type RequestOp,
   type ResponseOp,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import { checkCallOptions, type Connection, WRITE_OPTIONS, type WriteOptions } from "./connection.js";
 import type { Entry, KeyRange, View } from "./entries.js";
 import { leaseIdOf, type LeaseLike } from "./lease.js";

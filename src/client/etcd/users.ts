@@ -5,7 +5,7 @@ import {
   AuthRoleAddRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from "../../proto/index.js";
+} from "../../base/proto/index.js";
 import { type CallOptions, checkCallOptions, type Connection } from "./connection.js";
 import { type KeyRange, View } from "./entries.js";
 import { BYTES, describe } from "./values.js";

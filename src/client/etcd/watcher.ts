@@ -1,5 +1,5 @@
 /** One watch of a program: its changes as an async iterator. */
-import { type Event, Event_EventType, WatchCreateRequest } from "../../proto/index.js";
+import { type Event, Event_EventType, WatchCreateRequest } from "../../base/proto/index.js";
 import { startTimer, stopTimer } from "../timers.js";
 import type { CallOptions, Connection } from "./connection.js";
 import type { Entry, KeyRange, View } from "./entries.js";

@@ -6,7 +6,7 @@
  *     enter-joint [autoleave=BOOL]
  *     leave-joint
  */
-import type { ConfChangeSingle } from "../../proto/raft.js";
+import type { ConfChangeSingle } from "../../base/proto/raft.js";
 import { changeSimply, enterJoint, leaveJoint, type ChangeOutcome } from "../conf-change.js";
 import { parseConfChanges } from "../configuration.js";
 import { describeMembership, Tracker } from "../tracker.js";

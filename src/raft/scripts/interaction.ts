@@ -41,7 +41,7 @@ import {
   type HardState,
   type Message,
   type Snapshot,
-} from "../../proto/raft.js";
+} from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { confChangeOf, isConfChange, parseConfChanges } from "../configuration.js";
 import { describeEntries, describeMessage, describeReady, describeStatus, roleName } from "../describe.js";

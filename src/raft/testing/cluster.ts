@@ -22,7 +22,7 @@ import {
   type HardState,
   type Message,
   type Snapshot,
-} from "../../proto/raft.js";
+} from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { confChangeOf, isConfChange, isJoint } from "../configuration.js";
 import { describeEntry, describeMessage } from "../describe.js";

@@ -1,6 +1,6 @@
 /** A single member; the test sends the messages of the other members. */
 import { utf8FromText } from "../../base/text.js";
-import { makeMessage, MessageType, type Entry, type Message } from "../../proto/raft.js";
+import { makeMessage, MessageType, type Entry, type Message } from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { confChangeOf, isConfChange } from "../configuration.js";
 import { RawNode, type BootstrapPeer } from "../raw-node.js";

@@ -1,6 +1,6 @@
 /** Short forms for entries, snapshots and members in tests. */
 import { utf8FromText, textFromUtf8 } from "../../base/text.js";
-import { EMPTY_CONF_STATE, EntryType, type ConfState, type Entry, type Snapshot } from "../../proto/raft.js";
+import { EMPTY_CONF_STATE, EntryType, type ConfState, type Entry, type Snapshot } from "../../base/proto/raft.js";
 import type { RaftConfig } from "../config.js";
 import { SILENT_LOGGER } from "../logger.js";
 import { MemoryStorage } from "../storage.js";

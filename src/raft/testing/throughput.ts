@@ -5,7 +5,7 @@
 import { SILENT_LOGGER } from "../logger.js";
 import { RawNode } from "../raw-node.js";
 import type { MemoryStorage } from "../storage.js";
-import type { Message } from "../../proto/raft.js";
+import type { Message } from "../../base/proto/raft.js";
 import { configWith, storageWith } from "./messages.js";
 
 const ENTRY_BYTES = 256;

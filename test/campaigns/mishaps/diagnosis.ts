@@ -2,11 +2,11 @@
 import { CodedError } from "../../../src/base/errors.js";
 import { verdictJson } from "../../../src/cli/offline/doctor-report.js";
 import { keepOwner } from "../../../src/cli/offline/keep-owner.js";
-import { NodeClock, NodeDisk } from "../../../src/platform/node/index.js";
-import { judge, type Verdict } from "../../../src/doctor/judge.js";
-import { readDirectory, type DirectoryFacts } from "../../../src/doctor/read-directory.js";
-import { completeRepair, repairDirectory } from "../../../src/doctor/repair.js";
-import { waysOut } from "../../../src/doctor/ways-out.js";
+import { NodeClock, NodeDisk } from "../../../src/base/platform/node/index.js";
+import { judge, type Verdict } from "../../../src/tools/doctor/judge.js";
+import { readDirectory, type DirectoryFacts } from "../../../src/tools/doctor/read-directory.js";
+import { completeRepair, repairDirectory } from "../../../src/tools/doctor/repair.js";
+import { waysOut } from "../../../src/tools/doctor/ways-out.js";
 
 /** The object that `walnut doctor --json` prints, as far as it is compared. */
 export interface DoctorReport {

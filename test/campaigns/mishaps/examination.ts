@@ -1,8 +1,8 @@
 /** Examines one damaged directory: the verdict, the start, and each way out. */
 import { rmSync } from "node:fs";
 import { CodedError } from "../../../src/base/errors.js";
-import { computeMemberId, memberIdText } from "../../../src/membership/index.js";
-import { identityOf, ownerOf } from "../../../src/doctor/judge.js";
+import { computeMemberId, memberIdText } from "../../../src/storage/membership/index.js";
+import { identityOf, ownerOf } from "../../../src/tools/doctor/judge.js";
 import { peerUrl } from "../../support/servers.js";
 import type { Case } from "./case.js";
 import { diagnose, repair, type Diagnosis, type DoctorReport, type WayOut } from "./diagnosis.js";

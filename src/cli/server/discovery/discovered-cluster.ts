@@ -1,8 +1,8 @@
 /** Finds the cluster of a new member by a discovery service or by DNS. A member that has a log reads its cluster from there. */
 import { readdirSync } from "node:fs";
-import { layoutOf } from "../../../data-directory/layout.js";
-import type { Log } from "../../../platform/log.js";
-import { checkOptions, type MemberOptions } from "../../../server/options.js";
+import { layoutOf } from "../../../storage/data-directory/layout.js";
+import type { Log } from "../../../base/platform/log.js";
+import { checkOptions, type MemberOptions } from "../../../server/member/options.js";
 import type { GivenFlags } from "../arguments.js";
 import { discoverCluster, type SrvDiscovery } from "../discover-srv.js";
 import { rejectNewMember } from "../ignored-settings.js";

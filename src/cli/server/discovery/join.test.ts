@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { silentLog } from "../../../platform/log.js";
+import { silentLog } from "../../../base/platform/log.js";
 import { joinCluster, type RegistryStore } from "./join.js";
 import { registryKeys, type InitialCluster, type Registration } from "./registry.js";
 

@@ -3,7 +3,7 @@
  * The messages in the log are etcd's.
  */
 import { describeError } from "../../../base/errors.js";
-import type { Log } from "../../../platform/log.js";
+import type { Log } from "../../../base/platform/log.js";
 import { DiscoveryError, Registry, type InitialCluster, type Registration, type RegistryKeys } from "./registry.js";
 
 /** The requests to the service. A `DiscoveryError` ends the discovery; after other errors the request is repeated. */

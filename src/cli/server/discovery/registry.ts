@@ -8,7 +8,7 @@
  */
 import { posix } from "node:path";
 import { CodedError } from "../../../base/errors.js";
-import { computeMemberId, memberIdText } from "../../../membership/member.js";
+import { computeMemberId, memberIdText } from "../../../storage/membership/member.js";
 import { faultInUrl } from "../urls.js";
 
 /** The service cannot give this member a cluster, and a retry would not change that. */

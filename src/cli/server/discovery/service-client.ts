@@ -13,7 +13,7 @@ import {
   type KeyValue,
 } from "../../../client/index.js";
 import { pause } from "../../../client/timers.js";
-import type { Log } from "../../../platform/log.js";
+import type { Log } from "../../../base/platform/log.js";
 import { readTls } from "../../commands/tls-files.js";
 import { proxyVariables } from "../../proxy-variables.js";
 import { ArgumentError } from "../arguments.js";

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "node:test";
+import { kibibytes, mebibytes } from "../../units.js";
+import { openFileMemory } from "./file-memory.js";
+
+const BLOCK_BYTES = kibibytes(256);
+/** More than one mapping. */
+const BLOCKS = 300;
+
+/** Memory that the kernel can only move to a swap file. */
+function ownMemory(): number {
+  return Number(/RssAnon:\s+(\d+) kB/.exec(readFileSync("/proc/self/status", "latin1"))![1]) * 1024;
+}
+
+test("memory of a file is not memory of the process", { skip: process.platform !== "linux" }, () => {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-file-memory-"));
+  try {
+    const path = join(folder, "index");
+    const memory = openFileMemory(path, BLOCK_BYTES);
+    const before = ownMemory();
+    const blocks = Array.from({ length: BLOCKS }, () => new Uint32Array(memory.allocate(BLOCK_BYTES)));
+    for (const [number, block] of blocks.entries()) {
+      assert.equal(block[block.length - 1], 0);
+      block.fill(number);
+    }
+    assert.ok(ownMemory() - before < mebibytes(32), "75 MiB were written");
+    assert.ok(!existsSync(path), "the file has no name");
+    for (const [number, block] of blocks.entries()) assert.deepEqual([block[0], block.at(-1)], [number, number]);
+    memory.close();
+    assert.equal(blocks.at(-1)![0], 0, "the space of the file is free");
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test("without a place for the file, the memory is that of the process", () => {
+  const memory = openFileMemory(join(tmpdir(), "walnut-no-such-folder", "index"), 0);
+  const block = new Uint8Array(memory.allocate(100));
+  assert.equal(block.length, 100);
+  memory.close();
+});

@@ -1,0 +1,198 @@
+/**
+ * Writes log lines like etcd's: JSON with `level`, `ts`, `caller`, `msg` and then the fields, or the same parts separated by tabs with
+ * `--log-format console`. `caller` is the source position of the call, unless the log or the line has a field with this name.
+ *
+ * pino's sink writes the lines: synchronously, it waits for a full pipe, and never reopens a file. The line itself is built here,
+ * because its fields must have etcd's order.
+ */
+import { existsSync, openSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { destination } from "pino";
+import { escapeLine } from "../../control-characters.js";
+import type { Log, LogFields, LogLevel } from "../log.js";
+import type { LineSink } from "./line-sink.js";
+import { monotonicNow, TIME_ORIGIN, wallNow } from "./real-time.js";
+import { type LogRotation, RotatingFile } from "./rotating-file.js";
+import { positionInSource } from "./source-positions.js";
+
+/** Where and how a log is written. */
+export interface LogOptions {
+  /** Lines below this level are not written; `info` when omitted. */
+  readonly level?: LogLevel;
+  /**
+   * Outputs, as in etcd's `--log-outputs`: `stderr`, `stdout`, `default` (stderr), `systemd/journal` (stderr, which systemd forwards to it),
+   * or files, by path or `file://`; stderr when omitted. An output that is listed twice gets each line once.
+   */
+  readonly outputs?: readonly string[];
+  readonly format?: "json" | "console";
+  /** Rotates log files when they are full; without it, they grow without a limit. */
+  readonly rotation?: LogRotation | undefined;
+}
+
+const LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error"];
+
+/** Formats lines and writes them to the sinks. Shared by all logs that are derived from one, including its level. */
+export class LineWriter {
+  readonly #format: "json" | "console";
+  readonly #sinks: readonly LineSink[];
+  #levelMin: number;
+  beforeLine: (() => void) | undefined;
+
+  constructor(options: LogOptions, sinks: readonly LineSink[]) {
+    this.#format = options.format ?? "json";
+    this.#levelMin = LEVELS.indexOf(options.level ?? "info");
+    this.#sinks = sinks;
+  }
+
+  setLevel(level: LogLevel): void {
+    this.#levelMin = LEVELS.indexOf(level);
+  }
+
+  write(level: LogLevel, message: string, always: LogFields, fields: LogFields | undefined): void {
+    if (LEVELS.indexOf(level) < this.#levelMin) return;
+    const { caller = callSite(), ...rest } = fields === undefined ? always : { ...always, ...fields };
+    const line =
+      this.#format === "json"
+        ? escapeLine(jsonText({ level, ts: timestamp(), caller, msg: message, ...rest }))
+        : consoleText(level, caller, message, rest);
+    this.beforeLine?.();
+    for (const sink of this.#sinks) sink.write(`${line}\n`);
+  }
+}
+
+/** Writes a log with a line for each message, in the formats of etcd's log. */
+export class NodeLog implements Log {
+  readonly #writer: LineWriter;
+  readonly #fields: LogFields;
+
+  constructor(writer: LineWriter, fields: LogFields = {}) {
+    this.#writer = writer;
+    this.#fields = fields;
+  }
+
+  /** Applies to this log and to all logs that share its writer. */
+  setLevel(level: LogLevel): void {
+    this.#writer.setLevel(level);
+  }
+
+  /** Sets a function that runs before each line is written, by this log or one that shares its writer. */
+  beforeEachLine(run: () => void): void {
+    this.#writer.beforeLine = run;
+  }
+
+  debug(message: string, fields?: LogFields): void {
+    this.#writer.write("debug", message, this.#fields, fields);
+  }
+
+  info(message: string, fields?: LogFields): void {
+    this.#writer.write("info", message, this.#fields, fields);
+  }
+
+  warn(message: string, fields?: LogFields): void {
+    this.#writer.write("warn", message, this.#fields, fields);
+  }
+
+  error(message: string, fields?: LogFields): void {
+    this.#writer.write("error", message, this.#fields, fields);
+  }
+
+  /** A field `caller` (`storage/wal/writer.ts`) replaces the source position of the call. */
+  with(fields: LogFields): Log {
+    return new NodeLog(this.#writer, { ...this.#fields, ...fields });
+  }
+}
+
+/** Creates a log with the outputs in the options. */
+export function nodeLog(options: LogOptions = {}): NodeLog {
+  return new NodeLog(new LineWriter(options, openSinks(options.outputs ?? ["stderr"], options.rotation)));
+}
+
+function openSinks(outputs: readonly string[], rotation: LogRotation | undefined): LineSink[] {
+  return [...new Set(outputs.map(destinationOf))].map((dest) =>
+    typeof dest === "number" || rotation === undefined ? openSink(dest) : new RotatingFile(dest, rotation),
+  );
+}
+
+const JOURNAL_SOCKET = "/run/systemd/journal/socket";
+
+/** Returns a descriptor of this process or the path of a file. @throws Error when there is no journal */
+function destinationOf(output: string): number | string {
+  switch (output) {
+    case "stderr":
+    case "default":
+      return 2;
+    case "stdout":
+      return 1;
+    case "systemd/journal":
+      if (!existsSync(JOURNAL_SOCKET)) throw new Error(`there is no journal: ${JOURNAL_SOCKET} is missing`);
+      return 2;
+    default:
+      return output.startsWith("file://") ? fileURLToPath(output) : output;
+  }
+}
+
+/** Limit of the buffered bytes for a blocked output; further lines are dropped. */
+const WAITING_BYTES_MAX = 1024 * 1024;
+
+/** @throws the system's error when a file cannot be opened */
+function openSink(dest: number | string): LineSink {
+  // Opened here, so that an invalid path is an error at startup, not at the first line.
+  const fd = typeof dest === "number" ? dest : openSync(dest, "a");
+  const sink = destination({ dest: fd, sync: true, maxLength: WAITING_BYTES_MAX });
+  // A closed pipe or a full disk must not stop a member: the lines are lost, and the member continues.
+  sink.on("error", () => undefined);
+  return sink;
+}
+
+/** Stack frames: `write`, the log's method that called it, and the position of that call. */
+const FRAMES = 3;
+
+/** Returns the source position of the logging call, in Go's format `package/file:line`. */
+function callSite(): string {
+  const usual = Error.stackTraceLimit;
+  Error.stackTraceLimit = FRAMES;
+  const trace: { stack?: string } = {};
+  Error.captureStackTrace(trace, callSite);
+  Error.stackTraceLimit = usual;
+  const frame = trace.stack?.split("\n").at(FRAMES) ?? "";
+  const [, path, folder = "", file, line] = /([^(]*?([^/\\(]+[/\\])?([^/\\(]+)):(\d+):\d+\)?$/.exec(frame) ?? [];
+  if (path === undefined || file === undefined || line === undefined) return "undefined";
+  return positionInSource(path.replace(/^ *at /, ""), file, line) ?? `${folder}${file}:${line}`;
+}
+
+function consoleText(level: LogLevel, caller: unknown, message: string, fields: LogFields): string {
+  const parts = [timestamp(), level];
+  if (typeof caller === "string") parts.push(caller);
+  parts.push(message);
+  if (Object.keys(fields).length > 0) parts.push(jsonText(fields));
+  return parts.map(escapeLine).join("\t");
+}
+
+/** Fields as JSON: IDs in hexadecimal, errors as text, bytes in base64. A value that JSON does not support never loses the line. */
+function jsonText(fields: LogFields): string {
+  try {
+    return JSON.stringify(fields, (_key, value: unknown) => {
+      if (typeof value === "bigint") return value.toString(16);
+      if (value instanceof Error) return value.message;
+      if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
+      return value;
+    });
+  } catch (error) {
+    return JSON.stringify({ ...stringFields(fields), "log-error": String(error) });
+  }
+}
+
+function stringFields(fields: LogFields): Record<string, string> {
+  return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, String(value)]));
+}
+
+/** ISO 8601 in UTC with microseconds, as in the log of etcd 3.5. */
+function timestamp(): string {
+  const wall = wallNow();
+  const fine = TIME_ORIGIN + monotonicNow();
+  // The precise clock counts from the start of the process and does not follow changes of the wall clock.
+  const now = Math.abs(fine - wall) < 2 ? fine : wall;
+  const whole = Math.floor(now);
+  const micros = Math.floor((now - whole) * 1000);
+  return `${new Date(whole).toISOString().slice(0, -1)}${String(micros).padStart(3, "0")}Z`;
+}

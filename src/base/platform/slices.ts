@@ -1,0 +1,25 @@
+/** Runs long work without blocking the event loop. */
+import { REQUEST_SLICE_MS } from "../limits.js";
+import type { Steps } from "../steps.js";
+import type { Clock } from "./clock.js";
+
+/**
+ * Runs steps and yields to the event loop every millisecond.
+ *
+ * @param stepsMax number of steps after which it yields in any case
+ */
+export async function runInSlices<Result>(
+  steps: Steps<Result>,
+  clock: Pick<Clock, "now" | "yield">,
+  stepsMax = Infinity,
+): Promise<Result> {
+  let taken = 0;
+  for (let until = clock.now() + REQUEST_SLICE_MS; ;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+    if (++taken < stepsMax && clock.now() < until) continue;
+    await clock.yield();
+    taken = 0;
+    until = clock.now() + REQUEST_SLICE_MS;
+  }
+}

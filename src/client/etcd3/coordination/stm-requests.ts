@@ -1,0 +1,105 @@
+/** One run of a software transaction, in the messages of the `etcd3` interface. */
+import { type Isolation, StmAttempt, type StmCondition, type StmStore, type StmWrite } from "../../stm-attempt.js";
+import { bufferOf } from "../rpc/codec.js";
+import { CompareResult, CompareTarget } from "../rpc/enums.js";
+import type {
+  ICompare,
+  IDeleteRangeRequest,
+  IDeleteRangeResponse,
+  IPutRequest,
+  IPutResponse,
+  IRangeRequest,
+  IRangeResponse,
+  IResponseHeader,
+  ITxnRequest,
+} from "../rpc/messages.js";
+import type { KVClient } from "../rpc/services.js";
+
+type Write = StmWrite &
+  (
+    | { readonly kind: "put"; readonly request: IPutRequest }
+    | { readonly kind: "delete"; readonly request: IDeleteRangeRequest }
+  );
+
+const NO_HEADER: IResponseHeader = { cluster_id: "0", member_id: "0", revision: "0", raft_term: "0" };
+
+export class StmRequests {
+  readonly #attempt: StmAttempt<IRangeResponse, Write>;
+
+  constructor(kv: KVClient, isolation: Isolation) {
+    this.#attempt = new StmAttempt(storeOf(kv), isolation);
+  }
+
+  /** @throws TypeError for a request whose effect is only known after the commit */
+  async execute(method: string, request: object): Promise<IRangeResponse | IPutResponse | IDeleteRangeResponse> {
+    if (method === "range") return this.#read(request);
+    if ((request as IPutRequest).prev_kv === true) {
+      throw new TypeError("a software transaction has no previous values: read the key with get()");
+    }
+    if (method === "put") return this.#put(request);
+    return this.#delete(request);
+  }
+
+  /** The transaction that applies the writes if the conditions hold. */
+  async commit(): Promise<ITxnRequest> {
+    return {
+      compare: (await this.#attempt.conditions()).map(compareOf),
+      success: this.#attempt.writes.map((write) =>
+        write.kind === "put" ? { request_put: write.request } : { request_delete_range: write.request },
+      ),
+    };
+  }
+
+  #read(request: IRangeRequest): Promise<IRangeResponse> {
+    const {
+      key = Buffer.alloc(0),
+      limit: _limit,
+      keys_only: _keysOnly,
+      serializable: _serializable,
+      ...more
+    } = request;
+    const [unsupported] = Object.entries(more).find(([, value]) => value !== undefined) ?? [];
+    if (unsupported !== undefined) {
+      throw new TypeError(`a software transaction reads the newest values: "${unsupported}" is not supported`);
+    }
+    const written = this.#attempt.written(key);
+    return written === undefined ? this.#attempt.read(key) : Promise.resolve(responseFor(key, written));
+  }
+
+  #put(request: IPutRequest): IPutResponse {
+    this.#attempt.write({ kind: "put", key: request.key!, request });
+    return { header: NO_HEADER, prev_kv: null as unknown as IPutResponse["prev_kv"] };
+  }
+
+  #delete(request: IDeleteRangeRequest): IDeleteRangeResponse {
+    this.#attempt.write({ kind: "delete", key: request.key!, rangeEnd: request.range_end, request });
+    return { header: NO_HEADER, deleted: "0", prev_kvs: [] };
+  }
+}
+
+function storeOf(kv: KVClient): StmStore<IRangeResponse> {
+  return {
+    range: (key, revision) =>
+      kv.range({ key: bufferOf(key), ...(revision === undefined ? {} : { revision: String(revision) }) }),
+    revisionOf: ({ header }) => Number(header.revision),
+    modRevisionOf: ({ kvs }) => Number(kvs[0]?.mod_revision ?? 0),
+  };
+}
+
+function compareOf({ key, rangeEnd, operator, modRevision }: StmCondition): ICompare {
+  return {
+    key: bufferOf(key),
+    ...(rangeEnd === undefined || rangeEnd.length === 0 ? {} : { range_end: bufferOf(rangeEnd) }),
+    result: operator === "=" ? CompareResult.Equal : CompareResult.Less,
+    target: CompareTarget.Mod,
+    mod_revision: String(modRevision),
+  };
+}
+
+/** The response to a read of a key that the transaction has written. */
+function responseFor(key: Buffer, write: Write): IRangeResponse {
+  if (write.kind === "delete") return { header: NO_HEADER, kvs: [], more: false, count: "0" };
+  const { value = Buffer.alloc(0), lease = 0 } = write.request;
+  const pair = { key, value, create_revision: "0", mod_revision: "0", version: "0", lease: String(lease) };
+  return { header: NO_HEADER, kvs: [pair], more: false, count: "1" };
+}

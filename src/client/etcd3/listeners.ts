@@ -1,0 +1,26 @@
+/** Calls the listeners of a program from things that work in the background. */
+import type { EventEmitter } from "node:events";
+import { afterTurn } from "../timers.js";
+
+/**
+ * Runs listeners of the program. An error of one of them is thrown outside of the caller, as an uncaught exception: it
+ * is no failure of the connection.
+ */
+export function callListeners(run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    afterTurn(() => {
+      throw error;
+    });
+  }
+}
+
+/**
+ * Emits `error`. Without a listener, the process gets a warning: an uncaught exception would end it, and silence would
+ * hide that a watch, a lock or a leadership is over.
+ */
+export function reportError(emitter: EventEmitter, error: Error): void {
+  if (emitter.listenerCount("error") > 0) callListeners(() => void emitter.emit("error", error));
+  else process.emitWarning(`${emitter.constructor.name} ended: ${error.message}; listen to "error" to handle this`);
+}

@@ -1,0 +1,194 @@
+/**
+ * Makes the calls of the `etcd3` interface with the client of `walnut/client`, or with a mock.
+ *
+ * Invariants:
+ * - A write is sent once, unless the program's own fault policy repeats it.
+ * - Closing ends all streams, and everything that was registered with `onClose`.
+ */
+import { Readable } from "node:stream";
+import { Client } from "../../index.js";
+import { type Method, methodOf } from "../../../base/proto/descriptors.js";
+import { ClientClosedError, GRPCUnavailableError } from "../errors/errors.js";
+import { errorOfCall } from "../errors/casts.js";
+import {
+  type CallOptionsFactory,
+  clientOptionsOf,
+  hostsOf,
+  type ICallOptions,
+  type IOptions,
+  resolveCallOptions,
+  timeoutOf,
+} from "../options.js";
+import type { ISnapshotResponse } from "./admin-messages.js";
+import type { CallContext } from "./call-context.js";
+import type { ICallable, IStreamClient, ServiceName } from "./callable.js";
+import { bufferOf, decodeMessage, encodeMessage, type Message } from "./codec.js";
+import { KeepAliveStream } from "./keep-alive-stream.js";
+import { headerOf, WatchStream } from "./watch-stream.js";
+
+/** Calls that change nothing, and may be repeated on another host. */
+const READS: ReadonlySet<string> = new Set([
+  "range",
+  "leaseTimeToLive",
+  "leaseLeases",
+  "memberList",
+  "status",
+  "hash",
+  "hashKV",
+  "authStatus",
+  "userGet",
+  "userList",
+  "roleGet",
+  "roleList",
+]);
+
+interface Stream {
+  cancel(): void;
+  /** Emitted last, also after an error. */
+  on(event: "close", listener: () => void): unknown;
+}
+
+export class ConnectionPool implements ICallable<string> {
+  readonly callOptionsFactory: CallOptionsFactory | undefined;
+  readonly #client: Client;
+  readonly #hosts: readonly string[];
+  readonly #policy: NonNullable<IOptions["faultHandling"]>["global"];
+  readonly #closers = new Set<() => void>();
+  #mock: Partial<ICallable<never>> | undefined;
+  #closed = false;
+
+  constructor(options: Partial<IOptions>) {
+    this.#client = new Client(clientOptionsOf(options));
+    this.#hosts = hostsOf(options);
+    this.#policy = options.faultHandling?.global;
+    this.callOptionsFactory = options.defaultCallOptions;
+  }
+
+  /** Sends calls to `callable` instead of a server. */
+  mock(callable: Partial<ICallable<never>>): void {
+    this.#mock = callable;
+  }
+
+  unmock(): void {
+    this.#mock = undefined;
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    for (const close of this.#closers) close();
+    this.#closers.clear();
+    this.#client.close();
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
+  /** Runs `close` when the client is closed. @returns a function that removes it */
+  onClose(close: () => void): () => void {
+    this.#closers.add(close);
+    return () => void this.#closers.delete(close);
+  }
+
+  async exec<R>(service: ServiceName, method: string, params: unknown, options?: ICallOptions): Promise<R> {
+    if (this.#mock?.exec !== undefined) return this.#mock.exec(service, method, params);
+    if (this.#closed) throw new ClientClosedError(service);
+    const call = (): Promise<R> => this.#call(service, method, params as Message, options);
+    return this.#policy === undefined ? call() : this.#policy.execute(call);
+  }
+
+  async withConnection<R>(
+    service: ServiceName,
+    fn: (connection: { resource: string; client: IStreamClient; metadata: unknown }) => Promise<R> | R,
+  ): Promise<R> {
+    if (this.#mock?.withConnection !== undefined) return this.#mock.withConnection(service, fn);
+    if (this.#closed) throw new ClientClosedError(service);
+    return fn({ resource: this.#hosts[0]!, client: this.#streams, metadata: {} });
+  }
+
+  /** Does nothing: the client itself notices which hosts answer. */
+  markFailed(_host: string, _error: Error): void {}
+
+  async #call<R>(service: ServiceName, name: string, params: Message, options?: ICallOptions): Promise<R> {
+    const context = { service, method: name, params, isStream: false } as unknown as CallContext;
+    const call = timeoutOf(resolveCallOptions(options, this.callOptionsFactory, context));
+    const method = unaryMethod(service, name);
+    try {
+      const isRead = READS.has(name);
+      return (await this.#client.call({ fullName: `etcdserverpb.${service}` }, method, params, {
+        ...call,
+        isRead,
+      })) as R;
+    } catch (error) {
+      if (this.#closed) throw new ClientClosedError(service);
+      throw errorOfCall(error);
+    }
+  }
+
+  /** Streams have no deadline: they would end in the middle of their work. */
+  readonly #streams: IStreamClient = {
+    watch: () => this.#untilClosed(new WatchStream(this.#client)),
+    leaseKeepAlive: () => this.#untilClosed(new KeepAliveStream(this.#client)),
+    snapshot: () => {
+      const stream = Readable.from(this.#snapshot());
+      return this.#untilClosed(Object.assign(stream, { cancel: () => void stream.destroy() }));
+    },
+  };
+
+  #untilClosed<S extends Stream>(stream: S): S {
+    const forget = this.onClose(() => stream.cancel());
+    stream.on("close", forget);
+    return stream;
+  }
+
+  /** From the first host that sends one. */
+  async *#snapshot(): AsyncGenerator<ISnapshotResponse> {
+    let failure: unknown = new GRPCUnavailableError("no host sent a snapshot");
+    for (const host of this.#hosts) {
+      let begun = false;
+      try {
+        for await (const { header, remainingBytes, blob } of this.#client.snapshot(host)) {
+          begun = true;
+          yield { header: headerOf(header), remaining_bytes: String(remainingBytes), blob: bufferOf(blob) };
+        }
+        return;
+      } catch (error) {
+        failure = error;
+        if (begun) break;
+      }
+    }
+    throw errorOfCall(failure);
+  }
+}
+
+interface UnaryMethod {
+  readonly name: string;
+  readonly requestType: {
+    encode(message: Message): ReturnType<typeof encodeMessage>;
+    decode(bytes: Uint8Array): Message;
+  };
+  readonly responseType: { decode(bytes: Uint8Array): Message };
+}
+
+const methods = new Map<string, UnaryMethod>();
+
+/** @param name as in this interface: `leaseGrant` @throws TypeError if there is no such call */
+function unaryMethod(service: ServiceName, name: string): UnaryMethod {
+  const path = `/etcdserverpb.${service}/${name.charAt(0).toUpperCase()}${name.slice(1)}`;
+  const known = methods.get(path);
+  if (known !== undefined) return known;
+  const described: Method | undefined = methodOf(path);
+  if (described?.kind !== "unary") throw new TypeError(`the service ${service} has no call "${name}"`);
+  const { request, response } = described;
+  const method = {
+    name: path.slice(path.lastIndexOf("/") + 1),
+    requestType: {
+      encode: (message: Message) => encodeMessage(request, message),
+      decode: (bytes: Uint8Array) => decodeMessage(request, bytes),
+    },
+    responseType: { decode: (bytes: Uint8Array) => decodeMessage(response, bytes) },
+  };
+  methods.set(path, method);
+  return method;
+}

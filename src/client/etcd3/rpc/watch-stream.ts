@@ -1,0 +1,158 @@
+/**
+ * A stream of watches in the form of the `etcd3` interface. Each watch continues at its revision when the connection is
+ * lost; the event `disconnected` reports the loss, and another `created` response the new connection.
+ *
+ * Invariant: a watch that cannot continue ends with a `canceled` response that has the reason.
+ */
+import { EventEmitter } from "node:events";
+import type { Client, Watch } from "../../index.js";
+import {
+  Event_EventType,
+  type KeyValue,
+  type ResponseHeader,
+  WatchCreateRequest,
+  type WatchResponse,
+} from "../../../base/proto/index.js";
+import { messageType } from "../../../base/proto/descriptors.js";
+import { callListeners } from "../listeners.js";
+import { errorOfCall } from "../errors/casts.js";
+import type { IDuplexStream } from "./callable.js";
+import { bufferOf, encodeMessage } from "./codec.js";
+import type {
+  IEvent,
+  IKeyValue,
+  IResponseHeader,
+  IWatchCreateRequest,
+  IWatchRequest,
+  IWatchResponse,
+} from "./messages.js";
+
+const CREATE_REQUEST = messageType("etcdserverpb.WatchCreateRequest");
+
+export class WatchStream extends EventEmitter implements IDuplexStream<IWatchRequest, IWatchResponse> {
+  readonly #client: Client;
+  /** By the ID in responses. */
+  readonly #watches = new Map<string, Watch>();
+  #nextId = 0;
+  #ended = false;
+
+  constructor(client: Client) {
+    super();
+    this.#client = client;
+  }
+
+  write({ create_request: create, cancel_request: cancel, progress_request: progress }: IWatchRequest): void {
+    if (this.#ended) return;
+    if (create !== undefined) this.#create(create);
+    if (cancel !== undefined) this.#cancelWatch(String(cancel.watch_id ?? 0));
+    if (progress !== undefined) for (const watch of this.#watches.values()) watch.requestProgress();
+  }
+
+  end(): void {
+    this.cancel();
+  }
+
+  /** Ends all watches. */
+  cancel(): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    for (const watch of this.#watches.values()) watch.close();
+    this.#watches.clear();
+    this.#emitEvent("end");
+    this.#emitEvent("close");
+  }
+
+  #create(create: IWatchCreateRequest): void {
+    const request = WatchCreateRequest.decode(encodeMessage(CREATE_REQUEST, create).finish());
+    const id = String(create.watch_id ?? this.#nextId++);
+    const watch = this.#client.watch(
+      { ...request, watchId: 0 },
+      {
+        connected: (answer) => this.#emitEvent("data", { ...responseOf(answer), watch_id: id }),
+        disconnected: (error) => this.#emitEvent("disconnected", errorOfCall(error)),
+      },
+    );
+    this.#watches.set(id, watch);
+    void this.#forward(id, watch);
+  }
+
+  async #forward(id: string, watch: Watch): Promise<void> {
+    try {
+      for await (const answer of watch.answers()) {
+        if (this.#watches.get(id) !== watch) return;
+        if (answer.canceled) this.#watches.delete(id);
+        this.#emitEvent("data", { ...responseOf(answer), watch_id: id });
+      }
+    } catch (error) {
+      if (!this.#watches.delete(id)) return;
+      this.#emitEvent("data", { ...canceled(id), cancel_reason: errorOfCall(error).message });
+    }
+  }
+
+  #cancelWatch(id: string): void {
+    const watch = this.#watches.get(id);
+    if (watch === undefined) return;
+    this.#watches.delete(id);
+    watch.close();
+    this.#emitEvent("data", canceled(id));
+  }
+
+  #emitEvent(event: string, value?: unknown): void {
+    callListeners(() => void this.emit(event, value));
+  }
+}
+
+/** The end of a watch that the server did not send. */
+function canceled(id: string): IWatchResponse {
+  return {
+    header: headerOf(undefined),
+    watch_id: id,
+    created: false,
+    canceled: true,
+    compact_revision: "0",
+    cancel_reason: "",
+    fragment: false,
+    events: [],
+  };
+}
+
+function responseOf(answer: WatchResponse): IWatchResponse {
+  return {
+    header: headerOf(answer.header),
+    watch_id: String(answer.watchId),
+    created: answer.created,
+    canceled: answer.canceled,
+    compact_revision: String(answer.compactRevision),
+    cancel_reason: answer.cancelReason,
+    fragment: answer.fragment,
+    events: answer.events.map(({ type, kv, prevKv }): IEvent => ({
+      type: type === Event_EventType.DELETE ? "Delete" : "Put",
+      kv: pairOf(kv),
+      prev_kv: pairOf(prevKv),
+    })),
+  };
+}
+
+/** A missing message is `null`, as in every response of this interface. */
+function pairOf(pair: KeyValue | undefined): IKeyValue {
+  if (pair === undefined) return null as unknown as IKeyValue;
+  return {
+    key: bufferOf(pair.key),
+    create_revision: String(pair.createRevision),
+    mod_revision: String(pair.modRevision),
+    version: String(pair.version),
+    value: bufferOf(pair.value),
+    lease: String(pair.lease),
+  };
+}
+
+/** The header of a response; of one that the client made up, all zeros. */
+export function headerOf(header: ResponseHeader | undefined): IResponseHeader {
+  const { clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
+  return {
+    cluster_id: String(clusterId),
+    member_id: String(memberId),
+    revision: String(revision),
+    raft_term: String(raftTerm),
+  };
+}

@@ -1,0 +1,220 @@
+/**
+ * Watches as event emitters.
+ *
+ * Invariants: events arrive in the order of their revisions, without gaps and without duplicates, also over the loss of
+ * a connection. After `error` or `end` nothing more arrives.
+ */
+import { EventEmitter } from "node:events";
+import { startTimer } from "../timers.js";
+import { WATCH_RETRY_MS } from "../watch-stream.js";
+import { callListeners, reportError } from "./listeners.js";
+import { castGrpcErrorMessage } from "./errors/casts.js";
+import { ClientClosedError, type EtcdError } from "./errors/errors.js";
+import { type KeySpace, toBuffer } from "./keys.js";
+import { type Rangable, Range } from "./range.js";
+import type { IDuplexStream } from "./rpc/callable.js";
+import { FilterType } from "./rpc/enums.js";
+import type { IKeyValue, IWatchCreateRequest, IWatchRequest, IWatchResponse } from "./rpc/messages.js";
+import type { WatchClient } from "./rpc/services.js";
+
+type Operation = "put" | "delete";
+
+/** Describes a watch; `create` starts it. */
+export class WatchBuilder {
+  readonly #client: WatchClient;
+  readonly #namespace: KeySpace;
+  readonly #request: IWatchCreateRequest = { progress_notify: true };
+
+  constructor(client: WatchClient, namespace: KeySpace) {
+    this.#client = client;
+    this.#namespace = namespace;
+  }
+
+  key(key: string | Buffer): this {
+    return this.inRange(new Range(toBuffer(key)));
+  }
+
+  /** All keys that begin with `value`. */
+  prefix(value: string | Buffer): this {
+    return this.inRange(Range.prefix(value));
+  }
+
+  inRange(r: Rangable): this {
+    const { start, end } = Range.from(r);
+    this.#request.key = start;
+    this.#request.range_end = end;
+    return this;
+  }
+
+  /** Another name of `only`, as in `etcd3`. @deprecated its name says the opposite: use `only` */
+  ignore(...operations: Operation[]): this {
+    return this.only(...operations);
+  }
+
+  /** Only changes of these kinds. */
+  only(...operations: Operation[]): this {
+    this.#request.filters = [
+      ...(operations.includes("put") ? [] : [FilterType.Noput]),
+      ...(operations.includes("delete") ? [] : [FilterType.Nodelete]),
+    ];
+    return this;
+  }
+
+  /** Sends the previous pair with each change. */
+  withPreviousKV(): this {
+    this.#request.prev_kv = true;
+    return this;
+  }
+
+  /** Begins with the changes of this revision; by default with those after the start of the watch. */
+  startRevision(revision: string | number): this {
+    this.#request.start_revision = revision;
+    return this;
+  }
+
+  /** Starts the watch without waiting for the server's confirmation. */
+  watcher(): Watcher {
+    return new Watcher(this.#client, this.#namespace, this.#namespace.applyToRequest(this.#request));
+  }
+
+  /** Starts the watch, and waits until the server has confirmed it. */
+  create(): Promise<Watcher> {
+    const watcher = this.watcher();
+    return new Promise((resolve, reject) => {
+      const settle = (end: () => void) => (): void => {
+        watcher.off("connected", connected);
+        watcher.off("error", failed);
+        end();
+      };
+      const connected = settle(() => resolve(watcher));
+      const failed = (error: Error): void => settle(() => reject(error))();
+      watcher.on("connected", connected);
+      watcher.on("error", failed);
+    });
+  }
+}
+
+type Stream = IDuplexStream<IWatchRequest, IWatchResponse>;
+
+/** A running watch. */
+export class Watcher extends EventEmitter {
+  readonly request: IWatchCreateRequest;
+  readonly #client: WatchClient;
+  readonly #namespace: KeySpace;
+  #id: string | null = null;
+  #stream: Stream | undefined;
+  /** The last revision whose changes were all delivered. */
+  #lastRevision: number | null = null;
+  #over = false;
+
+  constructor(client: WatchClient, namespace: KeySpace, request: IWatchCreateRequest) {
+    super();
+    this.#client = client;
+    this.#namespace = namespace;
+    this.request = request;
+    void this.#open();
+  }
+
+  /** ID of the watch; `null` while it is not connected. */
+  get id(): string | null {
+    return this.#id;
+  }
+
+  /** The request was sent. */
+  override on(event: "connecting", handler: (req: IWatchCreateRequest) => void): this;
+  /** The server has confirmed the watch: at the start, and after each loss of the connection. */
+  override on(event: "connected", handler: (res: IWatchResponse) => void): this;
+  /** A response of the server; without events when it only reports progress. */
+  override on(event: "data", handler: (res: IWatchResponse) => void): this;
+  override on(event: "put", handler: (kv: IKeyValue, previous?: IKeyValue) => void): this;
+  override on(event: "delete", handler: (kv: IKeyValue, previous?: IKeyValue) => void): this;
+  /** The watch was canceled, or the client closed. */
+  override on(event: "end", handler: () => void): this;
+  /** The connection was lost. The watch continues by itself. */
+  override on(event: "disconnected", handler: (res: EtcdError) => void): this;
+  /** The watch cannot continue, for example because its next revision was compacted. */
+  override on(event: "error", handler: (err: EtcdError) => void): this;
+  override on(event: string, handler: (...args: never[]) => void): this {
+    return super.on(event, handler as (...args: unknown[]) => void);
+  }
+
+  /**
+   * The last revision whose changes were all delivered; `null` before the watch is connected. A new watch continues
+   * with the next one.
+   */
+  lastRevision(): number | null {
+    return this.#lastRevision;
+  }
+
+  /** Ends the watch. */
+  async cancel(): Promise<void> {
+    this.#end(() => this.emit("end"));
+  }
+
+  async #open(): Promise<void> {
+    if (this.#over) return;
+    try {
+      this.#listen(await this.#client.watch());
+    } catch (error) {
+      if (error instanceof ClientClosedError) this.#end(() => reportError(this, error));
+      else this.#reopen(error as Error);
+    }
+  }
+
+  /** For the stream of a mock. Those of the client do not fail: `client/watch-stream.ts` reconnects below them. */
+  #reopen(error: Error): void {
+    this.#disconnected(error);
+    startTimer(WATCH_RETRY_MS, () => void this.#open());
+  }
+
+  #listen(stream: Stream): void {
+    if (this.#over) return stream.cancel();
+    this.#stream = stream;
+    const emitter = stream as unknown as EventEmitter;
+    emitter.on("data", (response: IWatchResponse) => this.#receive(response));
+    emitter.on("disconnected", (error: Error) => this.#disconnected(error));
+    emitter.on("end", () => this.#end(() => this.emit("end")));
+    emitter.on("error", (error: Error) => this.#reopen(error));
+    callListeners(() => void this.emit("connecting", this.request));
+    const next = this.#lastRevision === null ? {} : { start_revision: this.#lastRevision + 1 };
+    stream.write({ create_request: { ...this.request, ...next } });
+  }
+
+  #receive(response: IWatchResponse): void {
+    if (this.#over) return;
+    if (response.canceled) return this.#end(() => reportError(this, reasonOf(response)));
+    if (response.created) {
+      this.#id = response.watch_id;
+      const start = Number(this.request.start_revision ?? 0);
+      this.#lastRevision ??= start > 0 ? start - 1 : Number(response.header.revision);
+      callListeners(() => void this.emit("connected", response));
+      return;
+    }
+    for (const { type, kv, prev_kv: previous } of response.events) {
+      kv.key = this.#namespace.unprefix(kv.key);
+      if (previous) previous.key = this.#namespace.unprefix(previous.key);
+      callListeners(() => void this.emit(type === "Put" ? "put" : "delete", kv, previous));
+    }
+    callListeners(() => void this.emit("data", response));
+    // While a watch catches up, the header is ahead of the events.
+    this.#lastRevision = Number(response.events.at(-1)?.kv.mod_revision ?? response.header.revision);
+  }
+
+  #disconnected(error: Error): void {
+    if (this.#over) return;
+    callListeners(() => void this.emit("disconnected", error));
+    this.#id = null;
+  }
+
+  #end(notify: () => void): void {
+    if (this.#over) return;
+    this.#over = true;
+    this.#stream?.cancel();
+    callListeners(notify);
+  }
+}
+
+function reasonOf({ cancel_reason: reason, compact_revision: compacted }: IWatchResponse): Error {
+  const text = compacted === "0" ? reason : `revision ${compacted} and those before it were compacted`;
+  return castGrpcErrorMessage(`watch canceled: ${reason === "" ? text : reason}`);
+}

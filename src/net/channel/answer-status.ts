@@ -1,0 +1,90 @@
+/** The status of a call, from the server's trailers or from what ended the call without them. */
+import { textFromUtf8 } from "../../base/text.js";
+import { GrpcError, GrpcStatus } from "../grpc/status.js";
+import { type EarlyEnd } from "../http2/client-listener.js";
+import type { FieldBlock } from "../http2/fields.js";
+import { ErrorCode } from "../http2/frames.js";
+
+const OK = Symbol("ok");
+
+/**
+ * The error in a call's trailers, or in the headers of an answer without content; undefined if the call succeeded.
+ *
+ * @param httpStatus from the headers of the answer: used if there is no gRPC status, as in the answers of proxies
+ */
+export function errorIn(fields: FieldBlock, httpStatus: string): GrpcError | undefined {
+  if (fields.memo === OK) return undefined;
+  const status = fields.get("grpc-status");
+  if (status === "0") {
+    fields.memo = OK; // the same block is returned for each successful call
+    return undefined;
+  }
+  if (status === undefined) return httpError(httpStatus);
+  const code = /^\d{1,3}$/.test(status) ? Number(status) : GrpcStatus.unknown;
+  return new GrpcError(code as GrpcStatus, decodeStatusText(fields.get("grpc-message") ?? ""));
+}
+
+/** Decodes `grpc-message`: %XX stands for a byte of UTF-8; anything else for itself. */
+export function decodeStatusText(text: string): string {
+  if (!text.includes("%")) return text;
+  const bytes: number[] = [];
+  for (let at = 0; at < text.length; at++) {
+    const code = /^%[0-9a-f]{2}/i.test(text.slice(at, at + 3)) ? text.slice(at + 1, at + 3) : undefined;
+    bytes.push(code === undefined ? text.charCodeAt(at) : Number.parseInt(code, 16));
+    if (code !== undefined) at += 2;
+  }
+  return textFromUtf8(Uint8Array.from(bytes));
+}
+
+const STATUS_OF_HTTP: Readonly<Record<string, GrpcStatus>> = {
+  400: GrpcStatus.internal,
+  401: GrpcStatus.unauthenticated,
+  403: GrpcStatus.permissionDenied,
+  404: GrpcStatus.unimplemented,
+  429: GrpcStatus.unavailable,
+  502: GrpcStatus.unavailable,
+  503: GrpcStatus.unavailable,
+  504: GrpcStatus.unavailable,
+};
+
+/** For an answer without a gRPC status, by gRPC's table. */
+export function httpError(httpStatus: string): GrpcError {
+  return new GrpcError(STATUS_OF_HTTP[httpStatus] ?? GrpcStatus.unknown, `Received HTTP status code ${httpStatus}`);
+}
+
+/** @param cause why the connection has ended, if it has */
+export function errorOf(end: EarlyEnd, cause: Error | undefined): GrpcError {
+  switch (end.kind) {
+    case "refused":
+      return new GrpcError(GrpcStatus.unavailable, "Stream refused by server");
+    case "lost":
+      if (cause instanceof GrpcError) return cause; // this side has closed the connection
+      return new GrpcError(GrpcStatus.unavailable, lostText(cause), { cause });
+    case "invalid":
+      return new GrpcError(GrpcStatus.internal, `the server's answer violates HTTP/2: ${end.text}`);
+    case "reset":
+      return resetError(end.code);
+  }
+}
+
+function lostText(cause: Error | undefined): string {
+  const isReset = cause !== undefined && "code" in cause && ["ECONNRESET", "ETIMEDOUT"].includes(String(cause.code));
+  return isReset ? cause.message : "Connection dropped";
+}
+
+function resetError(code: number): GrpcError {
+  switch (code) {
+    case ErrorCode.cancel:
+      return new GrpcError(GrpcStatus.cancelled, "Call cancelled");
+    case ErrorCode.enhanceYourCalm:
+      return new GrpcError(GrpcStatus.resourceExhausted, "Bandwidth exhausted or memory limit exceeded");
+    case ErrorCode.inadequateSecurity:
+      return new GrpcError(GrpcStatus.permissionDenied, "Protocol not secure enough");
+    case ErrorCode.noError:
+      return new GrpcError(GrpcStatus.internal, "Received RST_STREAM with code 0 (Call ended without gRPC status)");
+    case ErrorCode.internalError:
+      return new GrpcError(GrpcStatus.internal, "Received RST_STREAM with code 2 (Internal server error)");
+    default:
+      return new GrpcError(GrpcStatus.internal, `Received RST_STREAM with code ${code}`);
+  }
+}

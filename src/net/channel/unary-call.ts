@@ -1,0 +1,164 @@
+/** A call with one request and one answer. It settles once, at the latest when its deadline has passed. */
+import { mebibytes } from "../../base/units.js";
+import { Deframer, writePrefix, PREFIX_BYTES } from "../grpc/framing.js";
+import { GrpcError, GrpcStatus } from "../grpc/status.js";
+import type { EarlyEnd } from "../http2/client-listener.js";
+import type { FieldBlock } from "../http2/fields.js";
+import type { Http2Stream } from "../http2/stream.js";
+import { errorIn, errorOf } from "./answer-status.js";
+import type { Connection, StreamUser } from "./connection.js";
+import type { QueuedCall } from "./queued-call.js";
+import { monotonicNow, startTimer, stopTimer } from "./real-time.js";
+import { decompress, keepMessage } from "./received-message.js";
+import type { Metadata, RequestHeads } from "./request-heads.js";
+
+/** How often a request is sent again that the server has not processed. */
+const RESENDS_MAX = 3;
+
+const MESSAGE_BYTES_MAX = 0xffff_ffff;
+/** An answer up to this size is assembled without growing its buffer. */
+const FIRST_BUFFER_BYTES = mebibytes(4);
+
+/** Is copied into the output. */
+const prefix = new Uint8Array(PREFIX_BYTES);
+
+export interface UnaryRequest<Answer> {
+  readonly path: string;
+  readonly metadata: Metadata;
+  /** Encoded; must not change. */
+  readonly message: Uint8Array;
+  /** Decodes the answer. */
+  readonly decode: (bytes: Buffer) => Answer;
+  /** In monotonic milliseconds; Infinity for none. */
+  readonly deadline: number;
+}
+
+export class UnaryCall<Answer> implements StreamUser, QueuedCall {
+  readonly answer: Promise<Answer>;
+  readonly #request: UnaryRequest<Answer>;
+  /** Sends the call again. */
+  readonly #resend: (call: QueuedCall) => void;
+  #resends = 0;
+  #resolve!: (answer: Answer) => void;
+  #reject!: (error: Error) => void;
+  #isSettled = false;
+  readonly #timer: NodeJS.Timeout | undefined;
+  #connection: Connection | undefined;
+  #stream: Http2Stream<StreamUser> | undefined;
+  #httpStatus = "";
+  #encoding: string | undefined;
+  #deframer: Deframer | undefined;
+  #message: Uint8Array | undefined;
+  #isCompressed = false;
+
+  constructor(request: UnaryRequest<Answer>, resend: (call: QueuedCall) => void) {
+    this.#request = request;
+    this.#resend = resend;
+    this.answer = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    const { deadline } = request;
+    if (deadline !== Number.POSITIVE_INFINITY) {
+      const left = deadline - monotonicNow();
+      if (left <= 0) this.#settle(deadlineExceeded());
+      else this.#timer = startTimer(left, () => this.abort(deadlineExceeded()));
+    }
+  }
+
+  get isOver(): boolean {
+    return this.#isSettled;
+  }
+
+  start(connection: Connection, heads: RequestHeads): void {
+    const { path, metadata, deadline, message } = this.#request;
+    const timeoutMs = deadline === Number.POSITIVE_INFINITY ? deadline : deadline - monotonicNow();
+    this.#connection = connection;
+    writePrefix(prefix, message.length, false);
+    this.#stream = connection.request(this, heads.for(path, metadata, timeoutMs), prefix, message);
+  }
+
+  /** Ends the call with an error; the server may process the request anyway. */
+  abort(error: Error): void {
+    if (this.#isSettled) return;
+    this.#settle(error);
+    if (this.#stream !== undefined) this.#connection!.cancel(this.#stream);
+  }
+
+  onAnswer(fields: FieldBlock, ended: boolean): void {
+    this.#httpStatus = fields.values[0]!;
+    if (ended) return this.#finish(fields);
+    this.#encoding = fields.get("grpc-encoding");
+  }
+
+  onData(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
+    if (this.#httpStatus === "200") {
+      this.#deframer ??= new Deframer(
+        MESSAGE_BYTES_MAX,
+        (message, format) => this.#onMessage(message, format),
+        FIRST_BUFFER_BYTES,
+      );
+      this.#deframer.push(bytes, start, end);
+      this.#connection!.refill(this.#stream!, 0);
+    }
+    if (ended) this.#settle(new GrpcError(GrpcStatus.internal, "the answer has no trailers"));
+  }
+
+  #onMessage(message: Uint8Array, format: number): void {
+    if (this.#message !== undefined) this.abort(new GrpcError(GrpcStatus.unimplemented, "Too many responses received"));
+    this.#message = message;
+    this.#isCompressed = format === 1;
+  }
+
+  onTrailers(fields: FieldBlock): void {
+    this.#finish(fields);
+  }
+
+  onEarlyEnd(end: EarlyEnd, cause: Error | undefined): void {
+    if (this.#isSettled) return;
+    this.#stream = undefined;
+    if (end.kind === "refused" && this.#resends++ < RESENDS_MAX) return this.#resend(this);
+    this.#settle(errorOf(end, cause));
+  }
+
+  onDrain(): void {
+    // The only message was already sent.
+  }
+
+  #finish(trailers: FieldBlock): void {
+    const error = errorIn(trailers, this.#httpStatus);
+    if (error !== undefined) return this.#settle(error);
+    const message = this.#message;
+    if (message === undefined) return this.#settle(new GrpcError(GrpcStatus.unimplemented, "No message received"));
+    if (!this.#isCompressed) return this.#decode(keepMessage(message));
+    decompress(message, this.#encoding).then(
+      (bytes) => this.#decode(bytes),
+      (failure: unknown) => this.#settle(failure as Error),
+    );
+  }
+
+  #decode(bytes: Buffer): void {
+    if (this.#isSettled) return;
+    let answer: Answer;
+    try {
+      answer = this.#request.decode(bytes);
+    } catch (error) {
+      const text = `Response message parsing error: ${error instanceof Error ? error.message : String(error)}`;
+      return this.#settle(new GrpcError(GrpcStatus.internal, text, { cause: error }));
+    }
+    this.#isSettled = true;
+    stopTimer(this.#timer);
+    this.#resolve(answer);
+  }
+
+  #settle(error: Error): void {
+    if (this.#isSettled) return;
+    this.#isSettled = true;
+    stopTimer(this.#timer);
+    this.#reject(error);
+  }
+}
+
+export function deadlineExceeded(cause?: Error): GrpcError {
+  return new GrpcError(GrpcStatus.deadlineExceeded, "context deadline exceeded", { cause });
+}

@@ -1,0 +1,777 @@
+/**
+ * One gRPC call, from its headers to its status.
+ *
+ * Most calls are one small request in one frame, answered synchronously. Such a call creates only this object, and
+ * writes its answer directly to the connection's output. A deframer, an abort signal or a deadline is created only
+ * when it is needed.
+ *
+ * Invariants:
+ * - A call ends once, with one status. Nothing is sent after it.
+ * - A request above the size limit is rejected after its length prefix, and the client is asked to stop sending.
+ * - Errors of handlers are converted by the `ErrorMapper` before they are sent.
+ * - A handler receives messages in the order in which they were sent, including compressed ones.
+ */
+import { readUint32BE } from "../../base/bytes.js";
+import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "../http2/index.js";
+import type { CallConnection, CallStream } from "./call-connection.js";
+import { WheelEntry } from "./deadline-wheel.js";
+import { Deframer, encodeStatusText, messagePrefix, PREFIX_BYTES, tooLarge, writePrefix } from "./framing.js";
+import type {
+  ClientSecurity,
+  Handler,
+  MessageCounters,
+  MessageInParts,
+  MessagePieces,
+  MessageStream,
+  RepeatMessages,
+  UnaryCall,
+} from "./handler.js";
+import { framed, RepeatableMessages, type RepeatableStream, sizeOf } from "./repeatable-messages.js";
+import type { Route } from "./route.js";
+import { GrpcError, GrpcStatus } from "./status.js";
+
+const NO_BYTES = new Uint8Array(0);
+const OK_TRAILERS = OutgoingFields.constant(["grpc-status", "0"]);
+/** Reused for all prefixes: it is copied to the output or the queue before the next one is written. */
+const sharedPrefix = messagePrefix(0);
+/** Reused for a prefix with the first part of a message; if that is longer, it is joined with the second part. */
+const sharedBeginning = new Uint8Array(256);
+
+/** Reasons of aborted signals. Created once, because collecting a stack trace is expensive and useless here. */
+const CALL_ENDED = new Error("the call has ended");
+const CLIENT_DISCONNECTED = new Error("the client has disconnected");
+
+type CallState =
+  | "running" //
+  | "ended" //   the status was sent
+  | "aborted"; // the client has disconnected, or was disconnected
+
+export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStream {
+  readonly #connection: CallConnection<ServerCall>;
+  readonly #stream: CallStream;
+  readonly #fields: FieldBlock;
+  readonly #route: Route;
+  #state: CallState = "running";
+  #abortController: AbortController | undefined = undefined;
+  #abortReason: Error | undefined = undefined;
+  #headSent = false;
+  /** Whether the single request of a unary or server-streaming call was received. */
+  #hasRequest = false;
+  /** Whether a handler will answer later, and whether it is still running after the call has ended. */
+  #answersLater = false;
+  #isHeld = false;
+  #deframer: Deframer | undefined = undefined;
+  /** Messages that wait for earlier ones, or for `resume`. */
+  #inbox: { readonly message: Uint8Array; readonly format: number }[] | undefined = undefined;
+  #paused = false;
+  #decompressing = false;
+  /** Number of outgoing messages that are being compressed. */
+  #compressing = 0;
+  #inputEnded = false;
+  #messages: Messages | undefined = undefined;
+  #onDrained: (() => void) | undefined = undefined;
+  /** Bytes granted from the connection's budget for large messages, and whether a grant was requested. */
+  granted = 0;
+  #asksGrant = false;
+  /** Bytes of an incomplete or waiting request beside those. */
+  requestBytes = 0;
+  /** The request, while it is held back. */
+  parkedRequest: Uint8Array | undefined = undefined;
+  /** Whether the call waits for the end of a congestion. */
+  awaitsRoom = false;
+  /** Whether it counts for `runningCallsMax`. */
+  #isCounted = false;
+  /** When the headers were received. */
+  readonly #began: number;
+  /** Since when the client has to send a message or to read the answer; `Infinity` if it has to do neither. */
+  waitsSince: number;
+
+  constructor(
+    connection: CallConnection<ServerCall>,
+    stream: CallStream,
+    fields: FieldBlock,
+    route: Route,
+    now: number,
+  ) {
+    super();
+    this.#connection = connection;
+    this.#stream = stream;
+    this.#fields = fields;
+    this.#route = route;
+    this.#began = now;
+    this.waitsSince = now;
+  }
+
+  get path(): string {
+    return this.#route.path;
+  }
+  get peer(): string {
+    return this.#connection.peer;
+  }
+  get security(): ClientSecurity | undefined {
+    return this.#connection.security;
+  }
+  get signal(): AbortSignal {
+    if (this.#abortController === undefined) {
+      this.#abortController = new AbortController();
+      if (this.#abortReason !== undefined) this.#abortController.abort(this.#abortReason);
+    }
+    return this.#abortController.signal;
+  }
+  get stream(): CallStream {
+    return this.#stream;
+  }
+  get isRunning(): boolean {
+    return this.#state === "running";
+  }
+  /** Whether the client has received everything, or has disconnected. */
+  get isOver(): boolean {
+    return this.#stream.closed;
+  }
+  get hasLargeAnswers(): boolean {
+    const handler = this.#route.handler!;
+    return handler.kind !== "bidirectional" && handler.hasLargeAnswers === true;
+  }
+  get timeoutMs(): number | undefined {
+    return this.#route.timeoutMs;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#fields.get(name);
+  }
+
+  binaryMetadata(name: string): readonly Uint8Array[] {
+    // Several values may be sent as separate headers, or in one with commas.
+    const texts = this.#fields.all(name).flatMap((value) => value.split(","));
+    return texts.map((text) => Buffer.from(text, "base64"));
+  }
+
+  /** Starts the call after its headers. `ended`: there is no body. */
+  begin(ended: boolean): void {
+    const { handler, refusal } = this.#route;
+    if (handler !== undefined) this.#connection.observer?.started(this.path, handler.kind);
+    if (refusal !== undefined) this.refuse(refusal);
+    else if (handler!.kind === "bidirectional") this.#runBidirectional(handler!.handle);
+    if (ended) this.#endInput();
+  }
+
+  // ---- Request.
+
+  receive(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
+    if (this.#state !== "running") return;
+    if (this.#messages === undefined) {
+      if (this.#hasRequest) {
+        // Like grpc-go, ignore everything after the single request.
+        if (ended) this.#endInput();
+        return;
+      }
+      const size = end - start - PREFIX_BYTES;
+      const whole =
+        this.#deframer === undefined && size >= 0 && bytes[start] === 0 && readUint32BE(bytes, start + 1) === size;
+      if (whole) {
+        this.#inputEnded = ended;
+        const max = this.#connection.messageBytesMax;
+        if (size > max) this.refuse(tooLarge(size, max));
+        else this.#takeMessage(bytes.subarray(start + PREFIX_BYTES, end));
+        return;
+      }
+    }
+    this.#receiveParts(bytes, start, end, ended);
+  }
+
+  #receiveParts(bytes: Uint8Array, start: number, end: number, ended: boolean): void {
+    this.#deframer ??= new Deframer(this.#connection.messageBytesMax, (message, format) => {
+      this.#deliver(message, format);
+      // A request that is held back keeps its grant, so that the client cannot send many more.
+      if (this.parkedRequest === undefined) this.#connection.releaseGrant(this);
+    });
+    try {
+      this.#deframer.push(bytes, start, end);
+    } catch (error) {
+      this.refuse(error);
+      return;
+    }
+    if (this.#state === "running" && this.parkedRequest === undefined && this.granted === 0) {
+      this.#connection.holdRequest(this, this.#deframer.gatheredBytes);
+    }
+    if (ended) this.#endInput();
+    else this.#allowMore();
+  }
+
+  /**
+   * Increases the client's window: for the rest of a large message when it is granted, otherwise up to a stream's
+   * window.
+   */
+  #allowMore(): void {
+    const deframer = this.#deframer!;
+    if (!this.#isReading) return;
+    const waits = deframer.midMessage || (this.#route.handler!.kind !== "bidirectional" && !this.#hasRequest);
+    this.waitsSince = waits ? this.#connection.now : Infinity;
+    const window = this.#stream.receiveWindow;
+    const { missingBytes } = deframer;
+    const full = this.#connection.streamWindowBytes;
+    if (missingBytes > full) {
+      if (missingBytes > window && this.granted === 0 && !this.#asksGrant) {
+        this.#asksGrant = true;
+        this.#connection.requestGrant(this, missingBytes);
+      }
+    } else if (window < missingBytes || window * 2 < full) this.#connection.allow(this.#stream, full - window);
+  }
+
+  /** Called when the connection has memory for the rest of a large message. */
+  onGrant(): void {
+    this.#asksGrant = false;
+    this.#connection.allow(this.#stream, (this.#deframer?.missingBytes ?? 0) - this.#stream.receiveWindow);
+  }
+
+  get #isReading(): boolean {
+    if (this.#state !== "running" || this.#paused || this.#decompressing || this.#inputEnded) return false;
+    return this.#route.handler!.kind === "bidirectional" || !this.#hasRequest;
+  }
+
+  /** The client has finished sending. */
+  endInput(): void {
+    this.#endInput();
+  }
+
+  #endInput(): void {
+    if (this.#state !== "running") return;
+    this.#inputEnded = true;
+    this.waitsSince = Infinity;
+    this.#readInbox();
+  }
+
+  /** Passes a message to the handler, or queues it. */
+  #deliver(message: Uint8Array, format: number): void {
+    if (this.#state !== "running") return;
+    if (this.#paused || this.#decompressing) {
+      // Copy it: a small message must not keep its whole input buffer alive.
+      (this.#inbox ??= []).push({ message: message.slice(), format });
+    } else if (format === 0) this.#takeMessage(message);
+    else if (format > 1) {
+      this.refuse(new GrpcError(GrpcStatus.internal, `grpc: received unexpected payload format ${format}`));
+    } else if (!this.#route.gzip) {
+      this.refuse(new GrpcError(GrpcStatus.internal, "grpc: compressed flag set with identity or empty encoding"));
+    } else this.#decompress(message);
+  }
+
+  #decompress(message: Uint8Array): void {
+    this.#decompressing = true;
+    this.#connection.gzipQueue.decompress(message, this.#connection.messageBytesMax, (result) => {
+      this.#decompressing = false;
+      if (this.#state !== "running") return;
+      if (result instanceof GrpcError) this.refuse(result);
+      else {
+        this.#takeMessage(result);
+        this.#readInbox();
+      }
+      this.#connection.flushSoon();
+    });
+  }
+
+  /** Processes the queued messages, then the end of the input if it was received. */
+  #readInbox(): void {
+    while (this.#inbox !== undefined && this.#inbox.length > 0 && !this.#paused && !this.#decompressing) {
+      const { message, format } = this.#inbox.shift()!;
+      this.#deliver(message, format);
+    }
+    if (this.#paused || this.#decompressing || this.#state !== "running") return;
+    if (!this.#inputEnded) {
+      if (this.#deframer !== undefined) this.#allowMore();
+      return;
+    }
+    // Like grpc-go, ignore everything after the single request.
+    if (this.#messages === undefined && this.#hasRequest) return;
+    if (this.#deframer?.midMessage === true) {
+      this.refuse(new GrpcError(GrpcStatus.unknown, this.#deframer.hasPrefix ? "unexpected EOF" : "EOF"));
+    } else if (this.#messages !== undefined) this.#messages.ended();
+    else this.refuse(new GrpcError(GrpcStatus.unknown, "EOF"));
+  }
+
+  #takeMessage(message: Uint8Array): void {
+    this.#connection.traffic.receivedBytes += message.length;
+    if (this.#messages !== undefined) this.#guard(() => this.#messages!.take(message));
+    else if (!this.#hasRequest) this.#takeRequest(message);
+  }
+
+  #takeRequest(message: Uint8Array): void {
+    this.#hasRequest = true;
+    this.waitsSince = Infinity;
+    this.#connection.admit(this, message);
+  }
+
+  /** Calls the handler with the single request. */
+  runRequest(request: Uint8Array): void {
+    if (this.#state !== "running") return;
+    if (this.parkedRequest !== undefined || this.requestBytes > 0) this.#releaseRequest();
+    this.#isCounted = this.hasLargeAnswers;
+    if (this.#isCounted) this.#connection.countRunning(this.path, 1);
+    const handler = this.#route.handler!;
+    if (handler.kind === "unary") this.#runUnary(handler.handle, request);
+    else if (handler.kind === "serverStreaming") void this.#runServerStreaming(handler.handle, request);
+  }
+
+  /** Ends the call for lack of memory. Clients send a request again that no handler has seen. */
+  reject(): void {
+    if (this.#messages !== undefined) {
+      this.refuse(new GrpcError(GrpcStatus.unavailable, "too many requests of this connection are incomplete"));
+      return;
+    }
+    this.#connection.reset(this.#stream, ErrorCode.refusedStream);
+    this.abort();
+  }
+
+  #releaseRequest(): void {
+    this.parkedRequest = undefined;
+    if (this.requestBytes > 0) this.#connection.holdRequest(this, 0);
+    this.#connection.releaseGrant(this);
+  }
+
+  #endCount(): void {
+    if (!this.#isCounted) return;
+    this.#isCounted = false;
+    this.#connection.countRunning(this.path, -1);
+  }
+
+  // ---- Handlers.
+
+  #runUnary(handle: Extract<Handler, { kind: "unary" }>["handle"], request: Uint8Array): void {
+    try {
+      const answer = handle(request, this);
+      if (answer instanceof Promise) this.#awaitAnswer(answer);
+      else if (answer !== undefined) this.#answer(answer);
+      else if (this.#state === "running") this.#answersLater = true;
+    } catch (error) {
+      this.refuse(error);
+    }
+  }
+
+  #awaitAnswer(answer: Promise<Uint8Array>): void {
+    this.#answersLater = true;
+    answer.then(
+      (message) => this.answer(message),
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  answer(message: Uint8Array): void {
+    if (this.#answersLater) this.#settle();
+    this.#answer(message);
+  }
+
+  answerInParts(message: MessageInParts): void {
+    if (this.#answersLater) this.#settle();
+    if (this.#state !== "running") return;
+    this.#connection.traffic.sentBytes += message.size;
+    if (this.#route.gzip) {
+      this.#sendCompressed((then) => this.#connection.gzipQueue.compressParts(message, then));
+      this.#end(OK_TRAILERS, GrpcStatus.ok);
+      return;
+    }
+    this.#headSent = true;
+    this.#close(GrpcStatus.ok);
+    writePrefix(sharedPrefix, message.size, false);
+    this.#connection.answerInParts(this.#stream, this.#route.head, sharedPrefix, message, OK_TRAILERS);
+    this.#connection.ended(this);
+  }
+
+  #settle(): void {
+    this.#answersLater = false;
+    if (this.#isHeld) this.#connection.release(this.#stream);
+  }
+
+  /** The call ends while its handler is still running. */
+  #leaveHandler(): void {
+    if (!this.#answersLater) return;
+    this.#isHeld = true;
+    this.#connection.hold(this.#stream);
+  }
+
+  #answer(message: Uint8Array): void {
+    if (this.#state !== "running") return;
+    if (this.#route.gzip) {
+      this.send(message);
+      this.#end(OK_TRAILERS, GrpcStatus.ok);
+      return;
+    }
+    this.#headSent = true;
+    this.#connection.traffic.sentBytes += message.length;
+    this.#close(GrpcStatus.ok);
+    writePrefix(sharedPrefix, message.length, false);
+    this.#connection.answer(this.#stream, this.#route.head, sharedPrefix, message, OK_TRAILERS);
+    this.#connection.ended(this);
+  }
+
+  async #runServerStreaming(
+    handle: Extract<Handler, { kind: "serverStreaming" }>["handle"],
+    request: Uint8Array,
+  ): Promise<void> {
+    this.#answersLater = true;
+    const counters = this.#countersOfStream();
+    counters?.received.add(1);
+    try {
+      for await (const message of handle(request, this)) {
+        if (this.#state !== "running") break;
+        counters?.sent.add(1);
+        this.#endCount();
+        if (!this.send(message)) await this.#drained();
+      }
+      this.#settle();
+      if (this.#state !== "running") return;
+      this.#sendHead();
+      this.#end(OK_TRAILERS, GrpcStatus.ok);
+    } catch (error) {
+      this.#settle();
+      this.refuse(error);
+    }
+  }
+
+  /** Resolves when more can be written, or the call has ended. */
+  #drained(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#state === "running") this.#onDrained = resolve;
+      else resolve();
+    });
+  }
+
+  #runBidirectional(handle: Extract<Handler, { kind: "bidirectional" }>["handle"]): void {
+    this.waitsSince = Infinity;
+    const counters = this.#countersOfStream();
+    const messages = new Messages(this, counters);
+    this.#messages = messages;
+    this.#guard(() => handle(messages, this));
+  }
+
+  /** Ends a stream. */
+  endStream(error: unknown): void {
+    if (error !== undefined) this.refuse(error);
+    else if (this.#state === "running") {
+      this.#sendHead();
+      this.#end(OK_TRAILERS, GrpcStatus.ok);
+    }
+  }
+
+  get isCongested(): boolean {
+    if (!this.#connection.isCongested(this.path)) return false;
+    this.#connection.awaitRoom(this);
+    return true;
+  }
+
+  raiseQueueMark(bytes: number): void {
+    this.#stream.queueMarkBytes = bytes;
+  }
+
+  /** Only called for streaming calls: unary ones count their messages themselves. */
+  #countersOfStream(): MessageCounters | undefined {
+    return this.#connection.observer?.messagesOf?.(this.path, this.#route.handler!.kind);
+  }
+
+  /** Stops or continues the input of a stream. */
+  pause(paused: boolean): void {
+    if (this.#paused === paused) return;
+    this.#paused = paused;
+    if (paused) return;
+    this.#guard(() => this.#readInbox());
+    this.#connection.flushSoon();
+  }
+
+  #guard(run: () => void): void {
+    if (this.#state !== "running") return;
+    try {
+      run();
+    } catch (error) {
+      this.refuse(error);
+    }
+  }
+
+  // ---- Answer.
+
+  /** False if the queue is full: wait for `onDrain`. */
+  send(message: Uint8Array): boolean {
+    this.#sendHead();
+    this.#connection.traffic.sentBytes += message.length;
+    if (!this.#route.gzip) return this.#sendFrame(message, false);
+    this.#sendCompressed((then) => this.#connection.gzipQueue.compress(message, then));
+    return false;
+  }
+
+  #sendCompressed(compress: (then: (bytes: Uint8Array) => void) => void): void {
+    this.#sendHead();
+    this.#compressing++;
+    compress((bytes) => {
+      this.#compressing--;
+      if (this.#stream.closed) return;
+      if (this.#sendFrame(bytes, true)) this.onDrain();
+    });
+  }
+
+  #sendFrame(bytes: Uint8Array, compressed: boolean): boolean {
+    writePrefix(sharedPrefix, bytes.length, compressed);
+    return this.#queue(sharedPrefix, bytes);
+  }
+
+  sendPieces(head: Uint8Array, body: Uint8Array): boolean {
+    if (head.length === 0) return this.send(body);
+    const beginning = PREFIX_BYTES + head.length;
+    if (this.#route.gzip || beginning > sharedBeginning.length) return this.send(Buffer.concat([head, body]));
+    this.#sendHead();
+    const size = head.length + body.length;
+    this.#connection.traffic.sentBytes += size;
+    writePrefix(sharedBeginning, size, false);
+    for (let i = 0; i < head.length; i++) sharedBeginning[PREFIX_BYTES + i] = head[i]!;
+    return this.#queue(sharedBeginning.subarray(0, beginning), body);
+  }
+
+  sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean {
+    this.#sendHead();
+    const size = pieces.reduce((sum, { length }) => sum + length, head.length);
+    this.#connection.traffic.sentBytes += size;
+    if (this.#route.gzip) {
+      const parts = [head.slice(), ...pieces];
+      this.#sendCompressed((then) => this.#connection.gzipQueue.compressParts({ size, parts: () => parts }, then));
+      return false;
+    }
+    writePrefix(sharedPrefix, size, false);
+    let more = this.#connection.send(this.#stream, sharedPrefix, head.slice());
+    // Parts are queued by reference.
+    for (const piece of pieces) more = this.#connection.send(this.#stream, NO_BYTES, piece);
+    this.#connection.flushSoon();
+    return more;
+  }
+
+  mayQueue(bytes: number): boolean {
+    // The size of compressed messages is not known yet, and none may overtake them.
+    if (this.#route.gzip) return this.#compressing > 0 || this.#connection.hasSlack(this.path, 0);
+    return bytes <= this.#windowLeft || this.#connection.hasSlack(this.path, bytes);
+  }
+
+  /** The part of the client's window that queued data leaves. */
+  get #windowLeft(): number {
+    return this.#stream.sendWindow - this.#stream.queuedBytes;
+  }
+
+  /** The messages are not compressed, which gRPC allows on any stream. */
+  sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
+    this.#sendHead();
+    for (const pieces of messages) this.#connection.traffic.sentBytes += sizeOf(pieces);
+    const pieces = framed(messages);
+    // Fill the window in any case: only a client that reads on causes the messages to be generated again.
+    const sent = Math.max(0, Math.min(this.#windowLeft, sizeOf(pieces)));
+    let left = sent;
+    let more = false;
+    for (const piece of pieces) {
+      if (left === 0) break;
+      // Copy the beginning of a piece, so that it does not keep the rest alive.
+      const bytes = piece.length <= left ? piece : new Uint8Array(piece.subarray(0, left));
+      more = this.#queue(NO_BYTES, bytes);
+      left -= bytes.length;
+    }
+    const memory = this.#connection.repeatableMemory;
+    const rest = new RepeatableMessages(memory, pieces, sent, repeat, this);
+    if (rest.size === 0) return more;
+    memory.add(rest);
+    this.#connection.sendOnDemand(this.#stream, rest);
+    return false;
+  }
+
+  onRepeated(): void {
+    this.#connection.resumeStream(this.#stream);
+  }
+
+  /** No status can follow an incomplete message. After this code, etcd's clients resume on a new stream. */
+  onLost(): void {
+    this.#connection.reset(this.#stream, ErrorCode.internalError);
+    this.abort();
+  }
+
+  #queue(prefix: Uint8Array, body: Uint8Array): boolean {
+    const more = this.#connection.send(this.#stream, prefix, body);
+    this.#connection.flushSoon();
+    return more;
+  }
+
+  #sendHead(): void {
+    if (this.#headSent) return;
+    this.#headSent = true;
+    this.#connection.respond(this.#stream, this.#route.head);
+    this.#connection.flushSoon();
+  }
+
+  /** The queue has space again. */
+  onDrain(): void {
+    if (this.#compressing > 0) return;
+    const waiting = this.#onDrained;
+    this.#onDrained = undefined;
+    waiting?.();
+    if (this.#messages !== undefined) this.#guard(() => this.#messages!.onDrain());
+  }
+
+  fail(error: unknown): void {
+    if (this.#answersLater) this.#settle();
+    this.refuse(error);
+  }
+
+  /** Ends the call with an error, even if its handler is still running. No effect after the end. */
+  refuse(error: unknown): void {
+    if (this.#state !== "running") return;
+    const { status, text } = error instanceof GrpcError ? error : this.#connection.mapError(error);
+    const trailers: OutgoingField[] = [
+      { name: "grpc-status", value: String(status), reused: true },
+      { name: "grpc-message", value: encodeStatusText(text) },
+      ...(error instanceof GrpcError ? metadataFields(error) : []),
+    ];
+    const fields = OutgoingFields.of(...(this.#headSent ? trailers : [...this.#route.headAlone, ...trailers]));
+    this.#end(fields, status);
+  }
+
+  #end(fields: OutgoingFields, status: number): void {
+    this.#close(status);
+    const finish = (): void => {
+      this.#connection.finish(this.#stream, fields);
+      this.#connection.ended(this);
+      this.#connection.flushSoon();
+    };
+    if (this.#compressing > 0) this.#connection.gzipQueue.after(finish);
+    else finish();
+  }
+
+  #close(status: number): void {
+    this.#state = "ended";
+    this.#inbox = undefined;
+    this.waitsSince = this.#connection.now;
+    this.#leaveHandler();
+    this.#releaseRequest();
+    this.#endCount();
+    this.#wakeDrained();
+    this.#observeEnd(status);
+    this.#signalAbort(CALL_ENDED);
+    this.#messages?.closed();
+  }
+
+  #signalAbort(reason: Error): void {
+    if (this.#abortReason !== undefined) return;
+    this.#abortReason = reason;
+    this.#abortController?.abort(reason);
+  }
+
+  /** The client has disconnected or is being disconnected: nothing more is sent. */
+  abort(): void {
+    this.#connection.wheel.cancel(this);
+    if (this.#state !== "running") return;
+    this.#state = "aborted";
+    this.#signalAbort(CLIENT_DISCONNECTED);
+    this.#inbox = undefined;
+    this.#deframer = undefined;
+    this.#leaveHandler();
+    this.#releaseRequest();
+    this.#endCount();
+    this.#wakeDrained();
+    this.#observeEnd(GrpcStatus.cancelled);
+    this.#messages?.closed();
+  }
+
+  #wakeDrained(): void {
+    const waiting = this.#onDrained;
+    this.#onDrained = undefined;
+    waiting?.();
+  }
+
+  #observeEnd(status: number): void {
+    const { handler } = this.#route;
+    const { observer } = this.#connection;
+    if (handler === undefined || observer === undefined) return;
+    observer.ended(this.path, handler.kind, status, this.#connection.timeOfTurn() - this.#began, this.peer);
+  }
+
+  /** The deadline has passed; or, after the end of the call, the time that the client has to stop sending. */
+  override onDue(): void {
+    if (this.#state === "running") {
+      this.refuse(new GrpcError(GrpcStatus.deadlineExceeded, "context deadline exceeded"));
+    } else if (!this.#stream.closed && !this.#stream.remoteEnded && this.#stream.localEnded) {
+      this.#connection.reset(this.#stream, ErrorCode.noError);
+    }
+  }
+}
+
+const ignore = (): void => undefined;
+
+/** The message stream that a handler receives. There may be many thousands, so it has no functions of its own. */
+class Messages implements MessageStream {
+  onMessage: (message: Uint8Array) => void = ignore;
+  onEnd: () => void = ignore;
+  onDrain: () => void = ignore;
+  onClose: () => void = ignore;
+  readonly #call: ServerCall;
+  readonly #counters: MessageCounters | undefined;
+  #endReported = false;
+
+  constructor(call: ServerCall, counters: MessageCounters | undefined) {
+    this.#call = call;
+    this.#counters = counters;
+  }
+
+  send(message: Uint8Array): boolean {
+    return this.#countSent() && this.#call.send(message);
+  }
+  sendPieces(head: Uint8Array, body: Uint8Array): boolean {
+    return this.#countSent() && this.#call.sendPieces(head, body);
+  }
+  sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean {
+    return this.#countSent() && this.#call.sendLarge(head, pieces);
+  }
+  mayQueue(bytes: number): boolean {
+    return this.#call.mayQueue(bytes);
+  }
+  sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
+    return this.#countSent(messages.length) && this.#call.sendRepeatable(messages, repeat);
+  }
+
+  /** Counts a message; returns false after the end of the call, when it is not sent. */
+  #countSent(count = 1): boolean {
+    if (!this.#call.isRunning) return false;
+    this.#counters?.sent.add(count);
+    return true;
+  }
+
+  get isCongested(): boolean {
+    return this.#call.isCongested;
+  }
+  raiseQueueMark(bytes: number): void {
+    this.#call.raiseQueueMark(bytes);
+  }
+
+  end(error?: unknown): void {
+    this.#call.endStream(error);
+  }
+  pause(): void {
+    this.#call.pause(true);
+  }
+  resume(): void {
+    this.#call.pause(false);
+  }
+
+  closed(): void {
+    this.onClose();
+  }
+
+  /** Passes a message to the handler. */
+  take(message: Uint8Array): void {
+    this.#counters?.received.add(1);
+    this.onMessage(message);
+  }
+
+  /** Reports the end of the input, once. */
+  ended(): void {
+    if (this.#endReported) return;
+    this.#endReported = true;
+    this.onEnd();
+  }
+}
+
+/** Headers that are sent with a status. Bytes are encoded as base64, with names that end in `-bin`. */
+function metadataFields(error: GrpcError): OutgoingField[] {
+  return Object.entries(error.metadata).map(([name, value]) => ({
+    name,
+    value: typeof value === "string" ? value : Buffer.from(value).toString("base64").replace(/=+$/, ""),
+  }));
+}

@@ -1,0 +1,110 @@
+/**
+ * Reads the body of a request and finds its end, by the rules of Go's `net/http`: a chunk header ends in CR LF and
+ * contains no other CR, its size has up to 16 digits, extensions and trailers are ignored.
+ */
+import { latin1FromBytes } from "../../../base/text.js";
+import { type BodyFrame, parseFields } from "./head.js";
+
+export type { BodyFrame } from "./head.js";
+
+/** The body is invalid. The text is Go's. */
+export class BodyFault extends Error {
+  override readonly name = "BodyFault";
+}
+
+/** Longest chunk header, and limit for all trailers together, as in Go's reader. */
+const LINE_BYTES_MAX = 4_096;
+
+type State = "size" | "data" | "dataEnd" | "trailers" | "ended";
+
+export class BodyReader {
+  readonly #onContent: (bytes: Uint8Array) => void;
+  #state: State;
+  /** Remaining bytes of the current content. */
+  #left: number;
+  readonly #isChunked: boolean;
+  /** The current line; for trailers, all lines. */
+  #line: number[] = [];
+
+  constructor(frame: BodyFrame, onContent: (bytes: Uint8Array) => void) {
+    this.#onContent = onContent;
+    this.#isChunked = frame.kind === "chunked";
+    this.#left = frame.kind === "length" ? frame.bytes : 0;
+    this.#state = this.#isChunked ? "size" : this.#left > 0 ? "data" : "ended";
+  }
+
+  get isEnded(): boolean {
+    return this.#state === "ended";
+  }
+  /** The number of bytes that certainly follow. */
+  get leftBytes(): number {
+    return this.#left;
+  }
+
+  /** Reads input; returns the number of bytes that belong to the body. @throws BodyFault */
+  push(bytes: Uint8Array): number {
+    let at = 0;
+    while (at < bytes.length && this.#state !== "ended") {
+      if (this.#state === "data") at = this.#readData(bytes, at);
+      else at = this.#readByte(bytes[at]!, at);
+    }
+    return at;
+  }
+
+  #readData(bytes: Uint8Array, at: number): number {
+    const end = Math.min(bytes.length, at + this.#left);
+    this.#left -= end - at;
+    if (this.#left === 0) this.#state = this.#isChunked ? "dataEnd" : "ended";
+    this.#onContent(bytes.subarray(at, end));
+    return end;
+  }
+
+  #readByte(byte: number, at: number): number {
+    this.#line.push(byte);
+    if (this.#state === "dataEnd") this.#readDataEnd();
+    else if (byte === 0x0a) this.#readLine();
+    else if (this.#line.length >= LINE_BYTES_MAX) {
+      throw new BodyFault(
+        this.#state === "size" ? "header line too long" : "http: suspiciously long trailer after chunked body",
+      );
+    }
+    return at + 1;
+  }
+
+  #readDataEnd(): void {
+    if (this.#line[0] !== 0x0d || (this.#line.length === 2 && this.#line[1] !== 0x0a)) {
+      throw new BodyFault("malformed chunked encoding");
+    }
+    if (this.#line.length < 2) return;
+    this.#line = [];
+    this.#state = "size";
+  }
+
+  #readLine(): void {
+    const line = latin1FromBytes(Uint8Array.from(this.#line));
+    if (this.#state === "size") {
+      this.#line = [];
+      this.#left = chunkSize(line);
+      this.#state = this.#left > 0 ? "data" : "trailers";
+      return;
+    }
+    if (!/(?:^|\n)\r?\n$/.test(line)) return;
+    this.#line = [];
+    const lines = line.split(/\r?\n/).filter((each) => each !== "");
+    if (parseFields(lines) === undefined) throw new BodyFault("malformed MIME header line");
+    this.#state = "ended";
+  }
+}
+
+/** @throws BodyFault */
+function chunkSize(line: string): number {
+  if (!line.endsWith("\r\n")) throw new BodyFault("chunked line ends with bare LF");
+  if (line.indexOf("\r") < line.length - 2) throw new BodyFault("invalid CR in chunked line");
+  const digits = line.replace(/[ \t\r\n]+$/, "").replace(/;.*$/s, "");
+  if (digits === "") throw new BodyFault("empty hex number for chunk length");
+  // Go validates while it reads, so the first error is reported.
+  const foreign = digits.search(/[^0-9a-fA-F]/);
+  if (digits.length > 16 && (foreign === -1 || foreign >= 16)) throw new BodyFault("http chunk length too large");
+  if (foreign !== -1) throw new BodyFault("invalid byte in chunk length");
+  return Number.parseInt(digits, 16);
+}

@@ -1,0 +1,84 @@
+/**
+ * TLS for outgoing connections, with etcd's rules: the server's certificate must be signed by a trusted authority (by
+ * default, one of the system's) and be valid for the URL's host; the common name does not count as a host. Allowed
+ * names apply to the server's certificate, too.
+ *
+ * Invariant: a connection is verified before anything is sent. Node's own check is disabled, because OpenSSL's rules
+ * differ from Go's (`x509/chain.ts`).
+ */
+import { constants } from "node:crypto";
+import { type ConnectionOptions, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
+import { describeError } from "../../base/errors.js";
+import type { CertificateFiles, LoadedCertificates } from "./certificate-files.js";
+import { allowedNamesProblem } from "./certificate-names.js";
+import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
+import { TlsError } from "./errors.js";
+import { versionsOf } from "./server-tls.js";
+import type { TlsSettings } from "./settings.js";
+import { sentBy, serverCertificateProblem } from "./x509/connection.js";
+import type { Pair } from "./x509/pair.js";
+
+/** TLS for outgoing connections. */
+export interface ClientTls {
+  /** Options for a connection, which must be passed to `verify` after its handshake. */
+  options(): ConnectionOptions;
+  /** Checks the certificate for the dialed host, and destroys the socket if it is rejected. */
+  verify(socket: TLSSocket, host: string): void;
+}
+
+/**
+ * A context with Go's versions, suites and signatures. It trusts no authority: the caller must use
+ * `serverCertificateProblem`.
+ */
+export function clientContext(
+  shown: Pair | undefined,
+  settings: Pick<TlsSettings, "minVersion" | "maxVersion" | "cipherSuites"> = {},
+): SecureContext {
+  return createSecureContext({
+    ...shown,
+    ca: [],
+    ...versionsOf(settings),
+    ciphers: cipherList(settings.cipherSuites ?? []),
+    sigalgs: SIGNATURE_ALGORITHMS,
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION, // so that the verified certificate cannot be replaced
+  });
+}
+
+/** The settings that apply to outgoing connections. */
+export type ClientTlsSettings = Omit<TlsSettings, "certificate" | "key">;
+
+export class RenewedClientTls implements ClientTls {
+  readonly #settings: ClientTlsSettings;
+  readonly #files: CertificateFiles;
+  /** Reused while the files do not change, because unreachable members are dialed repeatedly. */
+  #used: { readonly material: LoadedCertificates; readonly context: SecureContext } | undefined;
+
+  constructor(settings: ClientTlsSettings, files: CertificateFiles) {
+    this.#settings = settings;
+    this.#files = files;
+  }
+
+  options(): ConnectionOptions {
+    const material = this.#files.current();
+    if (this.#used?.material !== material)
+      this.#used = { material, context: clientContext(material.client, this.#settings) };
+    return { secureContext: this.#used.context, rejectUnauthorized: false };
+  }
+
+  verify(socket: TLSSocket, host: string): void {
+    if (this.#settings.unverified === true) return;
+    let why: string | undefined;
+    try {
+      why = this.#rejectionReason(socket, this.#settings.serverName ?? host);
+    } catch (error) {
+      why = describeError(error); // an exception would leave the connection open
+    }
+    if (why !== undefined) socket.destroy(new TlsError("TLS_REFUSED", why));
+  }
+
+  #rejectionReason(socket: TLSSocket, name: string): string | undefined {
+    const sent = sentBy(socket);
+    const { trusted } = this.#files.current().authorities;
+    return serverCertificateProblem(sent, trusted, name) ?? allowedNamesProblem(sent[0]!, this.#settings);
+  }
+}

@@ -1,0 +1,27 @@
+/** Creates both sides of TLS from the settings. */
+import type { Log } from "../../base/platform/index.js";
+import { CertificateFiles } from "./certificate-files.js";
+import { type ClientTls, RenewedClientTls } from "./client-tls.js";
+import { RenewedServerTls, type ServerTls } from "./server-tls.js";
+import { assertConsistent, type TlsSettings } from "./settings.js";
+
+export interface Tls {
+  readonly server: ServerTls;
+  readonly client: ClientTls;
+}
+
+/** @throws TlsError `TLS_INVALID` for unreadable files, a key that does not match, or invalid settings */
+export function loadTls(settings: TlsSettings, log: Log): Tls {
+  assertConsistent(settings);
+  const files = new CertificateFiles(settings, log);
+  return { server: new RenewedServerTls(settings, files, log), client: new RenewedClientTls(settings, files) };
+}
+
+/**
+ * For a member without a certificate that dials others with one, as in a cluster with http and https peer URLs.
+ *
+ * @throws TlsError `TLS_INVALID` if the authority's file is unreadable or invalid
+ */
+export function loadClientTls(settings: Pick<TlsSettings, "trustedAuthority" | "serverName">, log: Log): ClientTls {
+  return new RenewedClientTls(settings, new CertificateFiles(settings, log));
+}

@@ -1,0 +1,196 @@
+/**
+ * TLS for incoming connections, with etcd's rules.
+ *
+ * - With a trusted authority, or if client certificates are required, clients need a certificate for client
+ *   authentication that is signed by the authority (by default, one of the system's), by Go's rules
+ *   (`x509/chain.ts`).
+ * - If a client certificate contains addresses or hosts, the client's address must match, unless this is disabled.
+ * - Allowed common names and hostnames apply to client certificates. Revoked certificates are rejected.
+ *
+ * Invariants:
+ * - A handshake uses the current content of the files.
+ * - If certificates are required, sessions are not resumed: each connection is verified with the current files.
+ * - A certificate cannot be replaced later: renegotiation is disabled, as in Go.
+ */
+import { constants, type X509Certificate } from "node:crypto";
+import type { Socket } from "node:net";
+import type { SecureContextOptions, Server, TlsOptions, TLSSocket } from "node:tls";
+import { remoteHost, remoteText } from "../../base/addresses.js";
+import { describeError } from "../../base/errors.js";
+import type { Log } from "../../base/platform/index.js";
+import type { CertificateFiles, LoadedCertificates } from "./certificate-files.js";
+import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
+import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
+import { handshakeFailure } from "./handshake-failure.js";
+import { RevocationList } from "./revocations.js";
+import type { TlsSettings } from "./settings.js";
+import { sentBy, clientCertificateProblem } from "./x509/connection.js";
+import { hostsOf } from "./x509/hosts.js";
+
+/** TLS for incoming connections. */
+export interface ServerTls {
+  options(): TlsOptions;
+  /** Reloads changed files; called before each handshake. */
+  refresh(server: Server): void;
+  /**
+   * Why the client's certificate is rejected; undefined if it is accepted. Synchronous unless a name must be
+   * resolved.
+   */
+  rejectionReason(socket: TLSSocket): string | undefined | Promise<string | undefined>;
+  /** Common name of the client's certificate; undefined if none was requested. */
+  commonName(socket: TLSSocket): string | undefined;
+}
+
+/** Node's names of the versions. Older versions are always disabled, as in etcd. */
+export function versionsOf({
+  minVersion,
+  maxVersion,
+}: Pick<TlsSettings, "minVersion" | "maxVersion">): Pick<SecureContextOptions, "minVersion" | "maxVersion"> {
+  const node = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
+  return {
+    minVersion: node[minVersion ?? "TLS1.2"],
+    ...(maxVersion === undefined ? {} : { maxVersion: node[maxVersion] }),
+  };
+}
+
+/**
+ * Accepts connections that OpenSSL's verification would reject, because `rejectionReason` verifies them. Clients without a
+ * certificate are still rejected during the handshake, with an alert, which `rejectUnauthorized: false` would
+ * prevent.
+ *
+ * Node has no option for this combination. But it reads this field of a connection after the handshake, and passes
+ * the connection to `keylog` listeners before that. If a version of Node does not have the field, OpenSSL's
+ * verification applies in addition, so no further clients are accepted.
+ */
+function ignoreOpenSslResult(server: Server): void {
+  server.on("keylog", (_secrets, socket) => {
+    (socket as { _rejectUnauthorized?: boolean })._rejectUnauthorized = false;
+  });
+}
+
+export class RenewedServerTls implements ServerTls {
+  readonly #settings: TlsSettings;
+  readonly #files: CertificateFiles;
+  readonly #revoked: RevocationList | undefined;
+  /** The files that each server currently uses. */
+  readonly #used = new WeakMap<Server, LoadedCertificates>();
+
+  constructor(settings: TlsSettings, files: CertificateFiles, log: Log) {
+    this.#settings = settings;
+    this.#files = files;
+    if (settings.revocationList === undefined) return;
+    this.#revoked = new RevocationList(settings.revocationList);
+    const why = this.#revoked.rejectionReason([]);
+    if (why !== undefined) log.warn("all clients are rejected until the revocation list can be read", { error: why });
+  }
+
+  get #requiresCertificates(): boolean {
+    const { clientCertificateRequired = false, trustedAuthority } = this.#settings;
+    return clientCertificateRequired || trustedAuthority !== undefined;
+  }
+
+  options(): TlsOptions {
+    const required = this.#requiresCertificates;
+    return { ...this.#context(this.#files.current()), requestCert: required, rejectUnauthorized: required };
+  }
+
+  #context({ server, authorities }: LoadedCertificates): SecureContextOptions {
+    return {
+      ...server,
+      ca: [...authorities.pem], // sent to clients, which may choose their certificate accordingly
+      sigalgs: SIGNATURE_ALGORITHMS,
+      ...versionsOf(this.#settings),
+      ciphers: cipherList(this.#settings.cipherSuites ?? []),
+      honorCipherOrder: true,
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION | (this.#requiresCertificates ? constants.SSL_OP_NO_TICKET : 0),
+    };
+  }
+
+  refresh(server: Server): void {
+    const material = this.#files.current();
+    const used = this.#used.get(server);
+    if (used === material) return;
+    if (used === undefined && this.#requiresCertificates) ignoreOpenSslResult(server);
+    this.#used.set(server, material);
+    server.setSecureContext(this.#context(material));
+  }
+
+  rejectionReason(socket: TLSSocket): string | undefined | Promise<string | undefined> {
+    if (!this.#requiresCertificates) return undefined; // ignore certificates that were not requested
+    try {
+      const why = this.#verify(socket);
+      return why instanceof Promise ? why.catch(describeError) : why;
+    } catch (error) {
+      return describeError(error); // an exception would end the process
+    }
+  }
+
+  #verify(socket: TLSSocket): string | undefined | Promise<string | undefined> {
+    const sent = sentBy(socket);
+    const [certificate] = sent;
+    if (certificate === undefined) return "tls: client didn't provide a certificate";
+    const why =
+      clientCertificateProblem(sent, this.#files.current().authorities.trusted) ??
+      allowedNamesProblem(certificate, this.#settings);
+    if (why !== undefined) return why;
+    const whyRevoked = (): string | undefined => this.#revoked?.rejectionReason(sent);
+    const elsewhere = this.#settings.anyClientAddress === true ? undefined : whyNotFrom(certificate, socket);
+    return elsewhere instanceof Promise ? elsewhere.then((why) => why ?? whyRevoked()) : (elsewhere ?? whyRevoked());
+  }
+
+  commonName(socket: TLSSocket): string | undefined {
+    const certificate = this.#requiresCertificates ? socket.getPeerX509Certificate() : undefined;
+    return certificate === undefined ? undefined : commonNameOf(certificate);
+  }
+}
+
+/** Like `clientAddressProblem`, but also for unix sockets, whose clients have no address. */
+function whyNotFrom(certificate: X509Certificate, socket: TLSSocket): ReturnType<typeof clientAddressProblem> {
+  const address = remoteHost(socket);
+  if (address !== undefined) return clientAddressProblem(certificate, address);
+  const { names, addresses } = hostsOf(certificate);
+  const valid = [...addresses, ...names].join(", ");
+  return valid === "" ? undefined : `x509: certificate is valid for ${valid}, and the client has no address`;
+}
+
+/**
+ * Logs a rejected client with etcd's fields.
+ *
+ * @param error of the handshake, or the reason for rejecting the certificate
+ * @param persists whether handshakes keep failing. A client that disconnects after it has received the certificate
+ * has usually canceled its dial, so this is a warning only then.
+ */
+export function logRejectedConnection(
+  log: Log,
+  message: string,
+  socket: TLSSocket,
+  error: Error | string,
+  persists = false,
+): void {
+  const { text, isEarlyDisconnect } =
+    typeof error === "string"
+      ? { text: error, isEarlyDisconnect: false }
+      : handshakeFailure(error, persists && hasSentCertificate(socket));
+  const certificate = socket.destroyed ? undefined : socket.getPeerX509Certificate();
+  const { servername } = socket as { readonly servername?: string | false | null };
+  const hosts = certificate === undefined ? undefined : hostsOf(certificate);
+  const fields = {
+    "remote-addr": remoteOf(socket),
+    "server-name": typeof servername === "string" ? servername : "",
+    ...(hosts === undefined ? {} : { "ip-addresses": hosts.addresses, "dns-names": hosts.names }),
+    error: text,
+  };
+  if (isEarlyDisconnect) log.debug(message, fields);
+  else log.warn(message, fields);
+}
+
+/** Whether the client has received an answer to its ClientHello. */
+function hasSentCertificate(socket: TLSSocket): boolean {
+  return ((socket as { readonly _parent?: Socket | null })._parent?.bytesWritten ?? 0) > 0;
+}
+
+/** A TLS socket loses its remote address when it is closed; the underlying socket keeps it if it was read before. */
+function remoteOf(socket: TLSSocket): string {
+  const below = (socket as { readonly _parent?: Socket | null })._parent ?? socket;
+  return below.remoteAddress === undefined ? "" : remoteText(below);
+}

@@ -1,0 +1,66 @@
+/**
+ * Verifies the certificates of an established connection, for both sides.
+ *
+ * Node is configured to ignore OpenSSL's result, so every connection must be verified here before anything is sent.
+ */
+import type { X509Certificate } from "node:crypto";
+import type { TLSSocket } from "node:tls";
+import { describeError } from "../../../base/errors.js";
+import { wallNow } from "../../../base/platform/node/real-time.js";
+import { parseCertificate } from "./certificate.js";
+import { type Purpose, chainProblem } from "./chain.js";
+import { hostProblem } from "./hosts.js";
+import type { TrustedCertificates } from "./trusted.js";
+
+/** Longer chains are rejected before they are parsed. */
+const SENT_MAX = 100;
+
+/** Why a client's certificate is not trusted, with Go's text; undefined if it is. */
+export function clientCertificateProblem(
+  sent: readonly X509Certificate[],
+  trusted: TrustedCertificates,
+): string | undefined {
+  return failed(() => sentChainProblem(sent, trusted, "client"));
+}
+
+/** Why a server's certificate is not trusted or not valid for this host; undefined if it is accepted. */
+export function serverCertificateProblem(
+  sent: readonly X509Certificate[],
+  trusted: TrustedCertificates,
+  host: string,
+): string | undefined {
+  return failed(() => sentChainProblem(sent, trusted, "server") ?? hostProblem(sent[0]!, host));
+}
+
+function failed(verify: () => string | undefined): string | undefined {
+  let why: string | undefined;
+  try {
+    why = verify();
+  } catch (error) {
+    why = describeError(error); // an unreadable certificate is rejected
+  }
+  return why === undefined ? undefined : `tls: failed to verify certificate: ${why}`;
+}
+
+function sentChainProblem(
+  sent: readonly X509Certificate[],
+  trusted: TrustedCertificates,
+  purpose: Purpose,
+): string | undefined {
+  if (sent.length > SENT_MAX) return `x509: more than ${SENT_MAX} certificates were sent`;
+  return chainProblem({ sent: sent.map(parseCertificate), trusted, purpose, now: new Date(wallNow()) });
+}
+
+/**
+ * The certificates that the other side sent, its own first, up to the limit. Node links each to the next one, even if
+ * that one did not sign it.
+ */
+export function sentBy(socket: TLSSocket): X509Certificate[] {
+  const sent: X509Certificate[] = [];
+  let next = socket.getPeerX509Certificate();
+  while (next !== undefined && sent.length <= SENT_MAX) {
+    sent.push(next);
+    next = next.issuerCertificate;
+  }
+  return sent;
+}

@@ -1,0 +1,70 @@
+/**
+ * Access control of HTTP requests on the client port: etcd's `--cors` and `--host-whitelist`, and its rejection of
+ * certificates with a common name at the gateway. gRPC calls are not checked here.
+ */
+import { type GateVerdict, type HttpGate, type HttpHead, plainAnswer } from "../../net/grpc/index.js";
+
+export interface AccessControl {
+  /** Origins that may send requests, as `https://HOST:PORT`; `*` for all. */
+  readonly cors: readonly string[];
+  /** Accepted hostnames in requests without TLS; `*` for all. Protects against DNS rebinding. */
+  readonly hostWhitelist: readonly string[];
+}
+
+/** etcd's defaults. */
+export const ACCESS_CONTROL_DEFAULTS: AccessControl = { cors: ["*"], hostWhitelist: ["*"] };
+
+/** @param usesCommonNames whether users are currently identified by the common name of their certificate */
+export function createGate({ cors, hostWhitelist }: AccessControl, usesCommonNames: () => boolean): HttpGate {
+  const allows = (list: readonly string[], value: string): boolean =>
+    list.length === 0 || list.includes("*") || list.includes(value);
+  return (head) => {
+    const host = hostnameOf(head.header("host") ?? "");
+    if (head.security === undefined && !allows(hostWhitelist, host)) return { headers: {}, answer: misdirected(host) };
+    if (usesCommonNames() && (head.security?.commonName ?? "") !== "" && /^\/v3(?:beta)?\//.test(head.path)) {
+      const text = "CommonName of client sending a request against gateway will be ignored and not used as expected";
+      return { headers: {}, answer: plainAnswer(400, text) };
+    }
+    const headers = crossOrigin(head, allows(cors, "*") ? "*" : undefined, (origin) => allows(cors, origin));
+    if (head.method === "OPTIONS") return { headers, answer: { status: 200, body: "" } };
+    return { headers };
+  };
+}
+
+function crossOrigin(
+  head: HttpHead,
+  everyone: string | undefined,
+  allows: (origin: string) => boolean,
+): GateVerdict["headers"] {
+  const origin = head.header("origin") ?? "";
+  const allowed = everyone ?? (allows(origin) ? origin : undefined);
+  if (allowed === undefined) return {};
+  return {
+    "access-control-allow-headers": "accept, content-type, authorization",
+    "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
+    "access-control-allow-origin": allowed,
+  };
+}
+
+/** Removes the port. */
+function hostnameOf(host: string): string {
+  const match = /^(?:\[([^\]]*)\]|([^:]*)):[^:]*$/.exec(host);
+  return match === null ? host : (match[1] ?? match[2]!);
+}
+
+/** etcd's answer to a request with an unknown hostname. */
+function misdirected(host: string): ReturnType<typeof plainAnswer> {
+  const lines = [
+    "",
+    "etcd received your request, but the Host header was unrecognized.",
+    "",
+    "To fix this, choose one of the following options:",
+    "- Enable TLS, then any HTTPS request will be allowed.",
+    "- Add the hostname you want to use to the whitelist in settings.",
+    `  - e.g. etcd --host-whitelist ${JSON.stringify(host)}`,
+    "",
+    'This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-2018-5702).',
+    "",
+  ];
+  return plainAnswer(421, lines.join("\n"));
+}

@@ -1,0 +1,174 @@
+/** The client ports of a member: gRPC and HTTP on one address or on two, and metrics on a port of their own. */
+import { REQUEST_OVERHEAD_BYTES } from "../../base/limits.js";
+import {
+  BoundPort,
+  type CallObserver,
+  GRPC_SERVER_DEFAULTS,
+  GrpcServer,
+  type HandlerTable,
+  type HttpHandler,
+  HttpServer,
+  type PortTls,
+  type SharedPort,
+  type Traffic,
+} from "../../net/grpc/index.js";
+import type { GrpcServerOptions } from "../../net/grpc/server.js";
+import { Gateway, GatewaySockets } from "../gateway/index.js";
+import type { Clock } from "../../base/platform/clock.js";
+import type { Log } from "../../base/platform/log.js";
+import type { Address } from "../../base/platform/network.js";
+import type { MemberServices } from "../member/services.js";
+import type { Metrics } from "../member/metrics.js";
+import type { AnswerBehaviour } from "../../base/versions/index.js";
+import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./access-control.js";
+import { type ClientError, clientErrorIn } from "./errors.js";
+import { createHttpTable, createMetricsTable, type HttpDependencies } from "./http.js";
+import { answersOf } from "./request-handling.js";
+import { createHandlers } from "./services.js";
+import type { ServingState } from "./serving-state.js";
+
+export interface ClientPortDependencies {
+  readonly clock: Clock;
+  readonly member: MemberServices;
+  readonly metrics: Metrics;
+  readonly exposition: HttpDependencies["exposition"];
+  readonly observer?: CallObserver;
+  /** For warnings about clients that reach a limit. */
+  readonly log?: Log;
+  readonly serving?: ServingState;
+  /** Additional HTTP endpoints, by path. */
+  readonly moreEndpoints?: ReadonlyMap<string, HttpHandler>;
+  /** Called with the traffic counters of the port, which are updated as long as it is open. */
+  readonly showTraffic?: (traffic: Readonly<Traffic>) => void;
+  /** Returns the handlers to use instead of these. For tests that delay or refuse calls. */
+  readonly wrap?: (handlers: HandlerTable) => HandlerTable;
+}
+
+/** Options for HTTP on the client port. */
+export interface ClientHttpOptions extends AccessControl {
+  /** etcd's `--enable-grpc-gateway`. */
+  readonly gateway: boolean;
+}
+
+export const CLIENT_HTTP_DEFAULTS: ClientHttpOptions = { ...ACCESS_CONTROL_DEFAULTS, gateway: true };
+
+/** Protocols of a port: both, or one of them when HTTP has its own addresses (`--listen-client-http-urls`). */
+export type ClientTraffic = "grpc+http" | "grpc" | "http";
+
+export interface ClientPortOptions extends Partial<GrpcServerOptions> {
+  /** Default: both. */
+  readonly traffic?: ClientTraffic;
+  /** Default: etcd's. */
+  readonly http?: Partial<ClientHttpOptions> | undefined;
+  readonly tls?: PortTls | undefined;
+  /** Accepts clients without TLS as well. */
+  readonly allowPlaintext?: boolean;
+}
+
+type Secure = Pick<ClientPortOptions, "tls" | "allowPlaintext">;
+
+/**
+ * Opens a client port. `address` is the bound address; close the port with `stop(graceMs)`.
+ *
+ * @throws PortError when the address cannot be used
+ */
+export async function openClientPort(
+  address: Address,
+  dependencies: ClientPortDependencies,
+  options: ClientPortOptions = {},
+): Promise<SharedPort> {
+  return serveClientPort(await BoundPort.bind(address), dependencies, options);
+}
+
+/** Serves clients on a port that was bound before the member started; earlier connections have waited. */
+export function serveClientPort(
+  port: BoundPort,
+  dependencies: ClientPortDependencies,
+  { traffic = "grpc+http", http: httpOptions, tls, allowPlaintext = false, ...options }: ClientPortOptions = {},
+): SharedPort {
+  const { clock, observer, log } = dependencies;
+  const own = createHandlers(dependencies);
+  const handlers = dependencies.wrap?.(own) ?? own;
+  const http =
+    traffic === "grpc" ? undefined : httpServer(dependencies, handlers, { ...CLIENT_HTTP_DEFAULTS, ...httpOptions });
+  if (traffic === "http") return serveHttp(port, dependencies, http!, { tls, allowPlaintext }, options);
+  const grpc = new GrpcServer(
+    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), ...options },
+    {
+      clock,
+      handlers,
+      log,
+      mapError: errorMapper(dependencies),
+      ...(http === undefined ? {} : { plain: http }),
+      ...(observer === undefined ? {} : { observer }),
+    },
+  );
+  dependencies.showTraffic?.(grpc.traffic);
+  return port.serve({ clock, grpc, http, tls, allowPlaintext });
+}
+
+/** Serves only metrics and health checks (`--listen-metrics-urls`). */
+export function serveMetricsPort(
+  port: BoundPort,
+  dependencies: ClientPortDependencies,
+  secure: Secure = {},
+): SharedPort {
+  const options = {
+    bodyBytesMax: messageBytesMax(dependencies),
+    redirectStatus: () => answersOf(dependencies.member).redirectStatus,
+  };
+  const table = createMetricsTable(dependencies);
+  return serveHttp(port, dependencies, new HttpServer(options, { clock: dependencies.clock, table }), secure);
+}
+
+const messageBytesMax = ({ member }: ClientPortDependencies): number =>
+  member.limits.requestBytesMax + REQUEST_OVERHEAD_BYTES;
+
+function errorMapper({ member }: ClientPortDependencies): (thrown: unknown) => ClientError {
+  return (thrown) => clientErrorIn(answersOf(member), thrown);
+}
+
+/** HTTP for clients: version, health, metrics, and the gateway. */
+function httpServer(
+  dependencies: ClientPortDependencies,
+  handlers: HandlerTable,
+  options: ClientHttpOptions,
+): HttpServer {
+  const { clock, member, observer } = dependencies;
+  const bytesMax = messageBytesMax(dependencies);
+  const observed = observer === undefined ? {} : { observer };
+  const mapError = errorMapper(dependencies);
+  const answers = (): AnswerBehaviour => answersOf(member);
+  const gateway = options.gateway
+    ? new Gateway({ messageBytesMax: bytesMax, answers }, { clock, handlers, mapError, ...observed })
+    : undefined;
+  if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);
+  const sockets = gateway && new GatewaySockets(gateway, clock);
+  const table = new Map([...createHttpTable(dependencies), ...(dependencies.moreEndpoints ?? [])]);
+  return new HttpServer(
+    {
+      bodyBytesMax: bytesMax,
+      redirectStatus: () => answers().redirectStatus,
+      gate: createGate(options, () => gateway !== undefined && member.access.usesCommonNames()),
+      ...(sockets === undefined ? {} : { upgrade: (upgrade) => sockets.accept(upgrade) }),
+    },
+    { clock, table: { get: (path) => table.get(path) ?? gateway?.get(path) } },
+  );
+}
+
+/** HTTP without gRPC. Over TLS, clients prefer HTTP/2, so it is offered; gRPC calls get "unknown method". */
+function serveHttp(
+  port: BoundPort,
+  dependencies: ClientPortDependencies,
+  http: HttpServer,
+  secure: Secure,
+  { streamsMax = GRPC_SERVER_DEFAULTS.streamsMax }: Partial<GrpcServerOptions> = {},
+): SharedPort {
+  const { clock, log } = dependencies;
+  if (secure.tls === undefined) return port.serve({ clock, http });
+  const grpc = new GrpcServer(
+    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), streamsMax },
+    { clock, log, handlers: new Map(), mapError: errorMapper(dependencies), plain: http },
+  );
+  return port.serve({ clock, grpc, http, ...secure });
+}

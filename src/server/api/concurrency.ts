@@ -1,0 +1,130 @@
+/**
+ * The Lock and Election services: decoding, encoding and error texts. `concurrency/` implements them.
+ *
+ * etcd implements them with an internal client that loses the status of errors, so they have the status UNKNOWN with
+ * etcd's usual texts. When the member stops, etcd only closes the connection; this service also reports the error.
+ */
+import { CodedError } from "../../base/errors.js";
+import { Elections, type Leadership, Locks, type Requests } from "../concurrency/index.js";
+import type { Handler } from "../../net/grpc/handler.js";
+import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
+import {
+  CampaignRequest,
+  CampaignResponse,
+  LeaderRequest,
+  LeaderResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+} from "../../base/proto/generated/v3electionpb/election.js";
+import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../base/proto/generated/v3lockpb/lock.js";
+import type { CallContext } from "../member/contract.js";
+import type { MemberServices } from "../member/services.js";
+import { checkDeleteRange, checkTxn } from "./checks.js";
+import { toClientError } from "./errors.js";
+import {
+  answersOf,
+  checkCall,
+  type Codec,
+  contextOf,
+  decodeRequest,
+  type ServiceDependencies,
+  unary,
+} from "./request-handling.js";
+import { cancelReasonOf } from "./watch.js";
+
+export function concurrencyHandlers(dependencies: ServiceDependencies): [string, Handler][] {
+  const requests = checkedRequests(dependencies.member);
+  const locks = new Locks(requests);
+  const elections = new Elections(requests);
+  const call = <Request, Response>(
+    path: string,
+    request: Codec<Request>,
+    response: Pick<Codec<Response>, "encode">,
+    run: (request: Request, context: CallContext) => Promise<Response>,
+  ): [string, Handler] => [path, copiesRequest(unary(dependencies, request, response, withClientErrors(run)))];
+  return [
+    call("/v3lockpb.Lock/Lock", LockRequest, LockResponse, (request, context) => locks.lock(request, context)),
+    call("/v3lockpb.Lock/Unlock", UnlockRequest, UnlockResponse, async ({ key }, context) => {
+      const { header } = await locks.unlock(key, context);
+      return { header };
+    }),
+    call("/v3electionpb.Election/Campaign", CampaignRequest, CampaignResponse, (request, context) =>
+      elections.campaign(request, context),
+    ),
+    call("/v3electionpb.Election/Proclaim", ProclaimRequest, ProclaimResponse, async ({ leader, value }, context) => ({
+      header: await elections.proclaim(leader, value, context),
+    })),
+    call("/v3electionpb.Election/Leader", LeaderRequest, LeaderResponse, ({ name }, context) =>
+      elections.leader(name, context),
+    ),
+    call("/v3electionpb.Election/Resign", ResignRequest, ResignResponse, async ({ leader }, context) => ({
+      header: await elections.resign(leader, context),
+    })),
+    [
+      "/v3electionpb.Election/Observe",
+      {
+        kind: "serverStreaming",
+        handle: (bytes, call) => {
+          const { name } = decodeRequest(LeaderRequest, bytes.slice());
+          checkCall(dependencies, call, "stream", false);
+          return encoded(elections.observe(name, contextOf(call), call.metadata("hasleader") === "true"));
+        },
+      },
+    ],
+  ];
+}
+
+/** The member, behind the checks that apply to all client requests. */
+function checkedRequests(member: MemberServices): Requests {
+  return {
+    writes: {
+      txn: async (request, context) => {
+        checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
+        return member.writes.txn(request, context);
+      },
+      deleteRange: async (request, context) => {
+        checkDeleteRange(request);
+        return member.writes.deleteRange(request, context);
+      },
+    },
+    reads: member.reads,
+    leases: member.leases,
+    watches: member.watches,
+    requests: member.requests,
+  };
+}
+
+/** A call that may wait for a long time must not keep the whole input buffer of its request. */
+function copiesRequest({ kind, handle }: Handler & { kind: "unary" }): Handler {
+  return { kind, handle: (bytes, call) => handle(bytes.slice(), call) };
+}
+
+function withClientErrors<Request, Response>(
+  run: (request: Request, context: CallContext) => Promise<Response>,
+): (request: Request, context: CallContext) => Promise<Response> {
+  return async (request, context) => {
+    try {
+      return await run(request, context);
+    } catch (error) {
+      throw asClientError(error);
+    }
+  };
+}
+
+function asClientError(thrown: unknown): unknown {
+  if (!(thrown instanceof CodedError)) return thrown;
+  switch ((thrown as CodedError<string>).code) {
+    case "SERVER_STOPPED":
+      return thrown;
+    case "WATCH_REFUSED":
+      return new GrpcError(GrpcStatus.unknown, cancelReasonOf(thrown.cause), { cause: thrown });
+    default:
+      return new GrpcError(GrpcStatus.unknown, toClientError(thrown).text, { cause: thrown });
+  }
+}
+
+async function* encoded(leaders: AsyncIterable<Leadership>): AsyncGenerator<Uint8Array> {
+  for await (const leadership of leaders) yield LeaderResponse.encode(leadership).finish();
+}

@@ -1,0 +1,180 @@
+/**
+ * Fast paths for the most frequent calls: put, get of one key, range of a few keys, and flat transactions. They
+ * convert bytes to bytes without a promise and without an object for each field. All other requests, and all errors,
+ * take the general path.
+ *
+ * `npm run bench:member` measures the effect.
+ */
+import type { Handler, UnaryCall } from "../../net/grpc/handler.js";
+import type { Clock } from "../../base/platform/clock.js";
+import { ResponseEncoder } from "../../base/proto/fast/response-encoder.js";
+import { decodeGet, decodeSimpleRange } from "../../base/proto/fast/get.js";
+import { isLargeTxn } from "../../base/proto/fast/large-responses.js";
+import { decodePut } from "../../base/proto/fast/put.js";
+import { decodeTxn } from "../../base/proto/fast/txn.js";
+import {
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  TxnRequest,
+  TxnResponse,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
+import { isReadOnlyTxn, type StoredPairs } from "../../storage/mvcc/index.js";
+import type { Receiver } from "../member/contract.js";
+import type { MemberServices } from "../member/services.js";
+import { checkPut, checkRange, checkTxn } from "./checks.js";
+import { sendWriteTxn, sendRange, sendReadTxn } from "./kv-responses.js";
+import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies } from "./request-handling.js";
+
+/** Answers a call. Invariant: it throws nothing into the member, which calls it in the middle of its work. */
+abstract class Reply<Answer> implements Receiver<Answer> {
+  protected readonly member: MemberServices;
+  protected readonly encoder: ResponseEncoder;
+  protected readonly call: UnaryCall;
+
+  constructor(call: UnaryCall, member: MemberServices, encoder: ResponseEncoder) {
+    this.call = call;
+    this.member = member;
+    this.encoder = encoder;
+  }
+
+  resolve(answer: Answer): void {
+    try {
+      this.call.answer(this.encode(answer));
+    } catch (error) {
+      this.call.fail(error);
+    }
+  }
+
+  reject(error: unknown): void {
+    this.call.fail(error);
+  }
+
+  protected abstract encode(answer: Answer): Uint8Array;
+}
+
+class PutReply extends Reply<PutResponse> {
+  protected override encode(response: PutResponse): Uint8Array {
+    const { header, prevKv } = response;
+    if (header === undefined || prevKv !== undefined) return PutResponse.encode(response).finish();
+    return this.encoder.put(header);
+  }
+}
+
+class GetReply extends Reply<Uint8Array | undefined> {
+  protected override encode(pair: Uint8Array | undefined): Uint8Array {
+    return this.encoder.get(this.member.requests.header(), pair);
+  }
+}
+
+class TxnReply extends Reply<TxnResponse> {
+  readonly #clock: Clock;
+
+  constructor(call: UnaryCall, { member, clock }: ServiceDependencies, encoder: ResponseEncoder) {
+    super(call, member, encoder);
+    this.#clock = clock;
+  }
+
+  override resolve(response: TxnResponse): void {
+    if (isLargeTxn(response)) sendWriteTxn(this.call, response, this.#clock);
+    else super.resolve(response);
+  }
+
+  protected override encode(response: TxnResponse): Uint8Array {
+    const { header } = response;
+    const known = header === undefined ? undefined : this.encoder.txn(header, response);
+    return known ?? TxnResponse.encode(response).finish();
+  }
+}
+
+class SpanReply extends Reply<StoredPairs | undefined> {
+  readonly #long: () => void;
+
+  /** @param long answers a range with too many pairs */
+  constructor(call: UnaryCall, member: MemberServices, encoder: ResponseEncoder, long: () => void) {
+    super(call, member, encoder);
+    this.#long = long;
+  }
+
+  override resolve(found: StoredPairs | undefined): void {
+    if (found !== undefined) super.resolve(found);
+    else this.#long();
+  }
+
+  protected override encode(found: StoredPairs): Uint8Array {
+    return this.encoder.range(this.member.requests.header(), found.pairs, found.count);
+  }
+}
+
+export function putHandler(dependencies: ServiceDependencies): Handler {
+  const { member } = dependencies;
+  const encoder = new ResponseEncoder(member.clusterId, member.memberId);
+  return {
+    kind: "unary",
+    handle: (bytes, call) => {
+      const request = decodePut(bytes) ?? decodeRequest(PutRequest, bytes);
+      checkCall(dependencies, call, "unary", false);
+      checkPut(request);
+      member.writes.putWithCallback(request, new PutReply(call, member, encoder), contextOf(call));
+      return undefined;
+    },
+  };
+}
+
+export function rangeHandler(dependencies: ServiceDependencies): Handler {
+  const { member } = dependencies;
+  const encoder = new ResponseEncoder(member.clusterId, member.memberId);
+  return {
+    kind: "unary",
+    handle: (bytes, call) => {
+      const get = decodeGet(bytes);
+      if (get !== undefined) {
+        checkCall(dependencies, call, "unary", get.serializable);
+        member.reads.getWithCallback(get, new GetReply(call, member, encoder), contextOf(call));
+        return undefined;
+      }
+      const span = decodeSimpleRange(bytes);
+      const context = contextOf(call);
+      if (span === undefined) {
+        const request = decodeRequest(RangeRequest, bytes);
+        checkCall(dependencies, call, "unary", request.serializable);
+        checkRange(request, answersOf(member));
+        sendRange(call, member.reads.readRange(request, context));
+        return undefined;
+      }
+      checkCall(dependencies, call, "unary", span.serializable);
+      const long = (): void => {
+        // Its read index was confirmed the first time: a serializable read is enough.
+        const request = { ...RangeRequest.decode(bytes), serializable: true };
+        sendRange(call, member.reads.readRange(request, context));
+      };
+      member.reads.rangeWithCallback(span, new SpanReply(call, member, encoder, long), context);
+      return undefined;
+    },
+  };
+}
+
+export function txnHandler(dependencies: ServiceDependencies): Handler {
+  const { member } = dependencies;
+  const encoder = new ResponseEncoder(member.clusterId, member.memberId);
+  return {
+    kind: "unary",
+    handle: (bytes, call) => {
+      const known = decodeTxn(bytes);
+      const request = known ?? decodeRequest(TxnRequest, bytes);
+      checkCall(dependencies, call, "unary", false);
+      checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
+      const reply = new TxnReply(call, dependencies, encoder);
+      const context = contextOf(call);
+      if (isReadOnlyTxn(request)) sendReadTxn(call, member.reads.readTxn(request, context));
+      else if (known !== undefined) member.writes.txnWithCallback(known, bytes, reply, context);
+      else {
+        member.writes.txn(request, context).then(
+          (response) => reply.resolve(response),
+          (error: unknown) => reply.reject(error),
+        );
+      }
+      return undefined;
+    },
+  };
+}

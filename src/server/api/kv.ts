@@ -1,0 +1,60 @@
+/** The KV service. */
+import type { Call, Handler, UnaryCall } from "../../net/grpc/handler.js";
+import {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  RangeRequest,
+  type RangeResponse,
+  RangeStreamResponse,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
+import { checkDeleteRange, checkRangeStream } from "./checks.js";
+import { putHandler, rangeHandler, txnHandler } from "./kv-fast-paths.js";
+import { sendDeleteRange } from "./kv-responses.js";
+import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
+
+export function kvHandlers(dependencies: ServiceDependencies): [string, Handler][] {
+  const { member } = dependencies;
+  const handlers: [string, Handler][] = [
+    ["/etcdserverpb.KV/Range", rangeHandler(dependencies)],
+    [
+      "/etcdserverpb.KV/RangeStream",
+      {
+        kind: "serverStreaming",
+        handle: (bytes: Uint8Array, call: Call) => {
+          const request = decodeRequest(RangeRequest, bytes);
+          checkCall(dependencies, call, "stream", false);
+          checkRangeStream(request, answersOf(member));
+          return rangeMessages(member.reads.rangeStream(request, contextOf(call)));
+        },
+      },
+    ],
+    ["/etcdserverpb.KV/Put", putHandler(dependencies)],
+    [
+      "/etcdserverpb.KV/DeleteRange",
+      {
+        kind: "unary",
+        handle: (bytes: Uint8Array, call: UnaryCall) => {
+          const request = decodeRequest(DeleteRangeRequest, bytes);
+          checkCall(dependencies, call, "unary", false);
+          checkDeleteRange(request);
+          sendDeleteRange(call, member.writes.deleteRange(request, contextOf(call)), dependencies.clock);
+          return undefined;
+        },
+      },
+    ],
+    ["/etcdserverpb.KV/Txn", txnHandler(dependencies)],
+    [
+      "/etcdserverpb.KV/Compact",
+      unary(dependencies, CompactionRequest, CompactionResponse, async (request, context) => {
+        await member.access.requireAdmin(context);
+        return member.writes.compact(request, context);
+      }),
+    ],
+  ];
+  return handlers.map(([path, handler]) => [path, { ...handler, hasLargeAnswers: !path.endsWith("/Compact") }]);
+}
+
+async function* rangeMessages(pieces: AsyncIterable<RangeResponse>): AsyncGenerator<Uint8Array> {
+  for await (const rangeResponse of pieces) yield RangeStreamResponse.encode({ rangeResponse }).finish();
+}

@@ -1,0 +1,146 @@
+/**
+ * Metrics of the process: those of Go's client and etcd, read from /proc, and those of Node, collected by prom-client.
+ * All are read at each scrape.
+ */
+import { readdirSync, readFileSync } from "node:fs";
+import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
+import { setTimeout } from "../../../base/platform/node/real-time.js";
+import { type MetricKind, Registry } from "./registry.js";
+
+interface ProcessMetric {
+  readonly name: string;
+  readonly kind: MetricKind;
+  readonly help: string;
+  /** NaN if the system does not provide it. */
+  readonly read: () => number;
+}
+
+const PROCESS_METRICS: readonly ProcessMetric[] = [
+  {
+    name: "os_fd_used",
+    kind: "gauge",
+    help: "File descriptors that are open.",
+    read: () => readdirSync("/proc/self/fd").length,
+  },
+  {
+    name: "os_fd_limit",
+    kind: "gauge",
+    help: "File descriptors that may be open.",
+    read: () => limitOf("Max open files"),
+  },
+  {
+    name: "process_virtual_memory_max_bytes",
+    kind: "gauge",
+    help: "Address space that the process may have, in bytes.",
+    read: () => limitOf("Max address space"),
+  },
+  {
+    name: "process_network_receive_bytes_total",
+    kind: "counter",
+    help: "Bytes that the process's network namespace has received.",
+    read: () => networkBytes("InOctets"),
+  },
+  {
+    name: "process_network_transmit_bytes_total",
+    kind: "counter",
+    help: "Bytes that the process's network namespace has sent.",
+    read: () => networkBytes("OutOctets"),
+  },
+];
+
+/** Go's client shows "unlimited" as the largest 64-bit number. */
+const UNLIMITED = 2 ** 64;
+
+function limitOf(name: string): number {
+  const limit = new RegExp(String.raw`^${name}\s+(\S+)`, "m").exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
+  return limit === "unlimited" ? UNLIMITED : Number(limit);
+}
+
+/** Reads a column of `IpExt`, whose names are in the line above the values. */
+function networkBytes(column: string): number {
+  const [names, figures] = readFileSync("/proc/self/net/netstat", "utf8")
+    .split("\n")
+    .filter((line) => line.startsWith("IpExt:"))
+    .map((line) => line.split(" "));
+  return Number(figures?.[names?.indexOf(column) ?? -1] ?? Number.NaN);
+}
+
+/** Loading prom-client would make the start of a server a twentieth longer. */
+const NODE_METRICS_AFTER_MS = 1_000;
+
+/** Keeps timers running, which measure the event loop and the garbage collector. */
+export class ProcessMetrics {
+  #node: NodeRegistry | undefined;
+
+  constructor() {
+    setTimeout(() => this.#nodeMetrics(), NODE_METRICS_AFTER_MS).unref();
+  }
+
+  /** Measures Node from the first call on. */
+  #nodeMetrics(): NodeRegistry {
+    if (this.#node === undefined) {
+      this.#node = new NodeRegistry();
+      collectDefaultMetrics({ register: this.#node });
+    }
+    return this.#node;
+  }
+
+  /** The current values. */
+  async read(): Promise<Registry> {
+    const registry = new Registry();
+    for (const { name, kind, help, read } of PROCESS_METRICS) {
+      const value = orNaN(read);
+      if (!Number.isNaN(value)) registry.samples({ name, kind, help }).with({}).value = value;
+    }
+    for (const metric of await this.#nodeMetrics().getMetricsAsJSON()) addNodeMetric(registry, metric);
+    return registry;
+  }
+}
+
+function orNaN(read: () => number): number {
+  try {
+    return read();
+  } catch {
+    return Number.NaN; // not Linux
+  }
+}
+
+type NodeMetric = Awaited<ReturnType<NodeRegistry["getMetricsAsJSON"]>>[number];
+type NodeValue = NodeMetric["values"][number] & { readonly metricName?: string };
+
+function addNodeMetric(registry: Registry, { name, help, type, values }: NodeMetric): void {
+  if (values.length === 0) return;
+  const labels = [...new Set(values.flatMap((value) => Object.keys(value.labels)))].filter((label) => label !== "le");
+  if (String(type) === "histogram") addHistogram(registry, { name, help, labels }, values);
+  else {
+    const family = registry.samples({ name, help, kind: String(type) === "counter" ? "counter" : "gauge", labels });
+    for (const value of values) family.with(textLabels(value)).value = value.value;
+  }
+}
+
+/** prom-client returns a histogram as lines: cumulative buckets, the sum and the count. */
+function addHistogram(
+  registry: Registry,
+  settings: { readonly name: string; readonly help: string; readonly labels: readonly string[] },
+  values: readonly NodeValue[],
+): void {
+  const bounds = values.map(({ labels }) => Number(labels["le"])).filter((bound) => Number.isFinite(bound));
+  const buckets = [...new Set(bounds)].sort((one, other) => one - other);
+  const family = registry.histogram({ ...settings, kind: "histogram", buckets });
+  for (const value of values) {
+    const distribution = family.with(textLabels(value));
+    if (value.metricName?.endsWith("_sum") === true) distribution.sum = value.value;
+    else if (value.metricName?.endsWith("_count") === true) distribution.count = value.value;
+    else {
+      const bucket = buckets.indexOf(Number(value.labels["le"]));
+      distribution.counts[bucket === -1 ? buckets.length : bucket] = value.value;
+    }
+  }
+  for (const { kept } of family.series) {
+    for (let bucket = buckets.length; bucket > 0; bucket--) kept.counts[bucket]! -= kept.counts[bucket - 1]!;
+  }
+}
+
+function textLabels({ labels }: NodeValue): Record<string, string> {
+  return Object.fromEntries(Object.entries(labels).map(([name, value]) => [name, String(value)]));
+}

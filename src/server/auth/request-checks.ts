@@ -1,0 +1,104 @@
+/**
+ * The permissions that a request needs: to read the keys that it compares and reads, and to write the keys that it changes.
+ *
+ * These rules were added in patch releases of etcd; each has a test:
+ * - a nested transaction is checked like the outer one, including its compares (3.5.28);
+ * - a put or a deletion that returns the previous pair also needs permission to read it; in a transaction as well (3.5.30);
+ * - a put that attaches a key to a lease needs permission to write ALL keys of that lease, because revoking it deletes them; in a
+ *   transaction as well (3.5.30).
+ */
+import { EMPTY_BYTES } from "../../base/bytes.js";
+import type { Steps } from "../../base/steps.js";
+import type {
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { AuthTables } from "./auth-tables.js";
+import type { Caller } from "./caller.js";
+
+/** The keys attached to leases. */
+export interface LeaseKeys {
+  /** Empty for a missing lease. */
+  keysOf(lease: bigint): Iterable<Uint8Array>;
+  keysInSteps(lease: bigint): Steps<Iterable<Uint8Array>>;
+}
+
+/** Keys whose permissions are checked in one step. */
+const KEYS_PER_STEP = 256;
+
+type Tables = Pick<AuthTables, "assertPermission" | "isAdmin">;
+
+/** Each method throws AuthError when the caller does not have the permissions that the request needs. */
+export class RequestChecks {
+  readonly #tables: Tables;
+  readonly #leases: LeaseKeys;
+
+  constructor(tables: Tables, leases: LeaseKeys) {
+    this.#tables = tables;
+    this.#leases = leases;
+  }
+
+  range(caller: Caller, { key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">): void {
+    this.#tables.assertPermission("read", caller, key, rangeEnd);
+  }
+
+  put(caller: Caller, { key, lease, prevKv }: PutRequest): void {
+    this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
+    if (lease !== 0n) this.leaseWrite(caller, lease);
+    if (prevKv) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);
+  }
+
+  deleteRange(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): void {
+    this.#tables.assertPermission("write", caller, key, rangeEnd);
+    if (prevKv) this.#tables.assertPermission("read", caller, key, rangeEnd);
+  }
+
+  txn(caller: Caller, { compare, success, failure }: TxnRequest): void {
+    for (const { key, rangeEnd } of compare) this.#tables.assertPermission("read", caller, key, rangeEnd);
+    for (const operation of success) this.#operation(caller, operation);
+    for (const operation of failure) this.#operation(caller, operation);
+  }
+
+  #operation(caller: Caller, { request }: RequestOp): void {
+    switch (request?.$case) {
+      case "requestRange":
+        this.range(caller, request.value);
+        return;
+      case "requestPut":
+        this.put(caller, request.value);
+        return;
+      case "requestDeleteRange":
+        this.deleteRange(caller, request.value);
+        return;
+      case "requestTxn":
+        this.txn(caller, request.value);
+        return;
+      case undefined:
+    }
+  }
+
+  /** For callers that revoke a lease, renew it, or attach a key to it. */
+  leaseWrite(caller: Caller, lease: bigint): void {
+    if (this.#tables.isAdmin(caller)) return;
+    for (const key of this.#leases.keysOf(lease)) this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
+  }
+
+  /** The same in steps, for a lease with very many keys. */
+  *leaseWriteInSteps(caller: Caller, lease: bigint): Steps<void> {
+    if (this.#tables.isAdmin(caller)) return;
+    let count = 0;
+    for (const key of yield* this.#leases.keysInSteps(lease)) {
+      this.#tables.assertPermission("write", caller, key, EMPTY_BYTES);
+      if (++count % KEYS_PER_STEP === 0) yield;
+    }
+  }
+
+  /** For callers that request the keys of a lease, or whether it exists. */
+  leaseRead(caller: Caller, lease: bigint): void {
+    if (this.#tables.isAdmin(caller)) return;
+    for (const key of this.#leases.keysOf(lease)) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * The queue behind locks and elections: keys `name/LEASE`, with the lease ID in hexadecimal, ordered by create
+ * revision. The oldest key owns the lock or the leadership. A key is removed by its owner, or when its lease ends.
+ *
+ *     name/17   created at 5    owner
+ *     name/2a   created at 9    waits until the key created at 5 is deleted
+ *     name/08   created at 12   waits until the key created at 9 is deleted, then checks again: 9 may have given up before 5
+ *
+ * Each candidate waits only for the one directly before it, so that a deletion wakes one waiter. All keys below
+ * `name/` count, including those of names that begin with `name/`. The keys have etcd's format: etcd's clients create
+ * such keys themselves and compete with those created here.
+ */
+import { concatBytes } from "../../base/bytes.js";
+import { invariant } from "../../base/errors.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
+import type { RangeResponse, ResponseOp } from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import type { CallContext } from "../member/contract.js";
+import { Changes } from "./changes.js";
+import {
+  deleteOp,
+  getKey,
+  getNewestUpTo,
+  getOldest,
+  isCreatedAt,
+  putOp,
+  rangeOp,
+  type Requests,
+  withoutSignal,
+} from "./requests.js";
+
+const SEPARATOR = bytesFromLatin1("/");
+/** The byte after the separator: the end of the range of a name's keys. */
+const AFTER_SEPARATOR = bytesFromLatin1("0");
+
+/** The key of a candidate. */
+export interface Candidate {
+  readonly key: Uint8Array;
+  /** Create revision of the key: defines the order and identifies the candidate. */
+  readonly revision: number;
+}
+
+export interface Entry {
+  readonly candidate: Candidate;
+  readonly header: ResponseHeader;
+  /** The existing key; undefined when it has just been created. */
+  readonly before: KeyValue | undefined;
+  /** Whether no other candidate is before it; undefined when this was not requested. */
+  readonly isFirst: boolean | undefined;
+}
+
+export class Candidates {
+  readonly #member: Requests;
+  readonly #key: Uint8Array;
+  readonly #rangeEnd: Uint8Array;
+
+  /** @param name copied */
+  constructor(member: Requests, name: Uint8Array) {
+    this.#member = member;
+    this.#key = concatBytes([name, SEPARATOR]);
+    this.#rangeEnd = concatBytes([name, AFTER_SEPARATOR]);
+  }
+
+  /** The range of all keys of the name. */
+  get span(): { readonly key: string; readonly end: string } {
+    return { key: latin1FromBytes(this.#key), end: latin1FromBytes(this.#rangeEnd) };
+  }
+
+  /**
+   * Creates the key of a lease, or finds the existing one. The request is not canceled with the caller: a key that
+   * nobody removes would block all others, so the caller of this method must remove it.
+   */
+  async enter(lease: bigint, value: Uint8Array, context: CallContext, checksFirst: boolean): Promise<Entry> {
+    const key = concatBytes([this.#key, bytesFromLatin1(lease.toString(16))]);
+    const more = checksFirst ? [rangeOp(getOldest(this.#key, this.#rangeEnd))] : [];
+    const request = {
+      compare: [isCreatedAt(key, 0)],
+      success: [putOp(key, value, lease), ...more],
+      failure: [rangeOp(getKey(key)), ...more],
+    };
+    const { header, succeeded, responses } = await this.#member.writes.txn(request, withoutSignal(context));
+    const before = succeeded ? undefined : rangeOf(responses[0]).kvs[0];
+    const revision = before?.createRevision ?? header!.revision;
+    const isFirst = checksFirst ? rangeOf(responses[1]).kvs[0]?.createRevision === revision : undefined;
+    return { candidate: { key, revision }, header: header!, before, isFirst };
+  }
+
+  /** Reads the oldest key, if there is one. */
+  oldest(context: CallContext): Promise<RangeResponse> {
+    return this.#member.reads.range(getOldest(this.#key, this.#rangeEnd), context);
+  }
+
+  /**
+   * Resolves when no key older than the candidate's is left. Does not check whether the candidate's own key still
+   * exists.
+   */
+  async waitUntilFirst({ revision }: Candidate, context: CallContext): Promise<void> {
+    for (;;) {
+      const before = getNewestUpTo(revision - 1, this.#key, this.#rangeEnd);
+      const { header, kvs } = await this.#member.reads.range(before, context);
+      if (kvs.length === 0) return;
+      await this.#waitUntilDeleted(kvs[0]!.key, header!.revision, context);
+    }
+  }
+
+  /**
+   * Resolves when a key was deleted after a revision, or when that history was compacted and the key must be read
+   * again.
+   */
+  async #waitUntilDeleted(key: Uint8Array, revision: number, context: CallContext): Promise<void> {
+    const span = { key: latin1FromBytes(key), end: undefined };
+    const changes = new Changes(this.#member, { span, startRevision: revision + 1, only: "deletions" }, context);
+    try {
+      await changes.next();
+    } finally {
+      changes.close();
+    }
+  }
+}
+
+/** Deletes a candidate's key, unless it was created anew since. Also runs for canceled callers. */
+export async function withdraw(
+  member: Requests,
+  { key, revision }: Candidate,
+  context: CallContext,
+): Promise<ResponseHeader> {
+  const request = { compare: [isCreatedAt(key, revision)], success: [deleteOp(key)], failure: [] };
+  const { header } = await member.writes.txn(request, withoutSignal(context));
+  return header!;
+}
+
+function rangeOf(operation: ResponseOp | undefined): RangeResponse {
+  invariant(operation?.response?.$case === "responseRange", "a range in a transaction is answered with a range");
+  return operation.response.value;
+}

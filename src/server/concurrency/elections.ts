@@ -1,0 +1,200 @@
+/**
+ * Elections: the oldest candidate leads (see `candidates.ts`), and the value of its key is what it publishes.
+ *
+ * A leader is identified by its key and create revision, so that requests of a replaced leader are rejected. Two
+ * surprising behaviours are etcd's, and its clients know them: a candidate whose lease ends while it waits is still
+ * reported as elected once the candidates before it are gone, so a leader must check its key; and a candidate whose
+ * wait fails remains one unless its caller canceled.
+ */
+import { equalBytes } from "../../base/bytes.js";
+import { CodedError } from "../../base/errors.js";
+import { latin1FromBytes } from "../../base/text.js";
+import type { KeySpan } from "../../storage/mvcc/index.js";
+import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
+import type { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.js";
+import { Event, Event_EventType, type KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import type { LeaderKey } from "../../base/proto/generated/v3electionpb/election.js";
+import type { CallContext } from "../member/contract.js";
+import { Candidates, withdraw } from "./candidates.js";
+import { Changes } from "./changes.js";
+import { ConcurrencyError } from "./errors.js";
+import { isCanceled, tryWithdraw } from "./locks.js";
+import { isCreatedAt, putOp, type Requests } from "./requests.js";
+import { callerLeaseOrNew } from "./session.js";
+
+export interface CampaignOptions {
+  readonly name: Uint8Array;
+  /** 0 grants a new lease. */
+  readonly lease: bigint;
+  readonly value: Uint8Array;
+}
+
+/** A leader as reported to clients. */
+export interface Leadership {
+  readonly header: ResponseHeader;
+  readonly kv: KeyValue;
+}
+
+export class Elections {
+  readonly #member: Requests;
+
+  constructor(member: Requests) {
+    this.#member = member;
+  }
+
+  /**
+   * Resolves when the caller leads, with the header of the request that created its key. An existing candidate gets
+   * the new value at once and keeps its place. When the caller cancels or the member stops, the candidate resigns.
+   */
+  async campaign(
+    { name, lease, value }: CampaignOptions,
+    context: CallContext,
+  ): Promise<{ header: ResponseHeader; leader: LeaderKey }> {
+    const member = this.#member;
+    const candidates = new Candidates(member, name);
+    const session = await callerLeaseOrNew(member, lease, context);
+    const { candidate, header, before } = await candidates.enter(session, value, context, false);
+    const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
+    try {
+      if (before !== undefined && !equalBytes(before.value, value))
+        await this.#proclaim(leader, session, value, context);
+    } catch (error) {
+      await tryWithdraw(member, candidate, context);
+      throw error;
+    }
+    try {
+      await candidates.waitUntilFirst(candidate, context);
+    } catch (error) {
+      if (isCanceled(context) || isStopping(error)) await tryWithdraw(member, candidate, context);
+      throw error;
+    }
+    if (before === undefined && isCanceled(context)) await tryWithdraw(member, candidate, context);
+    return { header, leader };
+  }
+
+  /**
+   * Changes the value of a leader. @throws ConcurrencyError `ELECTION_NOT_LEADER` when its key was replaced or never
+   * existed
+   */
+  async proclaim(leader: LeaderKey | undefined, value: Uint8Array, context: CallContext): Promise<ResponseHeader> {
+    const known = requireLeaderKey(leader);
+    const session = await callerLeaseOrNew(this.#member, known.lease, context);
+    return this.#proclaim(known, session, value, context);
+  }
+
+  async #proclaim(
+    { key, rev }: LeaderKey,
+    session: bigint,
+    value: Uint8Array,
+    context: CallContext,
+  ): Promise<ResponseHeader> {
+    const request = { compare: [isCreatedAt(key, rev)], success: [putOp(key, value, session)], failure: [] };
+    const { header, succeeded } = await this.#member.writes.txn(request, context);
+    if (!succeeded) throw new ConcurrencyError("ELECTION_NOT_LEADER", `the key was not created at revision ${rev}`);
+    return header!;
+  }
+
+  /** Gives up leadership or candidacy; no effect if the key was replaced. */
+  async resign(leader: LeaderKey | undefined, context: CallContext): Promise<ResponseHeader> {
+    const { key, rev } = requireLeaderKey(leader);
+    return withdraw(this.#member, { key, revision: rev }, context);
+  }
+
+  /** @throws ConcurrencyError `ELECTION_NO_LEADER` when there is no candidate */
+  async leader(name: Uint8Array, context: CallContext): Promise<Leadership> {
+    const leadership = leadershipOf(await new Candidates(this.#member, name).oldest(context));
+    if (leadership === undefined) throw new ConcurrencyError("ELECTION_NO_LEADER", "there is no candidate");
+    return leadership;
+  }
+
+  /**
+   * Yields the current leader and all later ones, with each value that they publish. Values between two leaders, and
+   * those that were compacted, may be missing. Runs until canceled, and ends without an error where the leader may
+   * not be read or watched, as in etcd.
+   *
+   * @throws RequestError when the member stops or the caller cancels
+   */
+  async *observe(name: Uint8Array, context: CallContext, requiresLeader: boolean): AsyncGenerator<Leadership> {
+    const candidates = new Candidates(this.#member, name);
+    try {
+      for (;;) {
+        const answer = await candidates.oldest(context);
+        const leadership =
+          leadershipOf(answer) ??
+          (await this.#firstPut(candidates.span, answer.header!.revision, context, requiresLeader));
+        if (leadership === undefined) continue;
+        yield leadership;
+        yield* this.#proclamations(leadership, context, requiresLeader);
+      }
+    } catch (error) {
+      if (isCanceled(context) || endsObserver(error)) throw error;
+    }
+  }
+
+  /** The first candidate after a revision; undefined when the current state must be read again. */
+  async #firstPut(
+    span: KeySpan,
+    revision: number,
+    context: CallContext,
+    requiresLeader: boolean,
+  ): Promise<Leadership | undefined> {
+    const options = { span, startRevision: revision + 1, only: "puts", requiresLeader } as const;
+    const changes = new Changes(this.#member, options, context);
+    try {
+      const batch = await changes.next();
+      if (batch.kind === "compacted") return undefined;
+      const [first] = batch.events;
+      const { kv } = Event.decode(first!.encoded(false));
+      return { header: { ...this.#member.requests.header(), revision: kv!.modRevision }, kv: kv! };
+    } finally {
+      changes.close();
+    }
+  }
+
+  /** Later values of a leader, until its key is deleted. */
+  async *#proclamations(
+    { header, kv: { key } }: Leadership,
+    context: CallContext,
+    requiresLeader: boolean,
+  ): AsyncGenerator<Leadership> {
+    const span = { key: latin1FromBytes(key), end: undefined };
+    const options = { span, startRevision: header.revision + 1, only: "all", requiresLeader } as const;
+    const changes = new Changes(this.#member, options, context);
+    try {
+      for (;;) {
+        const batch = await changes.next();
+        if (batch.kind === "compacted") return;
+        for (const event of batch.events) {
+          const { type, kv } = Event.decode(event.encoded(false));
+          if (type === Event_EventType.DELETE) return;
+          yield { header: { ...this.#member.requests.header(), revision: batch.revision }, kv: kv! };
+        }
+      }
+    } finally {
+      changes.close();
+    }
+  }
+}
+
+function requireLeaderKey(leader: LeaderKey | undefined): LeaderKey {
+  if (leader === undefined) throw new ConcurrencyError("ELECTION_LEADER_MISSING", "the request names no leader");
+  return leader;
+}
+
+function leadershipOf({ header, kvs: [kv] }: RangeResponse): Leadership | undefined {
+  return kv && { header: header!, kv };
+}
+
+/**
+ * Errors that are reported to an observer: the member stops, or has no leader. All others end the stream without an
+ * error.
+ */
+function endsObserver(error: unknown): boolean {
+  return (
+    !(error instanceof CodedError) || isStopping(error) || (error as CodedError<string>).code === "SERVER_NO_LEADER"
+  );
+}
+
+function isStopping(error: unknown): boolean {
+  return error instanceof CodedError && (error as CodedError<string>).code === "SERVER_STOPPED";
+}

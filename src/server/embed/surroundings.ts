@@ -1,0 +1,224 @@
+/**
+ * Everything around a member in this process: its open ports, its credentials and its metrics. The ports are bound before the member starts, and
+ * serve when there is one.
+ */
+import { resolve } from "node:path";
+import { profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../api/index.js";
+import type { Credentials } from "../auth/index.js";
+import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../credentials/index.js";
+import type { HandlerTable, HttpHandler, SharedPort } from "../../net/grpc/index.js";
+import { PEER_METRICS } from "../peer/index.js";
+import type { Platform } from "../../base/platform/index.js";
+import { silentLog } from "../../base/platform/log.js";
+import { nodePlatform } from "../../base/platform/node/index.js";
+import { clearInterval, setInterval } from "../../base/platform/node/real-time.js";
+import {
+  defaultOptions,
+  Member,
+  METRICS,
+  type MemberOptions,
+  type MemberServices,
+  type Metrics,
+} from "../member/index.js";
+import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
+import type { WalnutOptions } from "./options.js";
+import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
+import { usesGeneratedCertificate } from "./tls.js";
+
+const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
+
+export class Surroundings {
+  readonly #options: WalnutOptions;
+  readonly #platform: Platform;
+  readonly #metrics: PrometheusMetrics;
+  readonly #credentials: Credentials;
+  readonly #peerPort: OpenPeerPort | undefined;
+  /** Updates the metrics that are read from the state of a replaced member. */
+  #refresh: (() => void) | undefined;
+  /** The client ports, with the URLs that the system chose. */
+  readonly ports: BoundClientPorts;
+
+  private constructor(
+    options: WalnutOptions,
+    platform: Platform,
+    parts: Pick<Surroundings, "ports"> & {
+      readonly metrics: PrometheusMetrics;
+      readonly credentials: Credentials;
+      readonly peerPort: OpenPeerPort | undefined;
+    },
+  ) {
+    this.#options = options;
+    this.#platform = platform;
+    this.#metrics = parts.metrics;
+    this.#credentials = parts.credentials;
+    this.#peerPort = parts.peerPort;
+    this.ports = parts.ports;
+  }
+
+  /**
+   * Checks the options and binds the ports: first, as in etcd, so that nothing is created on the disk if one is in use.
+   *
+   * @throws MemberError, PortError, PeerError, TlsError, DiskError; nothing is left open then
+   */
+  static async open(options: WalnutOptions, platform: Platform): Promise<Surroundings> {
+    const {
+      listenPeerUrls = [],
+      peerTls,
+      peerTimeouts,
+      dialFromAdvertisedAddress,
+      stopServiceOnDefragmentation,
+    } = options;
+    const clientOptions = {
+      listenClientUrls: options.listenClientUrls ?? ["http://127.0.0.1:0"],
+      listenClientHttpUrls: options.listenClientHttpUrls ?? [],
+      listenMetricsUrls: options.listenMetricsUrls ?? [],
+      clientTls: options.clientTls,
+      clientLimits: options.clientLimits,
+      http: options.http,
+      servesPeers: listenPeerUrls.length > 0,
+    };
+    checkClientPorts(clientOptions);
+    checkPeerPort({ listenPeerUrls, peerTls });
+    const dataDir = resolve(options.dataDir);
+    const metrics = new PrometheusMetrics({
+      features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },
+      processFigures: options.processMetrics ?? false,
+      extensive: options.extensiveMetrics ?? false,
+      figures: { ...METRICS, ...PEER_METRICS },
+    });
+    const credentials = await credentialsOf(options, platform);
+    const peerPort = await openPeerPort(
+      {
+        listenPeerUrls,
+        peerTls,
+        peerTimeouts,
+        dialFromAdvertisedAddress,
+        dataDir,
+        electionMs: options.member?.electionMs,
+      },
+      options.member?.initialAdvertisePeerUrls,
+      { ...platform, metrics },
+    );
+    try {
+      const ports = await BoundClientPorts.bind(clientOptions, dataDir, platform);
+      return new Surroundings(options, platform, { metrics, credentials, peerPort, ports });
+    } catch (error) {
+      await peerPort?.peers.close();
+      throw error;
+    }
+  }
+
+  /** The URLs for other members; none without a peer port. */
+  get peerUrls(): readonly string[] {
+    return this.#peerPort?.urls ?? [];
+  }
+
+  /**
+   * Starts a member. Without a peer port, another one may be started when this one has stopped.
+   *
+   * @param platform may have another disk and clock than the ports
+   * @param more options that are known only when the ports are open
+   * @throws MemberError, or the error of the module that failed; the ports are still open then
+   */
+  async startMember(platform = this.#platform, more: Partial<MemberOptions> = {}): Promise<Member> {
+    const options = this.#options;
+    const defaults = defaultOptions(resolve(options.dataDir));
+    const name = options.member?.name ?? defaults.name;
+    const peerPort = this.#peerPort;
+    const peerUrls = options.member?.initialAdvertisePeerUrls ?? peerPort?.urls ?? defaults.initialAdvertisePeerUrls;
+    const memberOptions: MemberOptions = {
+      ...defaults,
+      initialCluster: new Map([[name, peerUrls]]),
+      initialAdvertisePeerUrls: peerUrls,
+      ...options.member,
+      ...more,
+      clientCertAuth: authenticatesByCertificate(options),
+      advertiseClientUrls: options.advertiseClientUrls ?? this.ports.clientUrls,
+    };
+    const peers = peerPort === undefined ? {} : { peers: peerPort.peers };
+    const isOwn = platform === this.#platform;
+    const credentials = isOwn ? this.#credentials : await credentialsOf(options, platform); // tokens expire by the member's clock
+    const metrics = isOwn ? this.#metrics : this.#metricsOfNext();
+    const dependencies = { platform, metrics, credentials, ...peers };
+    return Member.start(dependencies, memberOptions, {
+      onFailure: (error) => options.onFailure?.(error),
+      ...(options.onBootProgress === undefined ? {} : { onBootProgress: options.onBootProgress }),
+    });
+  }
+
+  /** The same metrics, which read their state only from the newest member. */
+  #metricsOfNext(): Metrics {
+    const metrics = this.#metrics;
+    if (this.#refresh === undefined) metrics.beforeScrape(() => this.#refresh?.());
+    return {
+      tally: (...series) => metrics.tally(...series),
+      observations: (...series) => metrics.observations(...series),
+      count: (...change) => metrics.count(...change),
+      set: (...change) => metrics.set(...change),
+      observe: (...change) => metrics.observe(...change),
+      beforeScrape: (refresh) => void (this.#refresh = refresh),
+    };
+  }
+
+  /**
+   * Serves the waiting and all further connections. Call it only once.
+   *
+   * @param wrap may replace the handlers of calls
+   */
+  serve(member: MemberServices, wrap?: (handlers: HandlerTable) => HandlerTable): SharedPort[] {
+    const platform = this.#platform;
+    const metrics = this.#metrics;
+    return this.ports.serve({
+      clock: platform.clock,
+      member,
+      metrics,
+      exposition: (version) => metrics.exposition(version),
+      observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
+      log: platform.log,
+      showTraffic: metrics.show.bind(metrics),
+      serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
+      moreEndpoints: this.#options.enablePprof === true ? profileEndpoints() : new Map<string, HttpHandler>(),
+      ...(wrap === undefined ? {} : { wrap }),
+    });
+  }
+
+  /** Closes the ports of a member that did not start. */
+  async close(): Promise<void> {
+    await this.ports.close();
+    await this.disconnect();
+  }
+
+  /** Closes the connections to other members. */
+  async disconnect(): Promise<void> {
+    await this.#peerPort?.peers.close();
+  }
+}
+
+const credentialsOf = ({ auth }: WalnutOptions, platform: Platform): Promise<Credentials> =>
+  openCredentials(platform, { ...AUTH_DEFAULTS, ...auth });
+
+/** Whether clients log in with their certificates. With a generated server certificate they cannot. */
+function authenticatesByCertificate({ clientTls, member }: WalnutOptions): boolean {
+  if (clientTls?.clientCertAuth !== true) return member?.clientCertAuth ?? false;
+  return !usesGeneratedCertificate(clientTls);
+}
+
+/** Node's platform, with the log of the options. */
+export function platformOf(log: WalnutOptions["log"], unsafeNoFsync: boolean): Platform {
+  if (log === undefined || log === "silent") return { ...nodePlatform({ unsafeNoFsync }), log: silentLog };
+  if ("custom" in log) return { ...nodePlatform({ unsafeNoFsync }), log: log.custom };
+  return nodePlatform({ log, unsafeNoFsync });
+}
+
+/** The longest timer that Node supports. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Keeps the process running until `run` has finished: a member that starts or stops may have no open port, and nothing else does. */
+export async function keepingAlive<Result>(run: () => Promise<Result>): Promise<Result> {
+  const alive = setInterval(() => undefined, TIMER_MS_MAX);
+  try {
+    return await run();
+  } finally {
+    clearInterval(alive);
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Runs a member with its ports inside a Node program.
+ *
+ *     const walnut = await Walnut.start({ dataDir: "/var/lib/app/etcd" });
+ *     console.log(walnut.clientUrls);            // http://127.0.0.1:41273
+ *     await walnut.member.put({ ... });          // or any etcd client, at those URLs
+ *     await walnut.stop();
+ */
+import type { SharedPort } from "../../net/grpc/index.js";
+import type { Member } from "../member/index.js";
+import type { BoundClientPorts } from "./client-ports.js";
+import { EmbeddedMember } from "./embedded-member.js";
+import type { WalnutOptions } from "./options.js";
+import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
+
+/** Time for calls in progress to finish when a member stops: the default request timeout, as in etcd. */
+const GRACE_MS = 7_000;
+
+type ServedUrls = Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrls">;
+
+/** A running member with its ports. */
+export class Walnut {
+  /** The member, for calls without a network connection. */
+  readonly member: EmbeddedMember;
+  /** The URLs for clients, with the ports that the system chose. */
+  readonly clientUrls: readonly string[];
+  /** The URLs for HTTP only; none where HTTP shares the client URLs. */
+  readonly clientHttpUrls: readonly string[];
+  /** The additional URLs for metrics. */
+  readonly metricsUrls: readonly string[];
+  readonly #ports: readonly SharedPort[];
+  #stopping: Promise<void> | undefined;
+
+  private constructor(member: Member, ports: readonly SharedPort[], urls: ServedUrls) {
+    this.member = new EmbeddedMember(member);
+    this.#ports = ports;
+    this.clientUrls = urls.clientUrls;
+    this.clientHttpUrls = urls.httpUrls;
+    this.metricsUrls = urls.metricsUrls;
+  }
+
+  /**
+   * Starts a member. Resolves when clients are served.
+   *
+   * @throws MemberError, or the error of the module that failed; nothing is left open then
+   */
+  static start(options: WalnutOptions): Promise<Walnut> {
+    return keepingAlive(() => start(options, (...parts) => new Walnut(...parts)));
+  }
+
+  /** Waits for calls in progress, commits, and closes everything. A second call waits for the first. */
+  stop(): Promise<void> {
+    this.#stopping ??= keepingAlive(() => this.#stop());
+    return this.#stopping;
+  }
+
+  async #stop(): Promise<void> {
+    await this.member.resign(); // first, while clients are still served, so that they are hardly interrupted
+    this.member.endStreams(); // streams would not end in time; their clients reconnect to other members
+    await Promise.all(this.#ports.map((port) => port.stop(GRACE_MS)));
+    await this.member.stop();
+  }
+}
+
+async function start(
+  options: WalnutOptions,
+  make: (member: Member, ports: readonly SharedPort[], urls: ServedUrls) => Walnut,
+): Promise<Walnut> {
+  const platform = options.platform ?? platformOf(options.log, options.unsafeNoFsync ?? false);
+  if (options.unsafeNoFsync === true) {
+    platform.log.warn("nothing is synced to the disk: acknowledged writes are lost when the power fails", {
+      flag: "unsafe-no-fsync",
+    });
+  }
+  const surroundings = await Surroundings.open(options, platform);
+  try {
+    const member = await surroundings.startMember();
+    return make(member, surroundings.serve(member), surroundings.ports);
+  } catch (error) {
+    await surroundings.close();
+    throw error;
+  }
+}

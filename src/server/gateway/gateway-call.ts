@@ -1,0 +1,135 @@
+/**
+ * A call from the JSON gateway, as the handler sees it. Metadata are derived from the HTTP headers like in etcd's
+ * gateway (grpc-gateway).
+ */
+import type { MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
+import type { HttpRequest } from "../../net/grpc/index.js";
+import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
+import type { Clock, Timer } from "../../base/platform/clock.js";
+
+/** Prefix under which all headers are also available. */
+const FORWARDED_PREFIX = "grpcgateway-";
+const METADATA_PREFIX = "grpc-metadata-";
+
+const TIMEOUT_UNITS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
+
+/** Shorter timeouts fail immediately; etcd fails them too, because they expire before the call starts. */
+const TIMEOUT_MS_MIN = 0.01;
+
+/** The longest delay of Node's timers. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+const DEADLINE_EXCEEDED = new GrpcError(GrpcStatus.deadlineExceeded, "context deadline exceeded");
+
+/**
+ * @returns milliseconds; undefined without a timeout. @throws GrpcError `INVALID_ARGUMENT` with grpc-gateway's text,
+ * or `DEADLINE_EXCEEDED`
+ */
+export function timeoutOf(request: Pick<HttpRequest, "header">): number | undefined {
+  const text = request.header("grpc-timeout");
+  if (text === undefined || text === "") return undefined;
+  const unit = TIMEOUT_UNITS[text.slice(-1)];
+  if (unit === undefined || !/^[+-]?\d{1,18}$/.test(text.slice(0, -1))) {
+    throw new GrpcError(GrpcStatus.invalidArgument, `invalid grpc-timeout: ${text}`);
+  }
+  // 0 means no timeout.
+  const timeoutMs = Number(text.slice(0, -1)) * unit;
+  if (timeoutMs !== 0 && timeoutMs < TIMEOUT_MS_MIN) throw DEADLINE_EXCEEDED;
+  return timeoutMs === 0 ? undefined : timeoutMs;
+}
+
+/** Error of a call whose client has disconnected; it is not sent. */
+export const CLIENT_CANCELED = new GrpcError(GrpcStatus.cancelled, "context canceled");
+
+/** Ends exactly once: with an answer, an error, a disconnected client or an expired deadline. */
+export class GatewayCall implements UnaryCall {
+  readonly path: string;
+  readonly #request: HttpRequest;
+  readonly #controller = new AbortController();
+  readonly #deadline: Timer | undefined;
+  readonly #clock: Clock;
+  #hasEnded = false;
+  /** Set by the code that runs the handler. */
+  onAnswer: (message: Uint8Array) => void = () => undefined;
+  /** Called for every end without an answer: an error of the handler, the deadline, or `CLIENT_CANCELED`. */
+  onFailure: (error: unknown) => void = () => undefined;
+
+  constructor(path: string, request: HttpRequest, timeoutMs: number | undefined, clock: Clock) {
+    this.path = path;
+    this.#request = request;
+    this.#clock = clock;
+    if (timeoutMs !== undefined) {
+      this.#deadline = clock.after(Math.min(timeoutMs, TIMER_MS_MAX), () => this.fail(DEADLINE_EXCEEDED));
+    }
+    if (request.signal.aborted) this.end();
+    else request.signal.addEventListener("abort", () => this.fail(CLIENT_CANCELED), { once: true });
+  }
+
+  get peer(): string {
+    return this.#request.peer;
+  }
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  metadata(name: string): string | undefined {
+    // Always present: it marks calls of the gateway, whose certificate does not identify the user.
+    if (name === "grpcgateway-accept") return this.#request.header("accept") ?? "*/*";
+    if (name.startsWith(FORWARDED_PREFIX)) return this.#request.header(name.slice(FORWARDED_PREFIX.length));
+    const given = this.#request.header(METADATA_PREFIX + name);
+    return given ?? (name === "authorization" ? this.#request.header(name) : undefined);
+  }
+
+  binaryMetadata(name: string): readonly Uint8Array[] {
+    const text = this.metadata(name);
+    return text === undefined ? [] : [Buffer.from(text, "base64")];
+  }
+
+  answer(message: Uint8Array): void {
+    if (this.#hasEnded) return;
+    this.end();
+    this.onAnswer(message);
+  }
+
+  answerInParts(message: MessageInParts): void {
+    joinInSlices(message, this.#clock).then(
+      (bytes) => this.answer(bytes),
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  fail(error: unknown): void {
+    if (this.#hasEnded) return;
+    this.end();
+    this.onFailure(error);
+  }
+
+  /** Ends the call without an answer. */
+  end(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#deadline?.cancel();
+    this.#controller.abort(new Error("the call has ended"));
+  }
+}
+
+/** Number of bytes to copy before the event loop gets a turn. */
+const SLICE_BYTES = 512 * 1024;
+
+/** Joins a message: JSON is written from the whole message. */
+export async function joinInSlices(message: MessageInParts, clock: Pick<Clock, "yield">): Promise<Uint8Array> {
+  const whole = new Uint8Array(message.size);
+  let at = 0;
+  let sliceEnd = SLICE_BYTES;
+  for (const part of message.parts()) {
+    whole.set(part, at);
+    at += part.length;
+    if (at < sliceEnd) continue;
+    sliceEnd = at + SLICE_BYTES;
+    await clock.yield();
+  }
+  return whole;
+}

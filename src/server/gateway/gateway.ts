@@ -1,0 +1,514 @@
+/**
+ * etcd's JSON gateway: converts requests below `/v3/` to calls of the gRPC handlers, which keep their own checks, and
+ * their answers to JSON.
+ *
+ * Invariants:
+ * - A call is answered once. A client that does not read pauses the handler; one that disconnects aborts its call.
+ * - The HTTP status is sent with the first message, or with the error that came instead.
+ * - At most one message of a request is kept in memory, and none above the size limit of the handlers.
+ */
+import type {
+  Call,
+  CallObserver,
+  ErrorMapper,
+  Handler,
+  HandlerKind,
+  HandlerTable,
+  MessageCounters,
+  MessageStream,
+  Traffic,
+} from "../../net/grpc/handler.js";
+import {
+  BodyFault,
+  type HttpAnswer,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpTable,
+  movedTo,
+} from "../../net/grpc/index.js";
+import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
+import type { Clock } from "../../base/platform/clock.js";
+import { type AnswerBehaviour, ANSWERS, OLDEST_VERSION } from "../../base/versions/index.js";
+import { GatewayCall, CLIENT_CANCELED, joinInSlices, timeoutOf } from "./gateway-call.js";
+import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
+import { messageFromJson } from "./json-to-message.js";
+import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
+import { ResponseLines } from "./response-lines.js";
+import { GATEWAY_ROUTES, gatewayPath, type GatewayRoute } from "./routes.js";
+
+export interface GatewayDependencies {
+  readonly clock: Clock;
+  readonly handlers: HandlerTable;
+  readonly mapError: ErrorMapper;
+  readonly observer?: CallObserver;
+}
+
+export interface GatewayOptions {
+  /** Largest message of a request in bytes, as in the gRPC server. */
+  readonly messageBytesMax: number;
+  /** What differs by version, asked for each answer; default: that of 3.5. */
+  readonly answers?: () => AnswerBehaviour;
+}
+
+/** Limit for a request's JSON, relative to its message: base64 adds a third; the rest is for names and whitespace. */
+const JSON_BYTES_FACTOR = 2;
+const JSON_BYTES_MORE = 64 * 1024;
+
+/** HTTP status for each gRPC status, as in grpc-gateway. */
+const HTTP_STATUS: Readonly<Record<number, number>> = {
+  [GrpcStatus.ok]: 200,
+  [GrpcStatus.cancelled]: 408,
+  [GrpcStatus.unknown]: 500,
+  [GrpcStatus.invalidArgument]: 400,
+  [GrpcStatus.deadlineExceeded]: 504,
+  [GrpcStatus.notFound]: 404,
+  [GrpcStatus.alreadyExists]: 409,
+  [GrpcStatus.permissionDenied]: 403,
+  [GrpcStatus.resourceExhausted]: 429,
+  [GrpcStatus.failedPrecondition]: 400,
+  [GrpcStatus.aborted]: 409,
+  [GrpcStatus.outOfRange]: 400,
+  [GrpcStatus.unimplemented]: 501,
+  [GrpcStatus.internal]: 500,
+  [GrpcStatus.unavailable]: 503,
+  [GrpcStatus.dataLoss]: 500,
+  [GrpcStatus.unauthenticated]: 401,
+};
+
+const JSON_TYPE = { "content-type": "application/json" };
+/** Headers of gRPC answers, which grpc-gateway sends as metadata. */
+const SERVED = { ...JSON_TYPE, "grpc-metadata-content-type": "application/grpc" };
+
+const NOT_FOUND = new GrpcError(GrpcStatus.notFound, "Not Found");
+const WRONG_METHOD = new GrpcError(GrpcStatus.unimplemented, "Method Not Allowed");
+
+export class Gateway implements HttpTable {
+  readonly #clock: Clock;
+  readonly #handlers: HandlerTable;
+  readonly #mapError: ErrorMapper;
+  readonly #observer: CallObserver | undefined;
+  readonly #messageBytesMax: number;
+  readonly #answers: () => AnswerBehaviour;
+  /** Size of the messages, as if they had been sent over gRPC. */
+  readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
+  readonly #serve: HttpHandler = (request) => this.#answer(request);
+
+  constructor(options: GatewayOptions, { clock, handlers, mapError, observer }: GatewayDependencies) {
+    this.#clock = clock;
+    this.#handlers = handlers;
+    this.#mapError = mapError;
+    this.#observer = observer;
+    this.#messageBytesMax = options.messageBytesMax;
+    this.#answers = options.answers ?? (() => ANSWERS[OLDEST_VERSION]);
+  }
+
+  /** Largest JSON text of a message in bytes. */
+  get jsonBytesMax(): number {
+    return this.#messageBytesMax * JSON_BYTES_FACTOR + JSON_BYTES_MORE;
+  }
+
+  /** Returns the handler for all paths below `/v3/`, including unknown ones, which it rejects. */
+  get(path: string): HttpHandler | undefined {
+    if (path === "/v3") return (request) => movedTo("/v3/", request, this.#answers().redirectStatus);
+    return gatewayPath(path) === undefined ? undefined : this.#serve;
+  }
+
+  async #answer(request: HttpRequest): Promise<HttpAnswer> {
+    try {
+      const route = routeOf(request);
+      const handler = this.#handlers.get(route.path);
+      if (handler === undefined) {
+        throw new GrpcError(GrpcStatus.unimplemented, `unknown method ${route.path.split("/").at(-1)}`);
+      }
+      return await this.#call(request, route, handler);
+    } catch (error) {
+      return this.#errorAnswer(error);
+    }
+  }
+
+  async #call(request: HttpRequest, route: GatewayRoute, handler: Handler): Promise<HttpAnswer> {
+    const timeoutMs = timeoutOf(request);
+    const call = new GatewayCall(route.path, request, timeoutMs, this.#clock);
+    const observed = new ObservedCall(this.#observer, this.traffic, handler, call, this.#clock);
+    try {
+      if (handler.kind === "bidirectional")
+        return await this.#callBidirectional(request, route, handler.handle, call, observed);
+      const message = await this.#requestMessage(request, route);
+      observed.begin(); // an invalid message is not counted as a call
+      observed.onReceived(message);
+      if (handler.kind === "serverStreaming") return await this.#stream(route, handler.handle, message, call, observed);
+      const answer = await runUnary(handler.handle, message, call);
+      observed.onSent(answer);
+      observed.end(GrpcStatus.ok);
+      const body = isLarge(answer) ? this.#pieces(route, answer) : jsonOf(route.response, answer);
+      return { status: 200, headers: SERVED, body };
+    } catch (error) {
+      call.end();
+      observed.end(this.#toStatus(error).status);
+      throw error;
+    }
+  }
+
+  async *#pieces(route: GatewayRoute, answer: Uint8Array): AsyncGenerator<Uint8Array> {
+    for await (const text of jsonInPieces(route.response, answer, this.#clock)) yield Buffer.from(text);
+  }
+
+  /** Reads the single message of a request; as in etcd, anything after it is ignored. */
+  async #requestMessage(request: HttpRequest, route: GatewayRoute): Promise<Uint8Array> {
+    const isForm = request.header("content-type") === FORM && (request.header(OVERRIDE) ?? "") !== "";
+    // The body of such a request is a form and was already read.
+    const document = isForm ? undefined : await new Documents(request, this.jsonBytesMax).next();
+    return document === undefined ? new Uint8Array(0) : this.#messageOf(route, document);
+  }
+
+  #messageOf(route: GatewayRoute, document: JsonDocument): Uint8Array {
+    const message = messageFromJson(route.request, document);
+    const max = this.#messageBytesMax;
+    if (message.length > max) {
+      const text = `grpc: received message larger than max (${message.length} vs. ${max})`;
+      throw new GrpcError(GrpcStatus.resourceExhausted, text);
+    }
+    return message;
+  }
+
+  async #stream(
+    route: GatewayRoute,
+    handle: Extract<Handler, { kind: "serverStreaming" }>["handle"],
+    message: Uint8Array,
+    call: GatewayCall,
+    observed: ObservedCall,
+  ): Promise<HttpAnswer> {
+    if (call.hasEnded) throw CLIENT_CANCELED;
+    const failed = new Promise<never>((_, reject) => (call.onFailure = reject));
+    failed.catch(() => undefined); // it may reject between two messages
+    const messages = handle(message, call)[Symbol.asyncIterator]();
+    const next = (): Promise<IteratorResult<Uint8Array>> => Promise.race([messages.next(), failed]);
+    const leave = (): void => {
+      call.end();
+      // The generator may be working on a message that is not needed any more.
+      void messages.return?.().catch(() => undefined);
+    };
+    let first: IteratorResult<Uint8Array>;
+    try {
+      first = await next();
+    } catch (error) {
+      leave();
+      observed.end(this.#toStatus(error).status);
+      return this.#failedStreamAnswer(error);
+    }
+    const body = this.#lines(route, first, next, leave, observed);
+    return { status: 200, headers: first.done === true ? {} : SERVED, body };
+  }
+
+  async *#lines(
+    route: GatewayRoute,
+    first: IteratorResult<Uint8Array>,
+    next: () => Promise<IteratorResult<Uint8Array>>,
+    leave: () => void,
+    observed: ObservedCall,
+  ): AsyncGenerator<Uint8Array> {
+    try {
+      for (let result = first; result.done !== true; result = await next()) {
+        observed.onSent(result.value);
+        yield Buffer.from(listOf(await jsonInSlices(route.response, result.value, this.#clock)));
+      }
+      observed.end(GrpcStatus.ok);
+    } catch (error) {
+      observed.end(this.#toStatus(error).status);
+      if (error !== CLIENT_CANCELED) yield Buffer.from(this.#errorLine(error));
+    } finally {
+      observed.end(GrpcStatus.cancelled); // no effect unless the client has disconnected
+      leave();
+    }
+  }
+
+  /** Bidirectional streams: requests are consecutive JSON values, answers are lines. */
+  async #callBidirectional(
+    request: HttpRequest,
+    route: GatewayRoute,
+    handle: Extract<Handler, { kind: "bidirectional" }>["handle"],
+    call: GatewayCall,
+    observed: ObservedCall,
+  ): Promise<HttpAnswer> {
+    return new Promise((resolve) => {
+      observed.begin();
+      if (call.hasEnded) throw CLIENT_CANCELED;
+      const lines = new ResponseLines();
+      const input = new Input();
+      let hasAnswered = false;
+      let isEnded = false;
+      const begin = (headers: Readonly<Record<string, string>>): void => {
+        if (hasAnswered) return;
+        hasAnswered = true;
+        resolve({ status: 200, headers, body: lines });
+      };
+      const end = (error?: unknown): void => {
+        if (isEnded) return;
+        isEnded = true;
+        call.end();
+        input.resume();
+        observed.end(error === undefined ? GrpcStatus.ok : this.#toStatus(error).status);
+        stream.onClose();
+        if (error !== undefined && !hasAnswered) {
+          hasAnswered = true;
+          resolve(error instanceof JsonError ? this.#errorAnswer(error) : this.#failedStreamAnswer(error));
+          return;
+        }
+        if (error !== undefined) lines.put(this.#errorLine(error));
+        begin({});
+        lines.end();
+      };
+      const send = (message: Uint8Array): boolean => {
+        if (call.hasEnded) return false;
+        observed.onSent(message);
+        const more = isLarge(message)
+          ? lines.putLong(this.#longLine(route, [message]), message.length)
+          : lines.put(listOf(jsonOf(route.response, message)));
+        begin(SERVED);
+        return more;
+      };
+      const sendLarge = (head: Uint8Array, pieces: readonly Uint8Array[]): boolean => {
+        if (call.hasEnded) return false;
+        const parts = [head.slice(), ...pieces];
+        const size = parts.reduce((sum, { length }) => sum + length, 0);
+        observed.onSent({ length: size });
+        const more = lines.putLong(this.#longLine(route, parts), size);
+        begin(SERVED);
+        return more;
+      };
+      const stream: MessageStream = {
+        onMessage: () => undefined,
+        onEnd: () => undefined,
+        onDrain: () => undefined,
+        onClose: () => undefined,
+        send,
+        sendPieces: (head, body) => (isLarge(body) ? sendLarge(head, [body]) : send(Buffer.concat([head, body]))),
+        sendLarge,
+        mayQueue: () => true,
+        sendRepeatable: (messages) => messages.reduce((_, pieces) => sendLarge(new Uint8Array(0), pieces), true),
+        get isCongested() {
+          return lines.isFull;
+        },
+        raiseQueueMark: (bytes) => lines.raiseMark(bytes),
+        end,
+        pause: () => input.pause(),
+        resume: () => input.resume(),
+      };
+      call.onFailure = end;
+      lines.onDrain = () => stream.onDrain();
+      lines.onReaderStopped = () => end(CLIENT_CANCELED);
+      try {
+        handle(stream, call);
+      } catch (error) {
+        end(error);
+        return;
+      }
+      void this.#feed(new Documents(request, this.jsonBytesMax), route, stream, input, call, observed, end);
+    });
+  }
+
+  /** Encodes the line of a large message while it is sent. @param parts consecutive parts of the message */
+  async *#longLine(route: GatewayRoute, parts: readonly Uint8Array[]): AsyncGenerator<string> {
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    const message = await joinInSlices({ size, parts: () => parts }, this.#clock);
+    yield '{"result":';
+    yield* jsonInPieces(route.response, message, this.#clock);
+    yield "}\n";
+  }
+
+  /** Passes a client's messages to the handler, one at a time. */
+  async #feed(
+    documents: Documents,
+    route: GatewayRoute,
+    stream: MessageStream,
+    input: Input,
+    call: GatewayCall,
+    observed: ObservedCall,
+    end: (error: unknown) => void,
+  ): Promise<void> {
+    let count = 0;
+    try {
+      for (;;) {
+        const document = await documents.next();
+        await input.opened();
+        if (call.hasEnded) return;
+        if (document === undefined) break;
+        const message = this.#messageOf(route, document);
+        observed.onReceived(message);
+        stream.onMessage(message);
+        count++;
+      }
+      stream.onEnd();
+    } catch (error) {
+      if (call.hasEnded) return;
+      // As in etcd, an error in a later message only ends the client's input. In the first message it is reported; etcd ignores it.
+      if (error instanceof JsonError && count > 0) stream.onEnd();
+      else end(error);
+    }
+  }
+
+  #toStatus(error: unknown): { readonly status: number; readonly text: string } {
+    if (error instanceof JsonError) return { status: GrpcStatus.invalidArgument, text: error.detail };
+    return this.#mapError(error);
+  }
+
+  #errorAnswer(error: unknown): HttpAnswer {
+    const { status, text } = this.#toStatus(error);
+    const old = this.#answers().hasOldGatewayFields ? { error: text } : {};
+    const body = JSON.stringify({ ...old, code: status, message: text });
+    return { status: HTTP_STATUS[status] ?? 500, headers: JSON_TYPE, body };
+  }
+
+  /** The answer of a stream that fails before its first message. */
+  #failedStreamAnswer(error: unknown): HttpAnswer {
+    return {
+      status: HTTP_STATUS[this.#toStatus(error).status] ?? 500,
+      headers: JSON_TYPE,
+      body: this.#errorLine(error),
+    };
+  }
+
+  /** The last line of a stream that fails later. */
+  #errorLine(error: unknown): string {
+    const { status, text } = this.#toStatus(error);
+    const old = this.#answers().hasOldGatewayFields ? { grpc_code: status, http_code: HTTP_STATUS[status] ?? 500 } : {};
+    return `${JSON.stringify({ error: { code: status, message: text, ...old } })}\n`;
+  }
+}
+
+const FORM = "application/x-www-form-urlencoded";
+const OVERRIDE = "x-http-method-override";
+
+/** @throws GrpcError for an unknown path, or a method other than POST */
+function routeOf(request: HttpRequest): GatewayRoute {
+  const route = GATEWAY_ROUTES.get(gatewayPath(request.path)!);
+  if (route === undefined) throw NOT_FOUND;
+  const override = request.header("content-type") === FORM ? request.header(OVERRIDE)?.toUpperCase() : undefined;
+  const method = request.method === "POST" ? override || "POST" : request.method;
+  if (method !== "POST") throw WRONG_METHOD;
+  return route;
+}
+
+const listOf = (json: string): string => `{"result":${json}}\n`;
+
+async function runUnary(
+  handle: Extract<Handler, { kind: "unary" }>["handle"],
+  message: Uint8Array,
+  call: GatewayCall,
+): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => {
+    call.onAnswer = resolve;
+    call.onFailure = reject;
+    if (call.hasEnded) throw CLIENT_CANCELED;
+    try {
+      const answer = handle(message, call);
+      if (answer instanceof Promise) {
+        answer.then(
+          (found) => call.answer(found),
+          (error: unknown) => call.fail(error),
+        );
+      } else if (answer !== undefined) call.answer(answer);
+    } catch (error) {
+      call.fail(error);
+    }
+  });
+}
+
+/** Reports a call to the metrics. `end` has no effect before `begin`. */
+class ObservedCall {
+  readonly #observer: CallObserver | undefined;
+  readonly #traffic: Traffic;
+  readonly #kind: HandlerKind;
+  readonly #call: Call;
+  readonly #clock: Clock;
+  readonly #began: number;
+  #state: "new" | "running" | "ended" = "new";
+  #counters: MessageCounters | undefined;
+
+  constructor(observer: CallObserver | undefined, traffic: Traffic, { kind }: Handler, call: Call, clock: Clock) {
+    this.#observer = observer;
+    this.#traffic = traffic;
+    this.#kind = kind;
+    this.#call = call;
+    this.#clock = clock;
+    this.#began = clock.now();
+  }
+
+  begin(): void {
+    this.#state = "running";
+    this.#observer?.started(this.#call.path, this.#kind);
+    if (this.#kind !== "unary") this.#counters = this.#observer?.messagesOf?.(this.#call.path, this.#kind);
+  }
+
+  onReceived(message: Uint8Array): void {
+    this.#traffic.receivedBytes += message.length;
+    this.#counters?.received.add(1);
+  }
+
+  onSent({ length }: { readonly length: number }): void {
+    this.#traffic.sentBytes += length;
+    this.#counters?.sent.add(1);
+  }
+
+  end(status: number): void {
+    if (this.#state !== "running") return;
+    this.#state = "ended";
+    const { path, peer } = this.#call;
+    this.#observer?.ended(path, this.#kind, status, this.#clock.now() - this.#began, peer);
+  }
+}
+
+/** Whether the handler currently accepts messages. */
+class Input {
+  #isPaused = false;
+  #waiting: (() => void)[] = [];
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const resolve of waiting) resolve();
+  }
+
+  async opened(): Promise<void> {
+    while (this.#isPaused) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  }
+}
+
+/** The consecutive JSON values of a request's body. */
+class Documents {
+  readonly #reader = new JsonReader();
+  readonly #pieces: AsyncIterator<Uint8Array>;
+  readonly #bytesMax: number;
+  #count = 0;
+
+  constructor(request: HttpRequest, bytesMax: number) {
+    this.#bytesMax = bytesMax;
+    // A client may pause between two values.
+    const mustSend = (): boolean => this.#count === 0 || this.#reader.isInValue;
+    this.#pieces = request.pieces(mustSend)[Symbol.asyncIterator]();
+  }
+
+  /** @throws JsonError for invalid JSON, GrpcError for JSON above the size limit */
+  async next(): Promise<JsonDocument | undefined> {
+    for (;;) {
+      const document = this.#reader.next();
+      if (document !== undefined) {
+        this.#count++;
+        return document;
+      }
+      if (this.#reader.heldBytes > this.#bytesMax) {
+        throw new GrpcError(GrpcStatus.resourceExhausted, `the request's JSON is larger than ${this.#bytesMax} bytes`);
+      }
+      const piece = await this.#pieces.next().catch((error: unknown) => {
+        throw error instanceof BodyFault ? new JsonError(error.message) : error;
+      });
+      if (piece.done === true) return this.#reader.last();
+      this.#reader.push(piece.value);
+    }
+  }
+}

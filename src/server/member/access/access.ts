@@ -1,0 +1,192 @@
+/**
+ * Identifies the user of a call, and checks permissions for calls without a log entry.
+ *
+ * Simple tokens are created by log entries. A token issued by another member may arrive before its entry is applied here: it contains the
+ * entry's index, and the call waits until that entry is applied, as in etcd, but only up to a timeout.
+ */
+import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
+import type { Tokens } from "../../auth/index.js";
+import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { bytesFromLatin1 } from "../../../base/text.js";
+import type { Clock, Log } from "../../../base/platform/index.js";
+import type { AccessChecks, CallContext } from "../contract.js";
+import type { KeySpan } from "../../../storage/mvcc/index.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { WatchPermissions } from "../watches/watch-streams.js";
+
+export interface AccessDependencies {
+  readonly current: CurrentTables;
+  readonly tokens: Tokens;
+  readonly own: OwnVersion;
+  readonly clock: Pick<Clock, "after">;
+  readonly log: Log;
+}
+
+export interface AccessOptions {
+  /** How long a call waits for the entry that created its token. */
+  readonly timeoutMs: number;
+  /** Whether the common name of a client certificate is used as the user name (`--client-cert-auth`). */
+  readonly clientCertAuth: boolean;
+}
+
+/**
+ * Limit of calls that wait for the entries of their tokens. Clients can invent such tokens; a valid one waits only briefly, on a member that is
+ * behind.
+ */
+const WAITING_MAX = 1_000;
+
+const BEARER_PREFIX = "Bearer ";
+
+interface Waiting {
+  readonly index: number;
+  readonly resume: () => void;
+}
+
+export class Access implements AccessChecks, WatchPermissions {
+  readonly #d: AccessDependencies;
+  readonly #options: AccessOptions;
+  readonly #waiting = new Set<Waiting>();
+
+  constructor(dependencies: AccessDependencies, options: AccessOptions) {
+    this.#d = dependencies;
+    this.#options = options;
+  }
+
+  /**
+   * The user of the call; `ANONYMOUS` without a token, and while authentication is disabled. Returns a promise only if it must wait.
+   *
+   * @throws AuthError `AUTH_TOKEN_INVALID`
+   */
+  callerOf(context: CallContext | undefined): Caller | Promise<Caller> {
+    const { auth } = this.#d.current.tables;
+    if (!auth.isEnabled || context === undefined) return ANONYMOUS;
+    const { token: sent } = context;
+    if (sent === undefined) return this.#certificateCaller(context, auth);
+    const { answers } = this.#d.own;
+    const token =
+      answers.acceptsBearerPrefix && sent.startsWith(BEARER_PREFIX) ? sent.slice(BEARER_PREFIX.length) : sent;
+    const bearer = this.#d.tokens.find(token, answers.checksTokenIssueTime);
+    if (bearer === undefined) return this.#callerAfterEntry(token, context);
+    return bearer instanceof Promise
+      ? bearer.then((found) => this.#callerOfBearer(found))
+      : this.#callerOfBearer(bearer);
+  }
+
+  usesCommonNames(): boolean {
+    return this.#options.clientCertAuth && this.#d.current.tables.auth.isEnabled;
+  }
+
+  #certificateCaller({ commonName }: CallContext, { revision }: AuthTables): Caller {
+    if (commonName === undefined || !this.#options.clientCertAuth) return ANONYMOUS;
+    return { username: commonName, revision };
+  }
+
+  #callerOfBearer(bearer: Bearer | undefined): Caller {
+    if (bearer === undefined) throw this.#invalidToken();
+    return { username: bearer.username, revision: bearer.revision ?? this.#d.current.tables.auth.revision };
+  }
+
+  #callerAfterEntry(token: string, context: CallContext): Promise<Caller> {
+    const index = this.#d.tokens.indexOf(token);
+    if (index <= this.#d.current.appliedIndex || this.#waiting.size >= WAITING_MAX) throw this.#invalidToken();
+    return this.#applied(index, context).then(async () => this.#callerOfBearer(await this.#d.tokens.find(token)));
+  }
+
+  /** Resolves when the entry is applied, the call is canceled, or the timeout has passed. */
+  #applied(index: number, { signal }: CallContext): Promise<void> {
+    return new Promise((resolve) => {
+      const waiting: Waiting = {
+        index,
+        resume: () => {
+          this.#waiting.delete(waiting);
+          timer.cancel();
+          signal?.removeEventListener("abort", waiting.resume);
+          resolve();
+        },
+      };
+      const timer = this.#d.clock.after(this.#options.timeoutMs, waiting.resume);
+      signal?.addEventListener("abort", waiting.resume, { once: true });
+      this.#waiting.add(waiting);
+    });
+  }
+
+  #invalidToken(): AuthError {
+    this.#d.log.warn("invalid auth token");
+    return new AuthError("AUTH_TOKEN_INVALID", "the token is unknown or has expired");
+  }
+
+  /** Resumes the calls whose token's entry has been applied. */
+  onApplied(): void {
+    if (this.#waiting.size === 0) return;
+    const applied = this.#d.current.appliedIndex;
+    for (const waiting of this.#waiting) if (waiting.index <= applied) waiting.resume();
+  }
+
+  /** Resumes all waiting calls, because no more entries will be applied. */
+  close(): void {
+    for (const waiting of this.#waiting) waiting.resume();
+  }
+
+  // ---- permission checks -------------------------------------------------------------------------------------------
+
+  async requireUser(context: CallContext | undefined): Promise<void> {
+    if (!this.#d.current.tables.auth.isEnabled) return;
+    assertKnownUser(await this.callerOf(context));
+  }
+
+  async requireAdmin(context: CallContext | undefined): Promise<void> {
+    if (!this.#d.current.tables.auth.isEnabled) return;
+    const caller = await this.callerOf(context);
+    this.#d.current.tables.auth.assertAdmin(caller);
+  }
+
+  async requireRead(context: CallContext | undefined, key: Uint8Array, rangeEnd: Uint8Array): Promise<void> {
+    await this.mustRead(context, key, rangeEnd);
+  }
+
+  mayWatch({ key, end }: KeySpan, context: CallContext): void | Promise<void> {
+    const rangeEnd = end === undefined ? EMPTY_BYTES : end === "" ? FROM_KEY_ON : bytesFromLatin1(end);
+    return this.mustRead(context, bytesFromLatin1(key), rangeEnd);
+  }
+
+  /** `requireRead` without a promise if the caller is known at once. */
+  mustRead(context: CallContext | undefined, key: Uint8Array, rangeEnd: Uint8Array): void | Promise<void> {
+    if (!this.#d.current.tables.auth.isEnabled) return;
+    // For watches, an empty key means the smallest one.
+    const first = key.length === 0 ? SMALLEST_KEY : key;
+    const check = (caller: Caller): void =>
+      this.#d.current.tables.auth.assertPermission("read", caller, first, rangeEnd);
+    const caller = this.callerOf(context);
+    if (caller instanceof Promise) return caller.then(check);
+    check(caller);
+  }
+
+  async requireLeaseWrite(context: CallContext | undefined, lease: bigint): Promise<void> {
+    if (!this.#d.current.tables.auth.isEnabled) return;
+    const caller = await this.callerOf(context);
+    assertKnownUser(caller);
+    this.#checks().leaseWrite(caller, lease);
+  }
+
+  async requireLeaseRead(context: CallContext | undefined, leases: Iterable<bigint>): Promise<void> {
+    if (!this.#d.current.tables.auth.isEnabled) return;
+    const caller = await this.callerOf(context);
+    assertKnownUser(caller);
+    const checks = this.#checks();
+    for (const lease of leases) checks.leaseRead(caller, lease);
+  }
+
+  #checks(): RequestChecks {
+    const { auth, leases } = this.#d.current.tables;
+    return new RequestChecks(auth, leases);
+  }
+}
+
+const SMALLEST_KEY = Uint8Array.of(0);
+/** The range end that means "all keys >= key". */
+const FROM_KEY_ON = Uint8Array.of(0);
+
+function assertKnownUser({ revision }: Caller): void {
+  if (revision === 0) throw new AuthError("AUTH_USER_EMPTY", "authentication is enabled, and the call has no token");
+}

@@ -1,0 +1,114 @@
+/** Effects of the version that the recordings of real etcd do not show (`test/compat/version-answers.ts`). */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { settle, SimDisk } from "../../../sim/index.js";
+import { Compare, Compare_CompareTarget, type RequestOp } from "../../base/proto/generated/etcdserverpb/kv.js";
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmType,
+} from "../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { EtcdVersion } from "../../base/versions/index.js";
+import type { MemberOptions } from "./options.js";
+import {
+  bytesOf,
+  machineOf,
+  putRequest,
+  rangeRequest,
+  type RunningMember,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  txnRequest,
+} from "./testing/fixture.js";
+
+/** Starts a member and waits until its cluster has its version. */
+async function startAs(
+  emulate: EtcdVersion,
+  options: Partial<MemberOptions> = {},
+  disk = new SimDisk(),
+): Promise<RunningMember> {
+  const running = await startMember(machineOf(disk), { ...options, emulate });
+  for (let turn = 0; turn < 200 && running.member.cluster.clusterVersion() !== `${emulate}.0`; turn++)
+    await pass(running, 100);
+  assert.equal(running.member.cluster.clusterVersion(), `${emulate}.0`);
+  return running;
+}
+
+async function pass({ clock }: RunningMember, ms: number): Promise<void> {
+  clock.advance(ms);
+  await settle();
+}
+
+const KEYS = rangeRequest("a", { rangeEnd: bytesOf("z"), keysOnly: true });
+const putOperation = (key: string): RequestOp => ({ request: { $case: "requestPut", value: putRequest(key, "1") } });
+
+for (const [version, lease] of [
+  ["3.6", 7n],
+  ["3.7", 0n],
+] as const) {
+  test(`as ${version}, keys in a stream and in a long transaction have the lease ${lease}; compares see the real one`, async () => {
+    const running = await startAs(version, { appliedKeysPerTurnMax: 1 });
+    const { member } = running;
+    await timePassesUntil(running, member.leases.leaseGrant({ ID: 7n, TTL: 600 }));
+    for (const key of "abc") await timePassesUntil(running, member.writes.put(putRequest(key, "1", { lease: 7n })));
+    const { value: piece } = await timePassesUntil(running, member.reads.rangeStream(KEYS).next());
+    const compare: Compare = {
+      ...Compare.create(),
+      key: KEYS.key,
+      rangeEnd: KEYS.rangeEnd,
+      target: Compare_CompareTarget.LEASE,
+      targetUnion: { $case: "lease", value: 7n },
+    };
+    const success: RequestOp[] = [{ request: { $case: "requestRange", value: KEYS } }, putOperation("z")];
+    const { responses } = await timePassesUntil(
+      running,
+      member.writes.txn(txnRequest({ compare: [compare], success })),
+    );
+    const read = responses[0]?.response;
+    assert.ok(read?.$case === "responseRange");
+    for (const { kvs } of [piece as typeof read.value, read.value]) {
+      assert.deepEqual(
+        kvs.map((kv) => kv.lease),
+        [lease, lease, lease],
+      );
+    }
+    await stopMember(running);
+  });
+}
+
+test("during NOSPACE a nested put is applied in a cluster of 3.5, and rejected after its upgrade", async () => {
+  const disk = new SimDisk();
+  const nested = txnRequest({
+    success: [{ request: { $case: "requestTxn", value: txnRequest({ success: [putOperation("a")] }) } }],
+  });
+  const older = await startAs("3.5", {}, disk);
+  await timePassesUntil(
+    older,
+    older.member.maintenance.alarm({ action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE }),
+  );
+  assert.equal((await timePassesUntil(older, older.member.writes.txn(nested))).header?.revision, 2);
+  await stopMember(older);
+  const newer = await startAs("3.6", {}, disk);
+  await assert.rejects(timePassesUntil(newer, newer.member.writes.txn(nested)), { code: "SERVER_NO_SPACE" });
+  await stopMember(newer);
+});
+
+for (const [version, isKept] of [
+  ["3.5", false],
+  ["3.6", true],
+] as const) {
+  test(`in a cluster of ${version}, a lease's checkpoint is ${isKept ? "kept" : "lost"} at a restart`, async () => {
+    const disk = new SimDisk();
+    const options = { leaseCheckpoint: true, leaseCheckpointMs: 10_000 };
+    const first = await startAs(version, options, disk);
+    await timePassesUntil(first, first.member.leases.leaseGrant({ ID: 7n, TTL: 100 }));
+    for (let second = 0; second < 35; second++) await pass(first, 1_000);
+    // Otherwise `db` has no change to commit, and the next start applies the checkpoints again.
+    await timePassesUntil(first, first.member.writes.put(putRequest("a", "1")));
+    await stopMember(first);
+    const next = await startAs(version, options, disk);
+    const { TTL } = await timePassesUntil(next, next.member.leases.leaseTimeToLive({ ID: 7n, keys: false }));
+    assert.equal(TTL < 85, isKept, `${TTL} seconds are left`);
+    await stopMember(next);
+  });
+}

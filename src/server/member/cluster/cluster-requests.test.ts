@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimClock } from "../../../../sim/index.js";
+import { tinyOptions } from "../testing/fixture.js";
+import { ClusterRequests, type ClusterRequestsDependencies } from "./cluster-requests.js";
+
+/** A follower for which only the member at `answering` answers. */
+function follower(clock: SimClock, leadership: { leader: bigint }, answering: string): ClusterRequests {
+  const dependencies = {
+    clock,
+    options: tinyOptions,
+    leadership,
+    lifecycle: { assertRunning: () => undefined },
+    requests: { header: () => ({}) },
+    membership: { member: (id: bigint) => (id === 0n ? undefined : { id, peerUrls: [`http://${id}`] }) },
+    transport: { promote: ([url]: string[]) => Promise.resolve(url === answering ? [] : undefined) },
+  };
+  return new ClusterRequests(dependencies as unknown as ClusterRequestsDependencies);
+}
+
+test("a follower repeats a promotion until a leader answers", async () => {
+  const clock = new SimClock();
+  const leadership = { leader: 2n };
+  const promotion = follower(clock, leadership, "http://3").memberPromote(9n);
+  for (const leader of [0n, 3n, 3n]) {
+    await clock.run(1_000);
+    leadership.leader = leader;
+  }
+  assert.deepEqual((await promotion).members, []);
+});
+
+test("a promotion that no leader answers ends with the request timeout", async () => {
+  for (const [leader, code] of [
+    [2n, "SERVER_TIMEOUT"],
+    [0n, "SERVER_NO_LEADER"],
+  ] as const) {
+    const clock = new SimClock();
+    const rejected = assert.rejects(follower(clock, { leader }, "none").memberPromote(9n), { code });
+    await clock.run(8_000);
+    await rejected;
+  }
+});

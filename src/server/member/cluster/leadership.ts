@@ -1,0 +1,91 @@
+/** The leader as far as this member knows, and whether it can rely on its own leadership. */
+import { Interruptions } from "../../../base/interruptions.js";
+import type { Clock } from "../../../base/platform/clock.js";
+import { NONE } from "../../../raft/index.js";
+import { StaleLeaderDetector } from "./stale-leader-detector.js";
+import { LeaderLoss } from "./leader-loss.js";
+import { RequestError } from "../errors.js";
+import type { Metrics } from "../metrics.js";
+import type { MemberOptions } from "../options.js";
+
+export interface LeadershipDependencies {
+  readonly memberId: bigint;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly options: Pick<MemberOptions, "heartbeatMs" | "electionMs">;
+}
+
+export class Leadership {
+  readonly #d: LeadershipDependencies;
+  readonly #staleLeader: StaleLeaderDetector;
+  /** Ends streams that need a leader when there has been none for too long. */
+  readonly loss: LeaderLoss;
+  readonly #waits = new Interruptions();
+  #leader = NONE;
+  #since = Number.NEGATIVE_INFINITY;
+
+  constructor(d: LeadershipDependencies) {
+    this.#d = d;
+    this.#staleLeader = new StaleLeaderDetector(d.options.heartbeatMs);
+    this.loss = new LeaderLoss({
+      clock: d.clock,
+      electionMs: d.options.electionMs,
+      hasLeader: () => this.#leader !== NONE,
+    });
+  }
+
+  /** The leader's ID; 0n if there is none. */
+  get leader(): bigint {
+    return this.#leader;
+  }
+
+  /** Time at which this leader was first seen, on the monotonic clock. */
+  get since(): number {
+    return this.#since;
+  }
+
+  get hasLeader(): boolean {
+    return this.#leader !== NONE;
+  }
+
+  /** Whether this member is the leader, as far as it knows. */
+  get isLeader(): boolean {
+    return this.#leader === this.#d.memberId;
+  }
+
+  /** Whether this member is certainly the leader. */
+  get isCertain(): boolean {
+    return this.isLeader && !this.#staleLeader.mayBeStale(this.#d.clock.now());
+  }
+
+  /** Settles like `work`, but rejects with `SERVER_NOT_PRIMARY` as soon as the leader is another one, or none. */
+  unlessChanged<Result>(work: Promise<Result>): Promise<Result> {
+    return this.#waits.race(work);
+  }
+
+  /** @returns whether there is a new leader */
+  onLeader(leader: bigint): boolean {
+    const isNew = leader !== this.#leader && leader !== NONE;
+    const { clock, metrics } = this.#d;
+    if (leader !== this.#leader) {
+      this.#waits.interrupt(() => new RequestError("SERVER_NOT_PRIMARY", "the leader has changed"));
+    }
+    this.#leader = leader;
+    metrics.set("etcd_server_has_leader", this.hasLeader ? 1 : 0);
+    metrics.set("etcd_server_is_leader", this.isLeader ? 1 : 0);
+    if (!isNew) return false;
+    metrics.count("etcd_server_leader_changes_seen_total");
+    this.#since = clock.now();
+    return true;
+  }
+
+  /** @returns milliseconds since the last tick; 0 at the first */
+  onTick(): number {
+    return this.#staleLeader.onTick(this.#d.clock.now());
+  }
+
+  /** A majority has confirmed this member's leadership, in a request sent after the doubt arose. */
+  onConfirmed(): void {
+    this.#staleLeader.onConfirmed();
+  }
+}

@@ -1,0 +1,152 @@
+/** raft's clock: what happens at each heartbeat interval, and when elections may start early. */
+import { formatDuration } from "../../../base/go-duration.js";
+import { memberIdText } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Clock, Log } from "../../../base/platform/index.js";
+import type { MemoryStorage, RawNode } from "../../../raft/index.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { Abstention } from "../start/damaged-end.js";
+import type { Leadership } from "./leadership.js";
+import type { Metrics } from "../metrics.js";
+import type { MemberOptions } from "../options.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
+import type { Handover } from "../stalls/handover.js";
+import type { WalWriter } from "../../../storage/wal/index.js";
+
+/** Ticks for which a removed member keeps running, so that it can replicate its removal to the others (etcd's value). */
+const TICKS_AFTER_REMOVAL = 10;
+/** A member skips its first ticks only if it connects to another one within this time (etcd's value). */
+const ADVANCE_WITHIN_MS = 5_000;
+/** Number of intervals after which a heartbeat is late (etcd's value). */
+const TICKS_OF_LATE_HEARTBEAT = 2;
+
+export interface TicksDependencies {
+  readonly memberId: bigint;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly options: Pick<MemberOptions, "heartbeatMs" | "electionMs">;
+  readonly node: RawNode;
+  readonly storage: MemoryStorage;
+  readonly membership: Membership;
+  readonly current: CurrentTables;
+  readonly leadership: Leadership;
+  readonly abstention: Abstention;
+  readonly links: PeerLinks;
+  readonly wal: Pick<WalWriter, "pendingWrite">;
+  readonly stall: DiskStall;
+  readonly handover: Handover;
+}
+
+export class Ticks {
+  readonly #d: TicksDependencies;
+  /** Ticks until a removed member stops. */
+  #ticksLeft: number | undefined;
+  /** Time until which the first ticks may be skipped. */
+  #advanceUntil: number | undefined;
+
+  constructor(d: TicksDependencies) {
+    this.#d = d;
+  }
+
+  /** Whether this member is the only voter. */
+  get isOnlyVoter(): boolean {
+    const { voters, votersOutgoing } = this.#d.current.confState;
+    return voters.length === 1 && voters[0] === this.#d.memberId && votersOutgoing.length === 0;
+  }
+
+  /** Lets this member start its first election early, because there may be no leader. */
+  advanceAtStart(): void {
+    this.#advanceUntil = this.#d.clock.now() + ADVANCE_WITHIN_MS;
+  }
+
+  onTick(): void {
+    const { leadership, abstention, node, options } = this.#d;
+    const sinceLastMs = leadership.onTick();
+    if (sinceLastMs > TICKS_OF_LATE_HEARTBEAT * options.heartbeatMs) this.#logLateHeartbeats(sinceLastMs);
+    this.#updateAbstention();
+    if (abstention.isClockRunning) node.tick();
+    this.#maybeAdvance();
+    this.#watchDisk();
+  }
+
+  /** This member was removed. It runs for a few more ticks, in which it replicates the removal if it is the leader. */
+  onRemoved(): void {
+    this.#ticksLeft ??= TICKS_AFTER_REMOVAL;
+  }
+
+  /** Whether the member was removed and must stop now. Call it once per tick. */
+  mustStop(): boolean {
+    return this.#ticksLeft !== undefined && --this.#ticksLeft <= 0;
+  }
+
+  /**
+   * Starts an election at once if this member is the only voter, without waiting for the election timeout. Called after entries were applied, because
+   * one of them may have made it a voter. First, everything committed at startup must be applied: a campaign searches the unapplied entries for
+   * configuration changes, which for a long log would take seconds in one turn.
+   *
+   * @returns whether it campaigns
+   */
+  maybeCampaignAlone(): boolean {
+    const { leadership, current, storage, node } = this.#d;
+    if (leadership.hasLeader || !this.isOnlyVoter) return false;
+    if (current.appliedIndex < storage.initialState().hardState.commit) return false;
+    this.#updateAbstention();
+    node.campaign();
+    return true;
+  }
+
+  #watchDisk(): void {
+    const { wal, current, stall, handover } = this.#d;
+    const dbWrite = current.tables.backend.diskWrite;
+    stall.onTick({ logWrite: wal.pendingWrite, dbWrite, isOnlyVoter: this.isOnlyVoter });
+    handover.onTick();
+  }
+
+  /** Checks whether this member, whose log had a damaged end, may vote again. */
+  #updateAbstention(): void {
+    const { abstention, leadership, storage, current } = this.#d;
+    if (!abstention.isActive) return;
+    abstention.onTick({
+      hasLeader: leadership.hasLeader,
+      durableIndex: storage.lastIndex(),
+      appliedTerm: current.appliedTerm,
+      isOnlyVoter: this.isOnlyVoter,
+    });
+  }
+
+  /** Heartbeats are sent at ticks. If one is late, the followers may elect another leader. */
+  #logLateHeartbeats(afterMs: number): void {
+    const { leadership, membership, memberId, metrics, log, options } = this.#d;
+    if (!leadership.isLeader) return;
+    const expectedMs = TICKS_OF_LATE_HEARTBEAT * options.heartbeatMs;
+    for (const { id } of membership.members()) {
+      if (id === memberId) continue;
+      metrics.count("etcd_server_heartbeat_send_failures_total");
+      log.warn(
+        "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
+        {
+          to: memberIdText(id),
+          "heartbeat-interval": formatDuration(options.heartbeatMs),
+          "expected-duration": formatDuration(expectedMs),
+          "exceeded-duration": formatDuration(afterMs - expectedMs),
+        },
+      );
+    }
+  }
+
+  /** Skips all but two ticks of the first election timeout, once, when another member is connected. */
+  #maybeAdvance(): void {
+    const { abstention, clock, membership, memberId, links, leadership, node, options } = this.#d;
+    if (this.#advanceUntil === undefined || abstention.isActive) return;
+    const isLate = clock.now() > this.#advanceUntil;
+    const others = membership.members().filter(({ id }) => id !== memberId);
+    const isReached = others.some(({ id }) => links.activeSince(id) !== undefined);
+    if (!isLate && !isReached) return;
+    this.#advanceUntil = undefined;
+    if (isLate || leadership.hasLeader) return;
+    const { electionMs, heartbeatMs } = options;
+    for (let skipped = 0; skipped < Math.floor(electionMs / heartbeatMs) - 2; skipped++) node.tick();
+  }
+}

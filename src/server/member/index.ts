@@ -1,0 +1,10 @@
+/** One member: starting it, its options, and the calls it serves. */
+export * from "./contract.js";
+export * from "./errors.js";
+export * from "./metrics.js";
+export * from "./options.js";
+export type * from "./services.js";
+export type * from "./watches/watch-contract.js";
+export type * from "../../storage/membership/peer-transport.js";
+export { Member, type MemberDependencies, type MemberHooks, type MemberObservation } from "./member.js";
+export { makeFolderWithParents, type BootProgress } from "./start/boot.js";

@@ -1,0 +1,143 @@
+/** Requests that change keys: checks them and proposes them. */
+import { type Caller, ANONYMOUS } from "../../auth/index.js";
+import { isReadOnlyTxn } from "../../../storage/mvcc/index.js";
+import { isShortAsciiName } from "../../../base/proto/fast/entry-header.js";
+import { encodePutEntry } from "../../../base/proto/fast/put.js";
+import { encodeTxnEntry } from "../../../base/proto/fast/txn.js";
+import type {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  TxnRequest,
+  TxnResponse,
+} from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Access } from "../access/access.js";
+import type { CallContext, Receiver } from "../contract.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { KeyReads } from "./key-reads.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
+import type { Answer } from "../log/proposals.js";
+import { costOfPut, costOfTxn } from "../tables/quota.js";
+import { settleReceiver } from "./receivers.js";
+import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+
+export interface KeyWritesDependencies {
+  readonly current: CurrentTables;
+  readonly membership: Pick<Membership, "clusterVersion">;
+  readonly access: Access;
+  readonly requests: LoggedRequests;
+  readonly reads: KeyReads;
+  readonly maintenance: MaintenanceRequests;
+}
+
+export class KeyWrites {
+  readonly #d: KeyWritesDependencies;
+
+  constructor(d: KeyWritesDependencies) {
+    this.#d = d;
+  }
+
+  put(request: PutRequest, context?: CallContext): Promise<PutResponse> {
+    return new Promise((resolve, reject) => this.putWithCallback(request, { resolve, reject }, context));
+  }
+
+  /** `put` with a callback; may also throw the errors that `put` rejects with. */
+  putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
+    const { current, requests, access } = this.#d;
+    if (!current.fitsQuota(costOfPut(request))) {
+      this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
+      return;
+    }
+    requests.assertAccepting();
+    const caller = access.callerOf(context);
+    const write = new Write(requests, receiver);
+    if (!isPlain(caller)) {
+      settleReceiver(write, requests.requestBy(caller, { put: request }));
+      return;
+    }
+    const id = requests.nextId();
+    requests.proposeWithCallback("Put", id, encodePutEntry(id, request, signatureOf(caller)), write);
+  }
+
+  async deleteRange(request: DeleteRangeRequest, context?: CallContext): Promise<DeleteRangeResponse> {
+    const { response } = await this.#d.requests.requestOf({ deleteRange: request }, context);
+    return this.#d.requests.withHeader(response as DeleteRangeResponse);
+  }
+
+  async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
+    const { reads, current, requests } = this.#d;
+    if (isReadOnlyTxn(request)) return reads.txn(request, context);
+    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) await this.#d.maintenance.refuseForQuota();
+    const { response } = await requests.requestOf({ txn: request }, context);
+    return requests.withHeader(response as TxnResponse);
+  }
+
+  /** `txn` with a callback; may also throw. @param encoded the encoded request, as accepted by `decodeTxn` */
+  txnWithCallback(
+    request: TxnRequest,
+    encoded: Uint8Array,
+    receiver: Receiver<TxnResponse>,
+    context?: CallContext,
+  ): void {
+    const { current, requests, access } = this.#d;
+    if (isReadOnlyTxn(request)) {
+      settleReceiver(receiver, this.txn(request, context));
+      return;
+    }
+    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) {
+      this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
+      return;
+    }
+    requests.assertAccepting();
+    const caller = access.callerOf(context);
+    const write = new Write(requests, receiver);
+    if (!isPlain(caller)) {
+      settleReceiver(write, requests.requestBy(caller, { txn: request }));
+      return;
+    }
+    const id = requests.nextId();
+    requests.proposeWithCallback("Txn", id, encodeTxnEntry(id, encoded, signatureOf(caller)), write);
+  }
+
+  async compact(request: CompactionRequest, context?: CallContext): Promise<CompactionResponse> {
+    const { requests, current } = this.#d;
+    const { finished } = await requests.requestOf({ compaction: request }, context);
+    if (request.physical) {
+      await finished;
+      await current.tables.backend.commitNow(); // otherwise, after a crash, hashes could include the old revisions again
+    }
+    return { header: requests.header() };
+  }
+}
+
+/** Whether the fast codecs can encode the caller: it is known at once, and is either `ANONYMOUS` or a user with a plain name. */
+function isPlain(caller: Caller | Promise<Caller>): caller is Caller {
+  return caller === ANONYMOUS || (!(caller instanceof Promise) && isShortAsciiName(caller.username));
+}
+
+function signatureOf(caller: Caller): Caller | undefined {
+  return caller === ANONYMOUS ? undefined : caller;
+}
+
+/** A pending write. One object needs less memory than the closures of a promise, all of which would live until the log is durable. */
+class Write<Response extends PutResponse | TxnResponse> implements Receiver<Answer> {
+  readonly #requests: LoggedRequests;
+  readonly #receiver: Receiver<Response>;
+
+  constructor(requests: LoggedRequests, receiver: Receiver<Response>) {
+    this.#requests = requests;
+    this.#receiver = receiver;
+  }
+
+  resolve({ response }: Answer): void {
+    this.#receiver.resolve(this.#requests.withHeader(response as Response));
+  }
+
+  reject(error: unknown): void {
+    this.#receiver.reject(error);
+  }
+}

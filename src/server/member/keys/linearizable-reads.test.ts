@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { RequestError } from "../errors.js";
+import { LinearizableReads } from "./linearizable-reads.js";
+import { noMetrics } from "../metrics.js";
+import { settle } from "../../../../sim/index.js";
+
+/** Simulates raft: each read index request is answered when the test calls `confirm`. */
+function fixture(): {
+  readonly reads: LinearizableReads;
+  readonly results: string[];
+  readonly confirm: () => void;
+  /** Callbacks that were deferred to a later turn of the event loop. */
+  readonly turns: (() => void)[];
+  /** Sets the duration of a read in milliseconds. */
+  readonly setReadMs: (ms: number) => void;
+  readonly read: (name: string, then?: () => void) => void;
+} {
+  let requested: Uint8Array[] = [];
+  let contexts = 0;
+  const results: string[] = [];
+  const turns: (() => void)[] = [];
+  let now = 0;
+  let readMs = 0;
+  const reads = new LinearizableReads(
+    {
+      node: { readIndex: (context) => void requested.push(context) },
+      loop: { schedule: () => undefined },
+      ids: { next: () => ({ high: 0, low: ++contexts }) },
+      current: { appliedIndex: 1 },
+      clock: { now: () => now, yield: () => new Promise((resolve) => turns.push(resolve)) },
+      metrics: { ...noMetrics, count: (name) => void results.push(name) },
+      member: { fail: assert.ifError },
+    },
+    100,
+  );
+  const confirm = (): void => {
+    const states = requested.map((context) => ({ index: 1, context }));
+    requested = [];
+    reads.onReadStates(states);
+  };
+  const read = (name: string, then?: () => void): void => {
+    const resolve = (): void => {
+      results.push(name);
+      now += readMs;
+      then?.();
+    };
+    reads.waitWithCallback({ resolve, reject: () => results.push(`${name} rejected`) });
+  };
+  return { reads, results, confirm, read, turns, setReadMs: (ms) => (readMs = ms) };
+}
+
+async function runAll(turns: (() => void)[]): Promise<void> {
+  while (turns.length > 0) {
+    turns.shift()!();
+    await settle();
+  }
+}
+
+test("reads that arrive during a confirmation share the next one", () => {
+  const { results, confirm, read } = fixture();
+  for (const name of ["first", "second", "third"]) read(name);
+  confirm();
+  assert.deepEqual(results, ["first"]);
+  confirm();
+  assert.deepEqual(results, ["first", "second", "third"]);
+});
+
+test("reads started by the callbacks of other reads are all answered", () => {
+  const { reads, results, confirm, read } = fixture();
+  read("before");
+  read("a", () => read("after a"));
+  read("b", () => read("after b"));
+  for (let i = 0; i < 4; i++) confirm();
+  assert.deepEqual(results, ["before", "a", "b", "after a", "after b"]);
+  assert.equal(reads.hasPending, false);
+});
+
+test("long reads run in slices and in order, followed by reads that are confirmed meanwhile", async () => {
+  const { reads, results, confirm, read, turns, setReadMs } = fixture();
+  read("before");
+  const names = Array.from({ length: 20 }, (_, i) => `long ${i}`);
+  for (const name of names) read(name);
+  confirm();
+  setReadMs(1);
+  confirm();
+  assert.ok(results.length > 1 && results.length < 10, `${results.length} ran in one turn`);
+  read("after");
+  confirm();
+  assert.equal(results.includes("after"), false);
+  assert.equal(reads.hasPending, true);
+  await runAll(turns);
+  assert.deepEqual(results, ["before", ...names, "after"]);
+  assert.equal(reads.hasPending, false);
+});
+
+test("pending reads are rejected when the member stops", async () => {
+  const { reads, results, confirm, read, turns, setReadMs } = fixture();
+  read("before");
+  for (let i = 0; i < 20; i++) read(`long ${i}`);
+  confirm();
+  setReadMs(1);
+  confirm();
+  const done = results.length;
+  reads.close(new RequestError("SERVER_STOPPED", "the member is stopping"));
+  assert.equal(results.filter((word) => word.endsWith("rejected")).length, 21 - done);
+  await runAll(turns);
+  assert.equal(results.length, 21);
+});

@@ -1,0 +1,226 @@
+/**
+ * Linearizable reads with a read index (raft thesis, 6.4): a read waits until a majority has confirmed the leader, and until this member has applied
+ * everything that the leader had committed by then. Reads that arrive during a confirmation share the next one.
+ *
+ * Each attempt has its own ID, so that a late answer to an earlier attempt cannot confirm reads that arrived after it.
+ *
+ * Confirmed reads run in slices: a hundred ranges of a thousand keys at once would block the event loop for a tenth of a second, and with it
+ * writes that wait for their sync, and watchers. A read that runs later still sees everything it must.
+ */
+import { equalBytes } from "../../../base/bytes.js";
+import type { RawNode, ReadState } from "../../../raft/index.js";
+import type { Receiver } from "../contract.js";
+import { RequestError } from "../errors.js";
+import type { Clock } from "../../../base/platform/clock.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { FailureHandler } from "../lifecycle.js";
+import type { Metrics } from "../metrics.js";
+import type { ReadyScheduler } from "../log/ready-scheduler.js";
+import { idBytes, type RequestIds } from "../log/request-ids.js";
+
+/** Time after which an unanswered read index request is repeated (etcd's 500 ms). */
+export const READ_RETRY_MS = 500;
+
+/** Length of a slice, and the number of reads between two checks of the clock. */
+const SLICE_MS = 2;
+const READS_PER_CHECK = 4;
+
+interface Confirmation {
+  readonly waiting: readonly Receiver<void>[];
+  /** Time at which the first of them arrived. */
+  readonly since: number;
+  readonly deadline: number;
+  /** The IDs of its attempts. */
+  readonly contexts: Uint8Array[];
+  retryAt: number;
+  /** Set when confirmed: the index that must be applied. */
+  index: number | undefined;
+}
+
+/** Confirmed reads, ready to run. */
+interface Batch {
+  readonly waiting: readonly Receiver<void>[];
+  readonly since: number;
+  /** Number of reads that have already run. */
+  done: number;
+}
+
+export interface ReadsDependencies {
+  /** Answers read index requests through `onReadStates`. */
+  readonly node: Pick<RawNode, "readIndex">;
+  readonly loop: ReadyScheduler;
+  readonly ids: Pick<RequestIds, "next">;
+  readonly current: Pick<CurrentTables, "appliedIndex">;
+  readonly clock: Pick<Clock, "now" | "yield">;
+  readonly metrics: Metrics;
+  readonly member: FailureHandler;
+}
+
+export class LinearizableReads {
+  readonly #dependencies: ReadsDependencies;
+  readonly #timeoutMs: number;
+  #next: Receiver<void>[] = [];
+  #nextSince = 0;
+  #waitedMs = 0;
+  #current: Confirmation | undefined;
+  readonly #due: Batch[] = [];
+  #isRunning = false;
+  #closed: RequestError | undefined;
+
+  constructor(dependencies: ReadsDependencies, timeoutMs: number) {
+    this.#dependencies = dependencies;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Whether any read is pending. */
+  get hasPending(): boolean {
+    return this.#current !== undefined || this.#next.length > 0 || this.#due.length > 0;
+  }
+
+  /** During the callback of a read: how long the first read of its batch has waited, in milliseconds. 0 at other times. */
+  get waitedMs(): number {
+    return this.#waitedMs;
+  }
+
+  /** Resolves when a local read sees everything that was acknowledged before this call. */
+  wait(): Promise<void> {
+    return new Promise((resolve, reject) => this.waitWithCallback({ resolve, reject }));
+  }
+
+  /** `wait` with a callback. */
+  waitWithCallback(receiver: Receiver<void>): void {
+    if (this.#closed !== undefined) {
+      receiver.reject(this.#closed);
+      return;
+    }
+    if (this.#next.length === 0) this.#nextSince = this.#dependencies.clock.now();
+    this.#next.push(receiver);
+    this.#begin();
+  }
+
+  #begin(): void {
+    // The callback of a read may have started another read, whose confirmation is already running.
+    if (this.#current !== undefined || this.#next.length === 0) return;
+    const now = this.#dependencies.clock.now();
+    this.#current = {
+      waiting: this.#next,
+      since: this.#nextSince,
+      deadline: now + this.#timeoutMs,
+      contexts: [],
+      retryAt: now,
+      index: undefined,
+    };
+    this.#next = [];
+    this.#request(this.#current);
+  }
+
+  #request(confirmation: Confirmation): void {
+    const context = idBytes(this.#dependencies.ids.next());
+    confirmation.contexts.push(context);
+    confirmation.retryAt = this.#dependencies.clock.now() + READ_RETRY_MS;
+    this.#dependencies.node.readIndex(context);
+    this.#dependencies.loop.schedule();
+  }
+
+  onReadStates(states: readonly ReadState[]): void {
+    for (const state of states) {
+      const current = this.#current;
+      if (current === undefined || !current.contexts.some((context) => equalBytes(context, state.context))) {
+        this.#dependencies.metrics.count("etcd_server_slow_read_indexes_total");
+        continue;
+      }
+      current.index ??= state.index;
+    }
+    this.onApplied();
+  }
+
+  /** Entries were applied, so the current reads may be ready. */
+  onApplied(): void {
+    const current = this.#current;
+    if (current?.index === undefined || this.#dependencies.current.appliedIndex < current.index) return;
+    this.#current = undefined;
+    this.#due.push({ waiting: current.waiting, since: current.since, done: 0 });
+    if (!this.#isRunning) this.#run();
+    this.#begin();
+  }
+
+  /** Runs the confirmed reads, in several turns if necessary. */
+  #run(): void {
+    this.#isRunning = true;
+    const began = this.#dependencies.clock.now();
+    for (let batch = this.#due[0]; batch !== undefined; batch = this.#due[0]) {
+      this.#waitedMs = began - batch.since;
+      // The callback of a read may start others, whose batch is added after this one.
+      while (batch.done < batch.waiting.length) {
+        batch.waiting[batch.done++]!.resolve();
+        if (batch.done % READS_PER_CHECK === 0 && this.#dependencies.clock.now() - began >= SLICE_MS) {
+          this.#waitedMs = 0;
+          this.#runLater();
+          return;
+        }
+      }
+      this.#due.shift();
+    }
+    this.#waitedMs = 0;
+    this.#isRunning = false;
+  }
+
+  #runLater(): void {
+    const { clock, member } = this.#dependencies;
+    clock
+      .yield()
+      .then(() => this.#run())
+      .catch((error: unknown) => member.fail(error));
+  }
+
+  onLeaderChanged(): void {
+    const current = this.#current;
+    if (current === undefined || current.index !== undefined) return;
+    this.#reject(
+      current,
+      new RequestError("SERVER_LEADER_CHANGED", "the leader changed before the read was confirmed"),
+    );
+  }
+
+  /** The leader has committed an entry of its own term, and only now can answer read index requests. */
+  onTermBegun(): void {
+    const current = this.#current;
+    if (current !== undefined && current.index === undefined) this.#request(current);
+  }
+
+  /**
+   * Repeats an unanswered request, or rejects reads whose timeout has passed.
+   *
+   * @param isStalled whether the disk is stalled. Otherwise confirmed reads have no timeout, because the member is catching up
+   */
+  onTick(isStalled = false): void {
+    const current = this.#current;
+    if (current === undefined) return;
+    const now = this.#dependencies.clock.now();
+    if (current.index !== undefined) {
+      if (!isStalled || now < current.deadline) return;
+      this.#reject(current, new RequestError("SERVER_TIMEOUT", `entry ${current.index} waits for a stalled disk`));
+    } else if (now >= current.deadline) {
+      this.#reject(current, new RequestError("SERVER_TIMEOUT", `no read index within ${this.#timeoutMs} ms`));
+    } else if (now >= current.retryAt) {
+      this.#request(current);
+    }
+  }
+
+  #reject(current: Confirmation, error: RequestError): void {
+    this.#current = undefined;
+    this.#dependencies.metrics.count("etcd_server_read_indexes_failed_total");
+    for (const read of current.waiting) read.reject(error);
+    this.#begin();
+  }
+
+  close(error: RequestError): void {
+    this.#closed = error;
+    const due = this.#due.flatMap(({ waiting, done }) => waiting.slice(done));
+    const waiting = [...due, ...(this.#current?.waiting ?? []), ...this.#next];
+    this.#current = undefined;
+    this.#next = [];
+    for (const batch of this.#due) batch.done = batch.waiting.length;
+    for (const read of waiting) read.reject(error);
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * KV's RangeStream, which etcd 3.7 added: a range in pieces, each with as many keys as fit into a message of suitable size. The next piece is read
+ * when the client has received the previous one, so that only one piece is in memory.
+ *
+ * Invariants, as in etcd:
+ * - all pieces have the same revision: the requested one, or the current one at the start;
+ * - compactions are not delayed: if the revision is compacted, the stream ends with that error;
+ * - together the pieces contain the answer of Range; header, `more` and `count` are in the last one.
+ */
+import { RANGE_STREAM_FIRST_KEYS, RANGE_STREAM_MESSAGE_BYTES } from "../../../base/limits.js";
+import type { RangeRequest, RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
+
+/**
+ * @param read reads a range at the revision of the stream; its `count` is only used for requests with `countOnly`
+ * @returns the pieces in key order; the last one has a header with the revision at the start
+ */
+export async function* rangePieces(
+  request: RangeRequest,
+  read: (piece: RangeRequest) => Promise<RangeResponse>,
+): AsyncGenerator<RangeResponse> {
+  if (request.countOnly) {
+    yield await read(request);
+    return;
+  }
+  let { key, revision } = request;
+  let header: RangeResponse["header"];
+  let left = request.limit > 0 ? request.limit : Infinity;
+  let sent = 0;
+  for (let keysMax = RANGE_STREAM_FIRST_KEYS; ;) {
+    const { header: now, kvs, more } = await read({ ...request, key, revision, limit: Math.min(keysMax, left) });
+    header ??= now;
+    if (revision <= 0) revision = header?.revision ?? 0;
+    sent += kvs.length;
+    left -= kvs.length;
+    if (!more) {
+      yield { header, kvs, more, count: sent };
+      return;
+    }
+    key = keyAfter(kvs.at(-1)!.key);
+    if (left === 0) {
+      const rest = await read({ ...request, key, revision, limit: 0, countOnly: true });
+      yield { header, kvs, more, count: sent + rest.count };
+      return;
+    }
+    yield { header: undefined, kvs, more: false, count: 0 };
+    keysMax = nextKeysMax(keysMax, sizeOf(kvs));
+  }
+}
+
+/** The number of keys that fill a piece if they are as large as the last ones; at most twice the previous number, because they may be larger. */
+function nextKeysMax(keys: number, bytes: number): number {
+  return Math.max(1, Math.min(2 * keys, Math.floor((keys * RANGE_STREAM_MESSAGE_BYTES) / Math.max(1, bytes))));
+}
+
+function sizeOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+}
+
+/** The smallest key greater than `key`. */
+function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}

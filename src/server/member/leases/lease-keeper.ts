@@ -1,0 +1,284 @@
+/**
+ * Expiry of leases on the leader: revokes expired leases through the log, renews leases on request, and replicates the remaining TTL of long
+ * leases at intervals.
+ *
+ * Invariants:
+ * - a lease ends only by its revocation in the log, which only the leader proposes. A majority must first confirm its leadership, because the
+ *   lease may have been renewed on another leader while this process was suspended;
+ * - a lease does not expire because of this member: not while a renewal that arrived in time waits here, and its time stops while the disk is
+ *   stalled or the process does not run;
+ * - an expired lease is not renewed: the request waits until the lease is revoked or another member is the leader (as in etcd);
+ * - at most `REVOCATIONS_IN_FLIGHT_MAX` revocations are in flight, so that a million leases expiring at once do not block other requests.
+ */
+import { describeError } from "../../../base/errors.js";
+import { leaseText } from "../../../base/lease-text.js";
+import { LEASE_CHECKPOINTS_PER_ENTRY, REVOCATIONS_IN_FLIGHT_MAX, SLICE_MS_MAX } from "../../../base/limits.js";
+import { LeaseError, type Leases } from "../../lease/leases.js";
+import type { Clock, Log, Timer } from "../../../base/platform/index.js";
+import type { Receiver } from "../contract.js";
+import { RequestError } from "../errors.js";
+import type { Metrics } from "../metrics.js";
+import type { Tables } from "../tables/tables.js";
+import type { LeaseConsensus } from "./lease-consensus.js";
+import { MISSED_TICKS_MAX } from "../cluster/stale-leader-detector.js";
+import type { MemberOptions } from "../options.js";
+
+/** Interval between checks for expired leases. */
+const CHECK_INTERVAL_MS = 200;
+/** How long a confirmation of leadership is valid. After that the process may have been suspended, and a new confirmation is needed. */
+const CONFIRMED_MS = 2 * CHECK_INTERVAL_MS;
+
+export interface LeaseKeeperDependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly current: { readonly tables: Pick<Tables, "leases"> };
+  readonly consensus: Pick<LeaseConsensus, "confirmLeadership" | "revoke" | "checkpoint">;
+}
+
+export interface LeaseKeeperOptions {
+  /** Extra time for each lease when this member becomes the leader. */
+  readonly extendMs: number;
+  /** Time after a tick at which the time of leases stops, unless there is another tick; undefined if it never stops. */
+  readonly pauseAfterMs: number | undefined;
+  /** Maximum number of leases revoked per second; 0 disables the limit. */
+  readonly revocationsPerSecond: number;
+  /** Whether the remaining TTL of long leases is replicated. */
+  readonly checkpoints: boolean;
+  /** Interval between checkpoints. Only leases with a longer TTL are included. */
+  readonly checkpointMs: number;
+}
+
+/** The keeper's options for a member with these. */
+export function leaseKeeperOptions(options: MemberOptions): LeaseKeeperOptions {
+  return {
+    extendMs: options.electionMs,
+    pauseAfterMs: options.leasesPauseInStalls ? MISSED_TICKS_MAX * options.heartbeatMs : undefined,
+    revocationsPerSecond: options.leaseRevocationsPerSecond,
+    checkpoints: options.leaseCheckpoint,
+    checkpointMs: options.leaseCheckpointMs,
+  };
+}
+
+export class LeaseKeeper {
+  readonly #d: LeaseKeeperDependencies;
+  readonly #options: LeaseKeeperOptions;
+  #isPrimary = false;
+  #timer: Timer | undefined;
+  /** Expired leases whose revocation is still to be proposed. */
+  #due: bigint[] = [];
+  #inFlight = 0;
+  /** Revocations still allowed in this interval, if there is a limit. */
+  #allowance = Infinity;
+  /** A check for expired leases is running. */
+  #isChecking = false;
+  readonly #waiting = new Map<bigint, Receiver<number>[]>();
+  /** Leases with renewals that cannot be answered yet, and the number of these. */
+  readonly #held = new Map<bigint, number>();
+  #checkpointAt = 0;
+  /** Start time of the last successful confirmation of leadership. */
+  #confirmedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(d: LeaseKeeperDependencies, options: LeaseKeeperOptions) {
+    this.#d = d;
+    this.#options = options;
+  }
+
+  /** A snapshot from the leader replaces them. */
+  get #leases(): Leases {
+    return this.#d.current.tables.leases;
+  }
+
+  /** This member has become the leader, or has lost leadership. */
+  onLeadership(isLeader: boolean): void {
+    if (isLeader === this.#isPrimary) return;
+    this.#isPrimary = isLeader;
+    this.#due = [];
+    const leases = this.#leases;
+    if (!isLeader) {
+      this.#stopTimer();
+      leases.demote();
+      this.#refuseWaiting("this member is no longer the leader");
+      return;
+    }
+    leases.promote(this.#options.extendMs);
+    this.#checkpointAt = this.#d.clock.now() + this.#options.checkpointMs;
+    this.#timer = this.#d.clock.every(CHECK_INTERVAL_MS, () => void this.#checkExpired());
+    void this.#promote(leases);
+  }
+
+  onTick(isStalled: boolean): void {
+    const { pauseAfterMs } = this.#options;
+    if (pauseAfterMs !== undefined) this.#leases.clock.runFor(isStalled ? 0 : pauseAfterMs);
+    for (const id of this.#held.keys()) this.#extend(id);
+  }
+
+  /** Keeps a lease from expiring until `work` has ended, unless it has expired already. */
+  async whileHolding<Result>(id: bigint, work: () => Promise<Result>): Promise<Result> {
+    this.#extend(id);
+    this.#held.set(id, (this.#held.get(id) ?? 0) + 1);
+    try {
+      return await work();
+    } finally {
+      const others = this.#held.get(id)! - 1;
+      if (others === 0) this.#held.delete(id);
+      else this.#held.set(id, others);
+    }
+  }
+
+  #extend(id: bigint): void {
+    const leases = this.#leases;
+    if (leases.isPrimary && (leases.timeToLive(id)?.leftMs ?? 0) > 0) leases.renew(id);
+  }
+
+  /** Whether `renewWithCallback` answers before it returns. */
+  renewsAtOnce(id: bigint): boolean {
+    const leases = this.#leases;
+    const hasExpired = (leases.timeToLive(id)?.leftMs ?? Infinity) <= 0;
+    return this.#isPrimary && !hasExpired && !(this.#options.checkpoints && leases.isReducedByCheckpoint(id));
+  }
+
+  /** Called by the applier. */
+  onRevoked(id: bigint): void {
+    const waiting = this.#waiting.get(id);
+    if (waiting === undefined) return;
+    this.#waiting.delete(id);
+    for (const receiver of waiting) receiver.reject(new LeaseError("LEASE_NOT_FOUND", `lease ${id} has expired`));
+  }
+
+  /**
+   * Renews a lease and returns its TTL in seconds: at once, or after a wait for an expired lease. Call it only on the leader, and when all entries
+   * known to be committed are applied.
+   */
+  renewWithCallback(id: bigint, receiver: Receiver<number>): void {
+    const leases = this.#leases;
+    const time = this.#isPrimary ? leases.timeToLive(id) : undefined;
+    if (!this.#isPrimary) receiver.reject(notPrimary());
+    else if (time === undefined) receiver.reject(new LeaseError("LEASE_NOT_FOUND", `no lease ${id}`));
+    else if (time.leftMs <= 0) this.#wait(id, receiver);
+    else if (this.#options.checkpoints && leases.isReducedByCheckpoint(id)) this.#renewShortened(id, receiver);
+    else {
+      leases.renew(id);
+      this.#d.metrics.count("etcd_debugging_lease_renewed_total");
+      receiver.resolve(time.ttlSeconds);
+    }
+  }
+
+  stop(): void {
+    this.#stopTimer();
+    this.#isPrimary = false;
+    this.#due = [];
+    this.#refuseWaiting("the member is stopping");
+  }
+
+  #stopTimer(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #wait(id: bigint, receiver: Receiver<number>): void {
+    const waiting = this.#waiting.get(id);
+    if (waiting === undefined) this.#waiting.set(id, [receiver]);
+    else waiting.push(receiver);
+  }
+
+  #refuseWaiting(why: string): void {
+    const all = [...this.#waiting.values()].flat();
+    this.#waiting.clear();
+    for (const receiver of all) receiver.reject(notPrimary(why));
+  }
+
+  /** Resets the remaining TTL that a checkpoint has stored, through the log. That costs at most two entries per checkpoint. */
+  #renewShortened(id: bigint, receiver: Receiver<number>): void {
+    this.#d.consensus.checkpoint([{ ID: id, remainingTTL: 0 }]).then(
+      () => this.renewWithCallback(id, receiver),
+      (error: unknown) => receiver.reject(error),
+    );
+  }
+
+  /** Sets the expiry time of each lease, in slices. */
+  async #promote(leases: Leases): Promise<void> {
+    const { clock } = this.#d;
+    for (let more = true; more;) {
+      const began = clock.now();
+      do more = leases.promoteSlice();
+      while (more && clock.now() - began < SLICE_MS_MAX / 2);
+      if (more) await clock.yield();
+      if (!this.#isPrimary || leases !== this.#leases) return;
+    }
+  }
+
+  async #checkExpired(): Promise<void> {
+    const { revocationsPerSecond } = this.#options;
+    this.#allowance =
+      revocationsPerSecond > 0 ? Math.ceil((revocationsPerSecond * CHECK_INTERVAL_MS) / 1000) : Infinity;
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    try {
+      this.#loadExpired();
+      if (this.#due.length > 0) {
+        const asked = this.#d.clock.now();
+        await this.#d.consensus.confirmLeadership();
+        this.#confirmedAt = asked;
+        this.#proposeRevocations();
+      }
+      if (this.#options.checkpoints) await this.#checkpoint();
+    } catch (error) {
+      this.#d.log.warn("expired leases are not revoked: this member may have lost leadership", {
+        error: describeError(error),
+      });
+      this.#due = []; // they will be found again
+    } finally {
+      this.#isChecking = false;
+    }
+  }
+
+  /** Replicates the remaining TTL of long leases, so that a new leader does not renew them in full. */
+  async #checkpoint(): Promise<void> {
+    const { clock } = this.#d;
+    if (clock.now() < this.#checkpointAt) return;
+    this.#checkpointAt = clock.now() + this.#options.checkpointMs;
+    await this.#d.consensus.confirmLeadership();
+    const leases = this.#leases;
+    for (let from: number | undefined = 0; from !== undefined && this.#isPrimary;) {
+      const slice = leases.nextCheckpoints(from, LEASE_CHECKPOINTS_PER_ENTRY, this.#options.checkpointMs / 1000);
+      if (slice.checkpoints.length > 0) await this.#d.consensus.checkpoint(slice.checkpoints);
+      else await clock.yield();
+      from = slice.next;
+    }
+  }
+
+  #loadExpired(): void {
+    if (!this.#isPrimary || this.#due.length > 0) return;
+    this.#due = this.#leases.expired(REVOCATIONS_IN_FLIGHT_MAX);
+  }
+
+  #proposeRevocations(): void {
+    if (this.#d.clock.now() - this.#confirmedAt > CONFIRMED_MS) return; // the next check confirms again
+    while (this.#isPrimary && this.#inFlight < REVOCATIONS_IN_FLIGHT_MAX && this.#allowance > 0) {
+      this.#loadExpired();
+      const id = this.#due.pop();
+      if (id === undefined) return;
+      this.#allowance--;
+      this.#inFlight++;
+      void this.#revoke(id);
+    }
+  }
+
+  async #revoke(id: bigint): Promise<void> {
+    try {
+      await this.#d.consensus.revoke(id);
+      this.#d.metrics.count("etcd_debugging_server_lease_expired_total");
+    } catch (error) {
+      // A client has revoked it meanwhile, or it will be found again.
+      this.#d.log.warn("failed to revoke lease", { "lease-id": leaseText(id), error: describeError(error) });
+    } finally {
+      this.#inFlight--;
+    }
+    this.#proposeRevocations();
+  }
+}
+
+function notPrimary(detail = "this member is not the leader"): RequestError {
+  return new RequestError("SERVER_NOT_PRIMARY", detail);
+}

@@ -1,0 +1,217 @@
+/** Lease requests. Only the leader knows the remaining time of leases, so other members forward these requests to it. */
+import { CodedError } from "../../../base/errors.js";
+import { memberIdText } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Clock, Timer } from "../../../base/platform/clock.js";
+import { runInSlices } from "../../../base/platform/slices.js";
+import type {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseRevokeRequest,
+  LeaseRevokeResponse,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} from "../../../base/proto/generated/etcdserverpb/lease.js";
+import { bigintOf } from "../../../base/proto/request-id.js";
+import type { RawNode } from "../../../raft/index.js";
+import type { Access } from "../access/access.js";
+import type { CallContext, LeaseList, Receiver } from "../contract.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import { RequestError } from "../errors.js";
+import { assertAuthRevision } from "../keys/key-reads.js";
+import type { Leadership } from "../cluster/leadership.js";
+import type { LeaseKeeper } from "./lease-keeper.js";
+import type { Lifecycle } from "../lifecycle.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
+import { requestTimeoutMs, type MemberOptions } from "../options.js";
+import type { LocalIdentity, PeerTransport } from "../../../storage/membership/peer-transport.js";
+import { COST_OF_LEASE } from "../tables/quota.js";
+import { settleReceiver } from "../keys/receivers.js";
+import type { RequestIds } from "../log/request-ids.js";
+import type { LeaseConsensus } from "./lease-consensus.js";
+import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+
+/** Pause before a leader that did not answer is called again (etcd's 50 ms). */
+const LEADER_RETRY_MS = 50;
+/** Reported as the remaining time of a lease whose expiry time is not set yet: etcd's longest duration. */
+const SECONDS_UNLIMITED = 9_223_372_036;
+
+export interface LeaseRequestsDependencies {
+  readonly local: LocalIdentity;
+  readonly transport: PeerTransport | undefined;
+  readonly clock: Clock;
+  readonly options: MemberOptions;
+  readonly node: RawNode;
+  readonly membership: Membership;
+  readonly lifecycle: Lifecycle;
+  readonly leadership: Leadership;
+  readonly current: CurrentTables;
+  readonly access: Access;
+  readonly requests: LoggedRequests;
+  readonly ids: RequestIds;
+  readonly keeper: LeaseKeeper;
+  readonly consensus: LeaseConsensus;
+  readonly maintenance: MaintenanceRequests;
+}
+
+export class LeaseRequests {
+  readonly #d: LeaseRequestsDependencies;
+
+  constructor(d: LeaseRequestsDependencies) {
+    this.#d = d;
+  }
+
+  async leaseGrant(request: LeaseGrantRequest, context?: CallContext): Promise<LeaseGrantResponse> {
+    const { current, access, requests } = this.#d;
+    if (!current.fitsQuota(COST_OF_LEASE)) await this.#d.maintenance.refuseForQuota();
+    await access.requireUser(context);
+    const ID = request.ID === 0n ? this.#newId() : request.ID;
+    const { response } = await requests.requestOf({ leaseGrant: { ...request, ID } }, context);
+    return requests.withHeader(response as LeaseGrantResponse);
+  }
+
+  /** A new positive ID. */
+  #newId(): bigint {
+    for (;;) {
+      const id = BigInt.asUintN(63, bigintOf(this.#d.ids.next()));
+      if (id !== 0n) return id;
+    }
+  }
+
+  async leaseRevoke(request: LeaseRevokeRequest, context?: CallContext): Promise<LeaseRevokeResponse> {
+    const { access, requests } = this.#d;
+    await access.requireUser(context);
+    const { response } = await requests.requestOf({ leaseRevoke: request }, context);
+    return requests.withHeader(response as LeaseRevokeResponse);
+  }
+
+  leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
+    const { lifecycle, current, keeper } = this.#d;
+    lifecycle.assertRunning();
+    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && keeper.renewsAtOnce(id);
+    if (isQuick) keeper.renewWithCallback(id, receiver);
+    else settleReceiver(receiver, this.#keepAlive(id, context));
+  }
+
+  async #keepAlive(id: bigint, context: CallContext | undefined): Promise<number> {
+    await this.#d.access.requireLeaseWrite(context, id);
+    return this.#callLeader(
+      () => this.renewAsLeader(id),
+      (transport, urls) => transport.renewLease(urls, id, this.#d.local),
+    );
+  }
+
+  async leaseTimeToLive(request: LeaseTimeToLiveRequest, context?: CallContext): Promise<LeaseTimeToLiveResponse> {
+    const { current, access, local, requests } = this.#d;
+    const { revision } = current.tables.auth;
+    await (request.keys ? access.requireLeaseRead(context, [request.ID]) : access.requireUser(context));
+    const answer = await this.#callLeader(
+      () => this.timeToLiveAsLeader(request),
+      (transport, urls) => transport.leaseTimeToLive(urls, request, local),
+    ).catch((error: unknown) => {
+      if (error instanceof CodedError && error.code === "LEASE_NOT_FOUND") return noLease(request.ID);
+      throw error;
+    });
+    if (request.keys && current.tables.auth.isEnabled) assertAuthRevision(current.tables, revision);
+    return { ...answer, header: requests.header() };
+  }
+
+  async leaseLeases(context?: CallContext): Promise<LeaseList> {
+    const { lifecycle, current, clock, access, requests } = this.#d;
+    lifecycle.assertRunning();
+    const ids = await current.read(({ leases }) => leases.list(() => clock.yield()));
+    await access.requireLeaseRead(context, ids);
+    return { header: requests.header(), ids };
+  }
+
+  // ---- as leader ----------------------------------------------------------------------------------------------------
+
+  /** A renewal counts from its arrival: the answer may have to wait for a slow disk. */
+  renewAsLeader(id: bigint): Promise<number> {
+    const { keeper, leadership } = this.#d;
+    return keeper.whileHolding(id, async () => {
+      if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
+      return leadership.unlessChanged(
+        new Promise<number>((resolve, reject) => keeper.renewWithCallback(id, { resolve, reject })),
+      );
+    });
+  }
+
+  async timeToLiveAsLeader({ ID, keys }: LeaseTimeToLiveRequest): Promise<LeaseTimeToLiveResponse> {
+    const { current, clock } = this.#d;
+    if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
+    await current.readsAllowed;
+    const { leases } = current.tables;
+    const time = leases.timeToLive(ID);
+    if (time === undefined) return noLease(ID);
+    const TTL = time.leftMs === Infinity ? SECONDS_UNLIMITED : Math.trunc(time.leftMs / 1000);
+    const found = keys ? await runInSlices(leases.keysInSteps(ID), clock) : [];
+    return { header: undefined, ID, TTL, grantedTTL: time.ttlSeconds, keys: found };
+  }
+
+  /**
+   * Whether this member is certainly the leader, and has applied all entries known to be committed: only then may it answer from memory. The commit
+   * index is read from raft: while this member's own disk is blocked, other members commit and apply, and clients may know leases that are not
+   * applied here yet. A new leader knows the commit index only when it has applied an entry of its own term.
+   */
+  #canAnswerFromMemory(): boolean {
+    const { leadership, current, node } = this.#d;
+    const { term, commit } = node.basicStatus();
+    return leadership.isCertain && current.appliedTerm === term && current.appliedIndex >= commit;
+  }
+
+  /**
+   * Runs a call on the leader, which may be this member. When the leader changes, the call is repeated on the new one at once: the old one may
+   * hang for longer than the lease lasts.
+   */
+  async #callLeader<Answer>(
+    own: () => Promise<Answer>,
+    call: (transport: PeerTransport, urls: readonly string[]) => Promise<Answer | undefined>,
+  ): Promise<Answer> {
+    const { clock, options, lifecycle, leadership, membership, transport } = this.#d;
+    const until = clock.now() + requestTimeoutMs(options);
+    for (;;) {
+      lifecycle.assertRunning();
+      const leader = leadership.isLeader ? undefined : membership.member(leadership.leader);
+      try {
+        if (leadership.isLeader) return await own();
+        const answer =
+          leader === undefined || transport === undefined
+            ? undefined
+            : await leadership.unlessChanged(call(transport, leader.peerUrls));
+        if (answer !== undefined) return answer;
+      } catch (error) {
+        if (!isRetryable(error)) throw error;
+      }
+      const pauseMs = leadership.hasLeader ? LEADER_RETRY_MS : options.electionMs;
+      if (clock.now() + pauseMs > until) {
+        throw leadership.hasLeader
+          ? new RequestError(
+              "SERVER_TIMEOUT",
+              `the leader ${memberIdText(leadership.leader)} does not answer requests for the lease`,
+            )
+          : new RequestError("SERVER_NO_LEADER", "there is no leader to answer requests for the lease");
+      }
+      await this.#pause(pauseMs);
+    }
+  }
+
+  /** Waits for this time, or until the leader changes. */
+  async #pause(ms: number): Promise<void> {
+    const { clock, leadership } = this.#d;
+    let timer: Timer | undefined;
+    const passed = new Promise<void>((resolve) => (timer = clock.after(ms, resolve, "process")));
+    await leadership.unlessChanged(passed).catch(() => timer?.cancel());
+  }
+}
+
+function noLease(ID: bigint): LeaseTimeToLiveResponse {
+  return { header: undefined, ID, TTL: -1, grantedTTL: 0, keys: [] };
+}
+
+/** Whether a retry may succeed, because the leader may have changed. */
+function isRetryable(error: unknown): boolean {
+  if (!(error instanceof CodedError)) return false;
+  const { code } = error as CodedError<string>;
+  return code === "SERVER_NOT_PRIMARY" || code === "PEER_REFUSED";
+}

@@ -1,0 +1,87 @@
+/** What an applied entry causes outside the tables: in raft, in the connections to other members, and in the background tasks. */
+import { EMPTY_BYTES } from "../../../base/bytes.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import { ConfChangeType, type ConfChange, type ConfState } from "../../../base/proto/raft.js";
+import { NONE, type RawNode } from "../../../raft/index.js";
+import type { ClusterVersionMonitor } from "../cluster/cluster-version.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { Ticks } from "../cluster/ticks.js";
+import type { LinearizableReads } from "../keys/linearizable-reads.js";
+import type { LeaseKeeper } from "../leases/lease-keeper.js";
+import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+import type { Metrics } from "../metrics.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { Snapshotter } from "../snapshots/snapshotter.js";
+import { checkClusterVersion, checkDowngrade } from "../start/supported-versions.js";
+import type { ApplierEvents } from "../tables/applier.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+
+/** Passed to raft for a rejected configuration change: adds and removes no member. */
+const NO_CHANGE: ConfChange = { id: 0n, type: ConfChangeType.addNode, nodeId: NONE, context: EMPTY_BYTES };
+
+export interface EntryEffectsDependencies {
+  readonly dataDir: string;
+  readonly metrics: Metrics;
+  readonly node: RawNode;
+  readonly membership: Membership;
+  readonly own: OwnVersion;
+  readonly current: CurrentTables;
+  readonly links: PeerLinks;
+  readonly ticks: Ticks;
+  readonly confirmations: LinearizableReads;
+  readonly maintenance: MaintenanceRequests;
+  readonly leaseKeeper: LeaseKeeper;
+  readonly versions: ClusterVersionMonitor;
+  readonly snapshotter: Snapshotter;
+}
+
+export class EntryEffects implements ApplierEvents {
+  readonly #d: EntryEffectsDependencies;
+
+  constructor(d: EntryEffectsDependencies) {
+    this.#d = d;
+  }
+
+  changeConfiguration(change: ConfChange): ConfState {
+    return this.#d.node.applyConfChange(change);
+  }
+
+  dropConfiguration(): void {
+    this.#d.node.applyConfChange(NO_CHANGE);
+  }
+
+  onMembershipChanged(change: ConfChange): void {
+    this.#d.links.onMembershipChanged(change);
+  }
+
+  onRemoved(): void {
+    this.#d.ticks.onRemoved();
+  }
+
+  onClusterVersion(version: string, isNew: boolean): void {
+    const { dataDir, own, current, snapshotter, membership } = this.#d;
+    checkClusterVersion(dataDir, version);
+    if (isNew) own.onClusterVersion(version, current.tables.backend);
+    snapshotter.onClusterVersion(membership.clusterVersion ?? version, version);
+    checkDowngrade(dataDir, membership.downgrade);
+  }
+
+  onTermBegun(term: number): void {
+    this.#d.confirmations.onTermBegun();
+    this.#d.versions.onTermBegun(term);
+  }
+
+  onQuotaExceeded(): void {
+    this.#d.maintenance.raiseNoSpace();
+  }
+
+  onLeaseGranted(seconds: number): void {
+    this.#d.metrics.count("etcd_debugging_lease_granted_total");
+    this.#d.metrics.observe("etcd_debugging_lease_ttl_total", seconds);
+  }
+
+  onLeaseRevoked(id: bigint): void {
+    this.#d.metrics.count("etcd_debugging_lease_revoked_total");
+    this.#d.leaseKeeper.onRevoked(id);
+  }
+}

@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
+import { ConfChangeType } from "../../../base/proto/raft.js";
+import { RaftError } from "../../../raft/index.js";
+import { RequestError } from "../errors.js";
+import { Proposals } from "./proposals.js";
+import { noMetrics } from "../metrics.js";
+
+const TIMEOUT_MS = 100;
+
+/** A raft node that records each proposal as text. It accepts proposals only while `accepts` is set. */
+function fixture(): {
+  readonly proposals: Proposals;
+  readonly given: string[];
+  readonly state: { now: number; hasLeader: boolean; accepts: boolean; scheduled: number; rejected: number };
+} {
+  const given: string[] = [];
+  const state = { now: 0, hasLeader: true, accepts: true, scheduled: 0, rejected: 0 };
+  const accept = (what: string): void => {
+    if (!state.accepts) {
+      state.rejected++;
+      throw new RaftError("RAFT_PROPOSAL_DROPPED", "too much is uncommitted");
+    }
+    given.push(what);
+  };
+  const proposals = new Proposals({
+    node: {
+      proposeBatch: (datas) => {
+        if (datas.length > 0) accept(datas.map((data) => `${data[0]}`).join(" "));
+      },
+      proposeConfChange: () => accept("change"),
+    },
+    leadership: state,
+    clock: { now: () => state.now },
+    metrics: noMetrics,
+    loop: { schedule: () => state.scheduled++ },
+    timeouts: { ms: TIMEOUT_MS, error: () => new RequestError("SERVER_TIMEOUT", "too late") },
+  });
+  return { proposals, given, state };
+}
+
+/** Proposes a request whose data starts with this byte. The test checks the outcome where it matters. */
+function propose(proposals: Proposals, byte: number, bytes = 1): Promise<unknown> {
+  const data = new Uint8Array(bytes);
+  data[0] = byte;
+  const answer = proposals.propose({ high: 0, low: byte }, data);
+  answer.catch(() => undefined);
+  return answer;
+}
+
+test("the requests of one turn become one proposal", () => {
+  const { proposals, given, state } = fixture();
+  for (const byte of [1, 2, 3]) void propose(proposals, byte);
+  assert.deepEqual(given, []);
+  assert.equal(state.scheduled, 3);
+  proposals.flush();
+  proposals.flush();
+  assert.deepEqual(given, ["1 2 3"]);
+});
+
+test("a proposal fits into one message, unless a single request is larger", () => {
+  const { proposals, given } = fixture();
+  void propose(proposals, 1, MESSAGE_ENTRY_BYTES_MAX - 1);
+  void propose(proposals, 2);
+  void propose(proposals, 3);
+  void propose(proposals, 4, 2 * MESSAGE_ENTRY_BYTES_MAX);
+  void propose(proposals, 5);
+  proposals.flush();
+  assert.deepEqual(given, ["1 2", "3", "4", "5"]);
+});
+
+test("a configuration change is proposed separately, and in order", () => {
+  const { proposals, given } = fixture();
+  void propose(proposals, 1);
+  const change = { id: 2n, type: ConfChangeType.addNode, nodeId: 9n, context: new Uint8Array() };
+  proposals.changeConfiguration(change).catch(() => undefined);
+  void propose(proposals, 3);
+  proposals.flush();
+  assert.deepEqual(given, ["1", "change", "3"]);
+});
+
+test("dropped proposals are retried, in order, only after a leader was elected", () => {
+  const { proposals, given, state } = fixture();
+  state.accepts = false;
+  void propose(proposals, 1);
+  proposals.flush();
+  void propose(proposals, 2);
+  proposals.flush();
+  proposals.flush();
+  assert.equal(state.rejected, 1);
+  state.accepts = true;
+  proposals.retry();
+  proposals.flush();
+  assert.deepEqual(given, ["1 2"]);
+});
+
+test("nothing is proposed to raft while there is no leader", () => {
+  const { proposals, given, state } = fixture();
+  state.accepts = false;
+  state.hasLeader = false;
+  void propose(proposals, 1);
+  for (let tick = 0; tick < 5; tick++) {
+    proposals.onTick();
+    proposals.flush();
+  }
+  assert.equal(state.rejected, 0);
+  state.accepts = true;
+  state.hasLeader = true;
+  proposals.retry();
+  proposals.flush();
+  assert.deepEqual(given, ["1"]);
+});
+
+test("a request that has timed out is not proposed", async () => {
+  const { proposals, given, state } = fixture();
+  state.accepts = false;
+  const late = propose(proposals, 1);
+  proposals.flush();
+  state.now = TIMEOUT_MS / 2;
+  void propose(proposals, 2);
+  state.now = TIMEOUT_MS;
+  state.accepts = true;
+  proposals.onTick();
+  await assert.rejects(late, { code: "SERVER_TIMEOUT" });
+  proposals.flush();
+  assert.deepEqual(given, ["2"]);
+});
+
+test("a request accepted by raft is never proposed twice, and its caller receives a timeout error", async () => {
+  const { proposals, given, state } = fixture();
+  const lost = propose(proposals, 1);
+  proposals.flush();
+  proposals.retry();
+  proposals.flush();
+  state.now = TIMEOUT_MS;
+  proposals.onTick();
+  await assert.rejects(lost, { code: "SERVER_TIMEOUT" });
+  proposals.flush();
+  assert.deepEqual(given, ["1"]);
+});
+
+test("each caller receives its own answer or error; when the member stops, all others are rejected", async () => {
+  const { proposals } = fixture();
+  const answered = propose(proposals, 1);
+  const rejected = propose(proposals, 2);
+  const waiting = propose(proposals, 3);
+  proposals.flush();
+  proposals.onOutcome({ high: 7, low: 1 }, { kind: "answer", response: "another member's" });
+  proposals.onOutcome({ high: 0, low: 1 }, { kind: "answer", response: "yes" });
+  proposals.onOutcome({ high: 0, low: 2 }, { kind: "refused", error: new RequestError("SERVER_NO_SPACE", "full") });
+  assert.deepEqual(await answered, { kind: "answer", response: "yes" });
+  await assert.rejects(rejected, { code: "SERVER_NO_SPACE" });
+  proposals.close(new RequestError("SERVER_STOPPED", "the member is stopping"));
+  await assert.rejects(waiting, { code: "SERVER_STOPPED" });
+  await assert.rejects(propose(proposals, 4), { code: "SERVER_STOPPED" });
+  assert.equal(proposals.size, 0);
+});
+
+test("a request whose ID has the lower half of a pending one fails at once, and the pending one continues", async () => {
+  const { proposals } = fixture();
+  const pending = propose(proposals, 1);
+  await assert.rejects(proposals.propose({ high: 1, low: 1 }, Uint8Array.of(9)), { code: "SERVER_TIMEOUT" });
+  proposals.onOutcome({ high: 0, low: 1 }, { kind: "refused", error: new RequestError("SERVER_TIMEOUT", "its own") });
+  await assert.rejects(pending, /its own/);
+});

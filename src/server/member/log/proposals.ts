@@ -1,0 +1,150 @@
+/**
+ * Proposals on their way to raft. Requests received during one turn of the event loop are passed to raft as one proposal with many entries, which
+ * needs one append per follower and one response, not one per request.
+ *
+ * raft accepts proposals only while it knows a leader; until then they wait here, up to their timeout, as in etcd. An accepted proposal may still
+ * be lost on the way to the leader. Its caller then gets a timeout error, and it is not proposed again, because it might already be in the log.
+ */
+import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
+import type { ConfChange } from "../../../base/proto/raft.js";
+import { requestIdOf, type RequestId } from "../../../base/proto/request-id.js";
+import { RaftError, type RawNode } from "../../../raft/index.js";
+import type { Outcome, OutcomeReceiver } from "../tables/outcome.js";
+import type { Receiver } from "../contract.js";
+import type { RequestError } from "../errors.js";
+import { type Wait, Waiters } from "./waiters.js";
+import type { Clock } from "../../../base/platform/clock.js";
+import type { Leadership } from "../cluster/leadership.js";
+import type { Metrics } from "../metrics.js";
+import type { ReadyScheduler } from "./ready-scheduler.js";
+import type { RequestTimeouts } from "./request-timeouts.js";
+
+export type Answer = Outcome & { readonly kind: "answer" };
+
+export interface ProposalsDependencies {
+  readonly node: Pick<RawNode, "proposeBatch" | "proposeConfChange">;
+  readonly clock: Pick<Clock, "now">;
+  readonly metrics: Metrics;
+  /** Without a leader raft drops every proposal, and logs a message each time. */
+  readonly leadership: Pick<Leadership, "hasLeader">;
+  /** Calls `flush` at the end of the turn. */
+  readonly loop: ReadyScheduler;
+  readonly timeouts: Pick<RequestTimeouts, "ms" | "error">;
+}
+
+/** The data of an entry, or a configuration change, with its caller. */
+interface Proposal {
+  readonly wait: Wait;
+  readonly what: Uint8Array | ConfChange;
+}
+
+/**
+ * One call to raft: the data of several entries, or one configuration change. `count` is the number of proposals it covers, including expired ones.
+ */
+type Batch = { readonly count: number } & ({ readonly datas: Uint8Array[] } | { readonly change: ConfChange });
+
+export class Proposals implements OutcomeReceiver {
+  readonly #d: ProposalsDependencies;
+  readonly #waiters: Waiters<Answer>;
+  /** Proposals that raft has not accepted yet, oldest first. */
+  #pending: Proposal[] = [];
+  /** raft has dropped the oldest one, and nothing has happened since that makes a retry worthwhile. */
+  #isBlocked = false;
+
+  constructor(d: ProposalsDependencies) {
+    this.#d = d;
+    this.#waiters = new Waiters(d.timeouts);
+  }
+
+  /** Number of waiting callers. */
+  get size(): number {
+    return this.#waiters.size;
+  }
+
+  /** @param id the ID in the entry */
+  propose(id: RequestId, data: Uint8Array): Promise<Answer> {
+    return new Promise((resolve, reject) => this.proposeWithCallback(id, data, { resolve, reject }));
+  }
+
+  /** `propose` with a callback. */
+  proposeWithCallback(id: RequestId, data: Uint8Array, receiver: Receiver<Answer>): void {
+    this.#add(id, data, receiver);
+  }
+
+  changeConfiguration(change: ConfChange): Promise<Answer> {
+    return new Promise((resolve, reject) => this.#add(requestIdOf(change.id), change, { resolve, reject }));
+  }
+
+  #add(id: RequestId, what: Uint8Array | ConfChange, receiver: Receiver<Answer>): void {
+    const wait = this.#waiters.wait(id, this.#d.clock.now(), receiver);
+    if (wait === undefined) return;
+    this.#pending.push({ wait, what });
+    this.#d.loop.schedule();
+  }
+
+  /** Passes the pending proposals to raft, in order, until it drops one. */
+  flush(): void {
+    if (!this.#d.leadership.hasLeader) this.#isBlocked = true;
+    let accepted = 0;
+    while (accepted < this.#pending.length && !this.#isBlocked) {
+      const batch = this.#nextBatch(accepted);
+      if (this.#tryPropose(batch)) accepted += batch.count;
+      else this.#isBlocked = true;
+    }
+    if (accepted > 0) this.#pending = this.#pending.slice(accepted);
+  }
+
+  /** Retries dropped proposals, after a leader was elected or some time has passed. */
+  retry(): void {
+    this.#isBlocked = false;
+    if (this.#pending.length > 0) this.#d.loop.schedule();
+  }
+
+  /** The next batch, starting at `from`: as many proposals as fit into one message. Expired ones are skipped. */
+  #nextBatch(from: number): Batch {
+    const datas: Uint8Array[] = [];
+    let bytes = 0;
+    let at = from;
+    for (; at < this.#pending.length; at++) {
+      const { wait, what } = this.#pending[at]!;
+      if (wait.isSettled) continue;
+      if (!(what instanceof Uint8Array)) {
+        if (datas.length > 0) break;
+        return { count: at + 1 - from, change: what };
+      }
+      bytes += what.length;
+      if (bytes > MESSAGE_ENTRY_BYTES_MAX && datas.length > 0) break;
+      datas.push(what);
+    }
+    return { count: at - from, datas };
+  }
+
+  #tryPropose(batch: Batch): boolean {
+    try {
+      if ("change" in batch) this.#d.node.proposeConfChange(batch.change);
+      else this.#d.node.proposeBatch(batch.datas);
+    } catch (error) {
+      if (error instanceof RaftError && error.code === "RAFT_PROPOSAL_DROPPED") return false;
+      throw error;
+    }
+    return true;
+  }
+
+  onOutcome(id: RequestId, outcome: Outcome): void {
+    if (outcome.kind === "refused") this.#waiters.refuse(id, outcome.error);
+    else this.#waiters.answer(id, outcome);
+  }
+
+  /** Rejects expired callers, and retries the other proposals. */
+  onTick(): void {
+    const expired = this.#waiters.expire(this.#d.clock.now());
+    if (expired > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", expired);
+    this.retry();
+  }
+
+  /** Rejects all pending and future callers. */
+  close(error: RequestError): void {
+    this.#pending = [];
+    this.#waiters.close(error);
+  }
+}

@@ -1,0 +1,377 @@
+/**
+ * The Ready loop, which carries out the decisions of raft. `#persist` alone defines the order of effects of a write.
+ *
+ * raft runs with asynchronous storage writes: each Ready sends its disk work to the append thread and its committed entries to the apply
+ * thread, as messages that contain the responses to send when the work is done. Both "threads" are here: the WAL writer and the applier.
+ * So entries are applied only when they are durable on this member, a leader sends its messages while its disk writes, and a follower
+ * acknowledges only after its disk has synced.
+ *
+ * Batching: everything received during one turn of the event loop is put into one Ready, and the WAL writer collects everything that arrives
+ * during a write into the next one. Nothing waits for a timer.
+ */
+import { LOOP_WRITE_ENTRIES_MAX, SLICE_MS_MAX } from "../../../base/limits.js";
+import type { Clock } from "../../../base/platform/clock.js";
+import {
+  equalHardStates,
+  EMPTY_HARD_STATE,
+  MessageType,
+  type Entry,
+  type HardState,
+  type Message,
+  type Snapshot,
+} from "../../../base/proto/raft.js";
+import {
+  LOCAL_APPEND_THREAD,
+  LOCAL_APPLY_THREAD,
+  RaftError,
+  type MemoryStorage,
+  type RawNode,
+} from "../../../raft/index.js";
+import type { SnapshotStore } from "../../../storage/snap/index.js";
+import type { WalWriter } from "../../../storage/wal/index.js";
+import { logReceivedSnapshot } from "./received-snapshot.js";
+import type { Access } from "../access/access.js";
+import type { LeaderChanges } from "../cluster/leader-changes.js";
+import type { Ticks } from "../cluster/ticks.js";
+import type { LinearizableReads } from "../keys/linearizable-reads.js";
+import type { SlowRequests } from "../keys/slow-requests.js";
+import type { FailureHandler } from "../lifecycle.js";
+import type { MemberOptions } from "../options.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
+import type { SnapshotInstaller } from "../snapshots/snapshot-installer.js";
+import type { Snapshotter } from "../snapshots/snapshotter.js";
+import type { AppliedRequests } from "../tables/applied-requests.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { Proposals } from "./proposals.js";
+import type { ReadyScheduler } from "./ready-scheduler.js";
+import type { RequestIds } from "./request-ids.js";
+
+/** Entries applied between two checks of the clock. */
+const ENTRIES_PER_CLOCK_CHECK = 64;
+
+export interface ReadyLoopDependencies {
+  readonly memberId: bigint;
+  readonly node: RawNode;
+  /** The durable part of the log, as raft sees it. */
+  readonly storage: MemoryStorage;
+  readonly wal: WalWriter;
+  readonly snapshots: SnapshotStore;
+  readonly links: PeerLinks;
+  readonly clock: Clock;
+  readonly options: Pick<MemberOptions, "syncOnLoop">;
+  readonly member: FailureHandler;
+}
+
+/** The parts that the loop drives. Some of them schedule it, so they are created later. */
+export interface DrivenParts {
+  readonly ids: RequestIds;
+  readonly proposals: Proposals;
+  readonly confirmations: LinearizableReads;
+  readonly leaderChanges: LeaderChanges;
+  readonly current: CurrentTables;
+  readonly access: Access;
+  readonly ticks: Ticks;
+  readonly appliedRequests: AppliedRequests;
+  readonly slow: SlowRequests;
+  readonly snapshotter: Snapshotter;
+  readonly exchange: SnapshotExchange;
+  readonly installer: SnapshotInstaller;
+}
+
+export class ReadyLoop implements ReadyScheduler {
+  readonly #dependencies: ReadyLoopDependencies;
+  /** Set by `connect`. */
+  #parts!: DrivenParts;
+  readonly #applyQueue: Message[] = [];
+  /** Set while a received snapshot is being saved and installed. Later writes depend on it, so they wait. */
+  #installing: Promise<void> | undefined;
+  #applied: (() => void)[] = [];
+  #scheduled = false;
+  #applying = false;
+  #stopped = false;
+  #writes = 0;
+  #idle: (() => void)[] = [];
+
+  constructor(dependencies: ReadyLoopDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Completes the construction. Call it once, before any other use. */
+  connect(parts: DrivenParts): void {
+    this.#parts = parts;
+  }
+
+  /**
+   * Call this after passing anything to raft. Its decisions are carried out at the end of the turn, together with those on the turn's other events.
+   */
+  schedule(): void {
+    if (this.#scheduled || this.#stopped) return;
+    this.#scheduled = true;
+    this.#dependencies.clock.yield().then(
+      () => {
+        this.#scheduled = false;
+        this.#guard(() => this.#carryOut());
+      },
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** Stops all further work, and resolves when no write is in flight and no entry is half applied. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    for (const resolve of this.#applied) resolve();
+    await this.#longEntry?.catch(() => undefined); // the failure is reported elsewhere
+    if (this.#writes > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
+  }
+
+  #carryOut(): void {
+    const { node, links } = this.#dependencies;
+    const { ids, proposals, leaderChanges, confirmations, exchange } = this.#parts;
+    ids.endTurn();
+    proposals.flush(); // the requests of this turn, as one proposal
+    while (!this.#stopped && node.hasReady()) {
+      const ready = node.ready();
+      if (ready.softState !== undefined) leaderChanges.onLeader(ready.softState.leader);
+      if (ready.readStates.length > 0) confirmations.onReadStates(ready.readStates);
+      const forOthers = ready.messages.filter(({ to }) => to !== LOCAL_APPEND_THREAD && to !== LOCAL_APPLY_THREAD);
+      const outgoing = forOthers.filter(({ type }) => type !== MessageType.snapshot);
+      if (outgoing.length > 0) links.send(outgoing); // first, so that all members write to disk in parallel
+      for (const message of ready.messages) {
+        if (message.to === LOCAL_APPEND_THREAD) this.#startPersisting(message, forOthers.length === 0);
+        else if (message.to === LOCAL_APPLY_THREAD) this.#applyQueue.push(message);
+        else if (message.type === MessageType.snapshot) void exchange.send(message);
+      }
+    }
+    this.#applySlice();
+  }
+
+  #startPersisting(message: Message, mayBeAlone: boolean): void {
+    const alone =
+      mayBeAlone && this.#dependencies.options.syncOnLoop && this.#isOnlyPendingWork(message.entries.length);
+    this.#writes++;
+    const { snapshot } = message;
+    const before = this.#installing;
+    const written =
+      snapshot !== undefined
+        ? this.#install(message, snapshot, before)
+        : before === undefined
+          ? this.#persist(message, alone)
+          : before.then(() => this.#persist(message, false));
+    // Writes after a snapshot keep their order: each waits for the previous one until the queue is empty.
+    if (snapshot !== undefined || before !== undefined) this.#waitFor(written);
+    written.then(
+      () => this.#writeEnded(),
+      (error: unknown) => {
+        this.#fail(error);
+        this.#writeEnded();
+      },
+    );
+  }
+
+  /** Whether the save of this many entries is all that pending requests wait for. Then it may block the event loop, which saves a thread switch. */
+  #isOnlyPendingWork(entryCount: number): boolean {
+    const { proposals, confirmations } = this.#parts;
+    if (this.#applyQueue.length > 0 || confirmations.hasPending) return false;
+    return entryCount <= LOOP_WRITE_ENTRIES_MAX && proposals.size <= entryCount;
+  }
+
+  #waitFor(written: Promise<void>): void {
+    const gate = written.catch(() => undefined); // reported by `#startPersisting`
+    this.#installing = gate;
+    void gate.then(() => {
+      if (this.#installing === gate) this.#installing = undefined;
+    });
+  }
+
+  #writeEnded(): void {
+    this.#writes--;
+    if (this.#writes > 0) return;
+    const idle = this.#idle;
+    this.#idle = [];
+    for (const resolve of idle) resolve();
+  }
+
+  /** The order of effects of a write. The WAL completes saves in the order of their calls. */
+  async #persist(message: Message, alone: boolean): Promise<void> {
+    if (this.#stopped) return;
+    const { wal, storage } = this.#dependencies;
+    const hardState = hardStateOf(message);
+    await wal.save(hardState, message.entries, { alone }); // durable before any member, including this one, counts it
+    if (this.#stopped) return;
+    this.#guard(() => {
+      if (hardState !== undefined) {
+        storage.setHardState(hardState);
+        this.#parts.current.onCommitted(hardState.commit);
+      }
+      storage.append(message.entries); // before the responses, on which the core drops its copy
+      this.#deliver(message.responses);
+    });
+  }
+
+  /**
+   * The order of effects of a snapshot received from a leader. Its database is already durable, in a separate file beside `db`. A crash after any
+   * step leaves a directory that opens: the old state is used until the log's hard state reaches the snapshot, then the new one. In that case
+   * boot installs the database if this function did not.
+   */
+  async #install(message: Message, snapshot: Snapshot, before: Promise<void> | undefined): Promise<void> {
+    const { wal, storage, snapshots } = this.#dependencies;
+    const { metadata } = snapshot;
+    const hardState = hardStateOf(message);
+    await before; //                                              earlier writes first
+    await this.#parts.snapshotter.idle(); //                      a local snapshot needs the log that is about to be replaced
+    if (this.#stopped) return;
+    await snapshots.save(snapshot); //                            the file, before the record that refers to it
+    await wal.sync(); //                                          earlier saves complete, so `storage` has the log's hard state
+    if (this.#stopped) return;
+    const logged = storage.initialState().hardState;
+    await logReceivedSnapshot(wal, logged, { metadata, hardState: hardState ?? logged, entries: message.entries });
+    if (this.#stopped) return;
+    storage.applySnapshot(snapshot);
+    if (hardState !== undefined) {
+      storage.setHardState(hardState);
+      this.#parts.current.onCommitted(hardState.commit);
+    }
+    storage.append(message.entries);
+    wal.releaseTo(metadata.index); //                             only now may older segments be deleted
+    await this.#allApplied(); //                                  entries handed out before are older than the snapshot
+    if (this.#stopped) return;
+    await this.#parts.installer.install(snapshot);
+    if (this.#stopped) return;
+    this.#guard(() => this.#deliver(message.responses)); //       acknowledges the snapshot to the leader
+  }
+
+  #allApplied(): Promise<void> {
+    if (this.#applyQueue.length === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#applied.push(resolve));
+  }
+
+  #deliver(responses: readonly Message[]): void {
+    const { memberId, links } = this.#dependencies;
+    const outgoing: Message[] = [];
+    for (const response of responses) {
+      if (response.to === memberId) this.#stepOwn(response);
+      else outgoing.push(response);
+    }
+    if (outgoing.length > 0) links.send(outgoing);
+    this.schedule();
+  }
+
+  /**
+   * Passes the response of this member's own disk to the core. If the member was removed meanwhile, the response is dropped, like that of any removed
+   * peer.
+   */
+  #stepOwn(response: Message): void {
+    try {
+      this.#dependencies.node.step(response);
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== "RAFT_PEER_UNKNOWN") throw error;
+    }
+  }
+
+  /** Applies queued entries in slices, so that heartbeats are sent on time, and no faster than the state machine accepts them. */
+  #applySlice(): void {
+    if (this.#applying) return;
+    const { clock } = this.#dependencies;
+    const { current } = this.#parts;
+    let now = clock.now();
+    const until = now + SLICE_MS_MAX / 2; // reading requests takes the other half of a turn
+    for (let message = this.#applyQueue[0]; message !== undefined; message = this.#applyQueue[0]) {
+      while (this.#applyFrom < message.entries.length) {
+        const pause = current.tables.backend.whenWritable() ?? (now >= until ? clock.yield() : undefined);
+        if (pause !== undefined) {
+          this.#continueAfter(pause);
+          return;
+        }
+        const from = this.#applyFrom;
+        const to = Math.min(from + ENTRIES_PER_CLOCK_CHECK, message.entries.length);
+        const began = now;
+        for (let position = from; position < to; position++) {
+          if (this.#stopped) return;
+          const longEntry = current.apply(message.entries[position]!);
+          if (longEntry === undefined) continue;
+          if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
+          this.#applyFrom = position + 1;
+          this.#continueAfter(this.#finishLongEntry(longEntry, message.entries, position));
+          return;
+        }
+        this.#applyFrom = to;
+        now = clock.now();
+        this.#recordTime(message.entries, from, to, now - began);
+      }
+      this.#applyFrom = 0;
+      this.#applyQueue.shift();
+      this.#deliver(message.responses);
+      this.#onApplied();
+    }
+    const waiting = this.#applied;
+    this.#applied = [];
+    for (const resolve of waiting) resolve();
+  }
+
+  /** All entries of a message have been applied. */
+  #onApplied(): void {
+    const { current, ticks, confirmations, access, snapshotter } = this.#parts;
+    current.onCommitted(current.appliedIndex);
+    if (ticks.maybeCampaignAlone()) this.schedule(); // an entry may have made this member the only voter
+    confirmations.onApplied(); //                       reads that waited for these entries
+    access.onApplied(); //                              calls whose tokens these entries created
+    snapshotter.maybeSnapshot();
+  }
+
+  /** The entries in `[from, to)` were applied, in `tookMs` in total. */
+  #recordTime(entries: readonly Entry[], from: number, to: number, tookMs: number): void {
+    this.#parts.appliedRequests.onTime(tookMs);
+    this.#parts.slow.onApplied(entries, from, to, tookMs);
+  }
+
+  /** Number of applied entries of the first queued message. */
+  #applyFrom = 0;
+  /** The entry that is being applied over several turns. */
+  #longEntry: Promise<void> | undefined;
+
+  async #finishLongEntry(longEntry: Promise<void>, entries: readonly Entry[], position: number): Promise<void> {
+    const { clock } = this.#dependencies;
+    const began = clock.now();
+    this.#longEntry = longEntry;
+    try {
+      await longEntry;
+    } finally {
+      this.#longEntry = undefined;
+    }
+    this.#recordTime(entries, position, position + 1, clock.now() - began);
+  }
+
+  #continueAfter(pause: Promise<void>): void {
+    this.#applying = true;
+    pause.then(
+      () => {
+        this.#applying = false;
+        this.#guard(() => this.#applySlice());
+      },
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** Any exception stops the member, because its state may be half changed. */
+  #guard(work: () => void): void {
+    if (this.#stopped) return;
+    try {
+      work();
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #fail(error: unknown): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#dependencies.member.fail(error);
+  }
+}
+
+/** The hard state in a storage message: all three fields, or undefined if nothing changed. */
+function hardStateOf(message: Message): HardState | undefined {
+  const state = { term: message.term, vote: message.vote, commit: message.commit };
+  return equalHardStates(state, EMPTY_HARD_STATE) ? undefined : state;
+}

@@ -1,0 +1,371 @@
+/**
+ * One running member. `Member` starts and stops it, and exposes the parts that serve calls, such as `member.writes`; `parts.ts` has all parts
+ * and how they are connected.
+ *
+ * A member ends in one of two ways. `stop()` is the graceful one: new requests are rejected, pending writes are completed, `db` is
+ * committed. After a failure (a failed sync, a violated invariant) nothing more is acknowledged, written or synced: pending requests
+ * are rejected, and `onFailure` is called once. Then the process should exit; the next start recovers from the disk.
+ */
+import type { Credentials } from "../auth/index.js";
+import { CodedError, describeError, invariant } from "../../base/errors.js";
+import { PURGE_INTERVAL_MS } from "../../base/limits.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import { OperationCounts } from "../../storage/mvcc/index.js";
+import type { Platform, Timer } from "../../base/platform/index.js";
+import type { ConfState } from "../../base/proto/raft.js";
+import type { RaftRole } from "../../raft/index.js";
+import type { Access } from "./access/access.js";
+import type { LoggedAuthCalls } from "./access/auth-calls.js";
+import { withoutPasswords } from "./access/without-passwords.js";
+import { AutoCompactor } from "./keys/auto-compaction.js";
+import { boot, type BootHooks, type Booted, type BootProgress } from "./start/boot.js";
+import { MemberError, RequestError } from "./errors.js";
+import { noMetrics, type Metrics } from "./metrics.js";
+import type { MemberOptions } from "./options.js";
+import { connectParts, type MemberParts, type PartsDependencies } from "./parts.js";
+import type { PeerTransport } from "../../storage/membership/peer-transport.js";
+import { type MemberState, stateMetrics } from "./maintenance/state-metrics.js";
+import { defragmentAtBoot } from "./start/defragment-at-boot.js";
+import { adviseDoctor } from "./start/refusal.js";
+import { recordCompaction, storageTimings } from "./start/storage-timings.js";
+import { openTables, type Tables } from "./tables/tables.js";
+import type { FailureHandler } from "./lifecycle.js";
+import type { KeyReads } from "./keys/key-reads.js";
+import type { KeyWrites } from "./keys/key-writes.js";
+import type { LeaseRequests } from "./leases/lease-requests.js";
+import type { WatchStreams } from "./watches/watch-streams.js";
+import type { OpenStreams } from "./watches/open-streams.js";
+import type { ClusterRequests } from "./cluster/cluster-requests.js";
+import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
+import type { LoggedRequests } from "./log/logged-requests.js";
+import type { Leadership } from "./cluster/leadership.js";
+import type { OwnVersion } from "./cluster/own-version.js";
+import type { MemberServices } from "./services.js";
+
+export interface MemberDependencies {
+  readonly platform: Platform;
+  readonly metrics?: Metrics;
+  /** Connects to the other members. Omit it for a single-member cluster that no other member joins. */
+  readonly peers?: PeerTransport;
+  /** Password hashing and auth tokens. Default: etcd's simple tokens, without support for passwords. */
+  readonly credentials?: Credentials;
+}
+
+export interface MemberHooks {
+  readonly onBootProgress?: (progress: BootProgress) => void;
+  /** The member has failed and must be discarded. Called once. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** The member's state, for tests, tools and metrics. Cheap to create. */
+export interface MemberObservation {
+  readonly role: RaftRole;
+  readonly leader: bigint;
+  readonly term: number;
+  readonly vote: bigint;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly appliedTerm: number;
+  /** Index of the last entry on this member's disk, and of the first one that is still in memory. */
+  readonly durableIndex: number;
+  readonly firstIndex: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly confState: ConfState;
+  /** Whether this member neither votes nor campaigns, because the end of its log was damaged. */
+  readonly abstains: boolean;
+}
+
+interface MemberContext extends Omit<PartsDependencies, "tables" | "member"> {
+  readonly hooks: MemberHooks;
+}
+
+export class Member implements MemberServices, FailureHandler {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly name: string;
+  readonly limits: { readonly requestBytesMax: number; readonly txnOperationsMax: number };
+
+  readonly reads: KeyReads;
+  readonly writes: KeyWrites;
+  readonly leases: LeaseRequests;
+  readonly watches: WatchStreams;
+  readonly streams: OpenStreams;
+  readonly cluster: ClusterRequests;
+  readonly maintenance: MaintenanceRequests;
+  readonly requests: LoggedRequests;
+  readonly leadership: Leadership;
+  readonly ownVersion: OwnVersion;
+  readonly access: Access;
+  readonly auth: LoggedAuthCalls;
+
+  readonly #context: MemberContext;
+  readonly #parts: MemberParts;
+  readonly #timers: Timer[] = [];
+  #autoCompactor: AutoCompactor | undefined;
+  #stopped: Promise<void> | undefined;
+  /** Resolves the start, when this member has published its attributes or has failed. */
+  #onStarted: (() => void) | undefined;
+
+  /**
+   * Boots, and waits until the member has published its attributes to the cluster: from then on it serves. This needs a majority of the members.
+   *
+   * @throws MemberError, or an error of the module that failed; everything opened is closed again
+   */
+  static async start(dependencies: MemberDependencies, options: MemberOptions, hooks: MemberHooks): Promise<Member> {
+    const { metrics = noMetrics, platform, peers: transport } = dependencies;
+    const credentials = dependencies.credentials ?? withoutPasswords(platform);
+    let fail = hooks.onFailure; // until there is a member
+    let opened: Tables | undefined;
+    const bootHooks: BootHooks = {
+      onBackendFailure: (error) => fail(error),
+      openTables: async (backend) => {
+        opened = await openTables(
+          platform,
+          options,
+          backend,
+          credentials.tokens,
+          ({ revisions }) => hooks.onBootProgress?.({ phase: "keys", done: revisions, total: undefined }),
+          (compaction) => recordCompaction(platform.clock, metrics, compaction),
+          new OperationCounts(),
+        );
+      },
+      timings: storageTimings(metrics, platform.clock),
+      ...(hooks.onBootProgress === undefined ? {} : { onProgress: hooks.onBootProgress }),
+    };
+    let booted: Booted | undefined;
+    try {
+      booted = await boot(platform, transport, options, bootHooks);
+      await defragmentAtBoot(booted.backend, options, platform);
+    } catch (error) {
+      await booted?.wal.close().catch(() => undefined);
+      await booted?.backend.close().catch(() => undefined);
+      await transport?.close().catch(() => undefined);
+      adviseDoctor(error, options);
+      throw error;
+    }
+    const tables = opened;
+    invariant(tables !== undefined, "boot opens the tables");
+    const member = new Member({ platform, metrics, transport, credentials, options, hooks, booted, bootHooks }, tables);
+    fail = (error) => member.fail(error);
+    try {
+      await member.#begin();
+    } catch (error) {
+      await member.stop().catch(() => undefined); // the first failure is the one to report
+      throw error;
+    }
+    return member;
+  }
+
+  private constructor(context: MemberContext, tables: Tables) {
+    const { booted, options } = context;
+    const parts = connectParts({ ...context, tables, member: this });
+    this.#context = context;
+    this.#parts = parts;
+    this.memberId = booted.memberId;
+    this.clusterId = booted.clusterId;
+    this.name = options.name;
+    this.limits = { requestBytesMax: options.requestBytesMax, txnOperationsMax: options.txnOperationsMax };
+    this.reads = parts.reads;
+    this.writes = parts.writes;
+    this.leases = parts.leases;
+    this.watches = parts.watches;
+    this.streams = parts.streams;
+    this.cluster = parts.cluster;
+    this.maintenance = parts.maintenance;
+    this.requests = parts.requests;
+    this.leadership = parts.leadership;
+    this.ownVersion = parts.own;
+    this.access = parts.access;
+    this.auth = parts.auth;
+  }
+
+  async #begin(): Promise<void> {
+    const { platform, metrics, options, booted } = this.#context;
+    const { current, corruption, links, messages, ticks, loop, publication, lifecycle } = this.#parts;
+    const { membership } = booted;
+    const { clock, log } = platform;
+    log.info("starting etcd server", {
+      "local-member-id": memberIdText(this.memberId),
+      "local-server-version": this.ownVersion.report().server,
+      "cluster-id": memberIdText(this.clusterId),
+      "cluster-version": membership.clusterVersion ?? "to_be_decided",
+    });
+    this.ownVersion.onDatabase(current.tables.backend);
+    metrics.set("etcd_server_id", 1, { server_id: memberIdText(this.memberId) });
+    metrics.set("etcd_server_quota_backend_bytes", current.quotaBytes ?? 0);
+    metrics.beforeScrape(stateMetrics(metrics, () => this.#stateNow()));
+    if (options.initialCorruptCheck) await corruption.checkAtStart();
+    links.connect(messages, booted.joined);
+    if (options.initialElectionTickAdvance) ticks.advanceAtStart();
+    this.#timers.push(
+      clock.every(options.heartbeatMs, () => this.#tick()),
+      clock.every(PURGE_INTERVAL_MS, () => this.#purge()),
+    );
+    if (options.corruptCheckMs > 0) {
+      this.#timers.push(clock.every(options.corruptCheckMs, () => this.#checkCorruption()));
+    }
+    if (options.compactHashCheckMs > 0) {
+      this.#timers.push(clock.every(options.compactHashCheckMs, () => this.#checkCompactions()));
+    }
+    this.#autoCompactor = this.#startAutoCompaction();
+    const started = new Promise<void>((resolve) => (this.#onStarted = resolve));
+    ticks.maybeCampaignAlone();
+    loop.schedule();
+    publication.begin(() => this.#onStarted?.());
+    await started;
+    if (lifecycle.hasFailed) throw lifecycle.failure;
+  }
+
+  #startAutoCompaction(): AutoCompactor | undefined {
+    const { platform, options } = this.#context;
+    const { current, leadership, requests } = this.#parts;
+    if (options.autoCompaction === undefined) return undefined;
+    const { clock, log } = platform;
+    return new AutoCompactor({ clock, log, current, leadership, requests }, options.autoCompaction);
+  }
+
+  #tick(): void {
+    const { lifecycle, ticks, stall, leaseKeeper, proposals, confirmations, loop } = this.#parts;
+    if (!lifecycle.isRunning) return;
+    ticks.onTick();
+    leaseKeeper.onTick(stall.isStalled);
+    proposals.onTick();
+    confirmations.onTick(stall.isStalled);
+    this.#context.credentials.tokens.onTick();
+    loop.schedule();
+    if (!ticks.mustStop()) return;
+    this.fail(new MemberError("MEMBER_REMOVED", "the member has been permanently removed from the cluster"));
+  }
+
+  /** Compares the keys with those of the other members, if this member is the leader. */
+  #checkCorruption(): void {
+    const { lifecycle, leadership, corruption } = this.#parts;
+    if (!lifecycle.isRunning || !leadership.isLeader) return;
+    corruption.check().catch((error: unknown) => {
+      this.#context.platform.log.warn("failed to check hash KV", { error: describeError(error) });
+    });
+  }
+
+  #checkCompactions(): void {
+    const { lifecycle, leadership, corruption } = this.#parts;
+    if (!lifecycle.isRunning || !leadership.isLeader) return;
+    corruption.checkCompactions().catch((error: unknown) => {
+      this.#context.platform.log.warn("failed to check the hashes of compactions", { error: describeError(error) });
+    });
+  }
+
+  /** Purges old files. A file that cannot be removed is tried again at the next purge. */
+  #purge(): void {
+    this.#parts.snapshotter.purge().catch((error: unknown) => {
+      this.#context.platform.log.warn("failed to purge old files", { error: describeError(error) });
+    });
+  }
+
+  // ---- state -------------------------------------------------------------------------------------------------------
+
+  observe(): MemberObservation {
+    const { node, storage } = this.#context.booted;
+    const { current, abstention } = this.#parts;
+    const { role, leader, term, vote, commit } = node.basicStatus();
+    const { store } = current.tables;
+    return {
+      role,
+      leader,
+      term,
+      vote,
+      commitIndex: commit,
+      appliedIndex: current.appliedIndex,
+      appliedTerm: current.appliedTerm,
+      durableIndex: storage.lastIndex(),
+      firstIndex: storage.firstIndex(),
+      revision: store.revision,
+      compactRevision: store.compactRevision,
+      confState: current.confState,
+      abstains: abstention.isActive,
+    };
+  }
+
+  /** For the metrics, at each scrape. */
+  #stateNow(): MemberState {
+    const { current, watches, proposals } = this.#parts;
+    return {
+      tables: current.tables,
+      watches,
+      commitIndex: current.commitIndex,
+      appliedIndex: current.appliedIndex,
+      pendingProposals: proposals.size,
+      isLearner: this.cluster.isLearner(),
+      walBytes: this.#context.booted.wal.writtenBytes,
+      membership: this.#context.booted.membership,
+      serverVersion: this.ownVersion.report().server,
+    };
+  }
+
+  // ---- shutdown ----------------------------------------------------------------------------------------------------
+
+  /** Transfers leadership to another voter before this member stops, so that the cluster does not have to wait for an election. */
+  async resign(): Promise<void> {
+    const { lifecycle, leadership, ticks, cluster } = this.#parts;
+    if (lifecycle.isRunning && leadership.isLeader && !ticks.isOnlyVoter) await cluster.resign();
+  }
+
+  /** Ends all open streams, which otherwise never end. Call it before stopping the servers that wait for their streams. */
+  endStreams(): void {
+    this.streams.end(new RequestError("SERVER_STOPPED", "the member is stopping"));
+  }
+
+  #refuseAll(detail: string): void {
+    const { versions, links, current, leaseKeeper, streams, proposals, confirmations } = this.#parts;
+    for (const timer of this.#timers) timer.cancel();
+    versions.stop();
+    this.#autoCompactor?.stop();
+    links.catchUp.dropAll();
+    current.endPauses(); // `stop()` waits for the installation
+    leaseKeeper.stop();
+    const error = new RequestError("SERVER_STOPPED", detail);
+    streams.end(error);
+    proposals.close(error);
+    confirmations.close(error);
+    this.access.close();
+  }
+
+  fail(error: unknown): void {
+    const { lifecycle, current, loop } = this.#parts;
+    if (!lifecycle.fail(error)) return;
+    this.#context.platform.log.error("the member has failed and stops; no further request is acknowledged", {
+      error: describeError(error),
+      ...(error instanceof CodedError ? { code: error.code } : {}),
+    });
+    this.#refuseAll("the member has failed");
+    current.tables.backend.abandon(); // an entry may be half applied: the next start applies uncommitted entries again
+    void loop.stop();
+    this.#onStarted?.();
+    this.#context.hooks.onFailure(error);
+  }
+
+  /** Stops gracefully; a second call waits for the first. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    const { lifecycle, links, loop, exchange, snapshotter, current } = this.#parts;
+    await this.resign();
+    const { hasFailed } = lifecycle;
+    lifecycle.stop();
+    this.#refuseAll("the member is stopping");
+    await links.stop();
+    await loop.stop();
+    links.catchUp.dropAll();
+    exchange.stop();
+    await snapshotter.stop();
+    await current.tables.store.close();
+    // Close both even if the first one fails. After a failure nothing more is written.
+    const results = await Promise.allSettled([this.#context.booted.wal.close(), current.tables.backend.close()]);
+    for (const result of results) {
+      if (result.status === "rejected" && !hasFailed) throw result.reason;
+    }
+  }
+}

@@ -1,0 +1,121 @@
+/** This member's connections to the others: keeps their URLs up to date, and sends messages. */
+import type { Member as ClusterMember } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Clock } from "../../../base/platform/clock.js";
+import { type ConfChange, type Message, MessageType } from "../../../base/proto/raft.js";
+import { CatchUpThrottle } from "./catch-up-throttle.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
+import { withDiskWait } from "../stalls/handover.js";
+import { RepeatedAppends } from "./repeated-appends.js";
+import type { Abstention } from "../start/damaged-end.js";
+import type { LocalIdentity, PeerTransport, PeerReceiver, Peers } from "../../../storage/membership/peer-transport.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { ClusterView } from "../cluster/reconfiguration.js";
+
+/** For a single-member cluster that no other member joins. */
+const NO_PEERS: Peers = {
+  send: () => undefined,
+  sendSnapshot: () => undefined,
+  add: () => undefined,
+  remove: () => undefined,
+  activeSince: () => undefined,
+  stop: () => Promise.resolve(),
+};
+
+export interface PeerLinksDependencies {
+  readonly local: LocalIdentity;
+  readonly transport: PeerTransport | undefined;
+  readonly clock: Clock;
+  readonly membership: Membership;
+  readonly abstention: Abstention;
+  readonly current: Pick<CurrentTables, "appliedIndex">;
+  /** Until this entry is applied, the members are those from before `--force-new-cluster`. They could report this one as removed. */
+  readonly aloneAt: number;
+  readonly stall: Pick<DiskStall, "recentWaitMs">;
+}
+
+export class PeerLinks {
+  readonly #d: PeerLinksDependencies;
+  /** Limits the rate of missing entries to learners, so that they do not delay other members. */
+  readonly catchUp: CatchUpThrottle;
+  readonly #repeated: RepeatedAppends;
+  #peers = NO_PEERS;
+
+  constructor(d: PeerLinksDependencies) {
+    this.#d = d;
+    const { clock, membership, abstention } = d;
+    this.#repeated = new RepeatedAppends(() => clock.now());
+    this.catchUp = new CatchUpThrottle({
+      clock,
+      isLearner: (id) => membership.member(id)?.isLearner ?? false,
+      send: (messages) =>
+        this.#peers.send(abstention.isActive ? messages.filter((message) => abstention.maySend(message)) : messages),
+    });
+  }
+
+  get peers(): Peers {
+    return this.#peers;
+  }
+
+  /** Starts to send and to receive. */
+  connect(receiver: PeerReceiver, joined: readonly ClusterMember[]): void {
+    const { transport, local } = this.#d;
+    if (transport !== undefined) this.#peers = transport.connect(local, receiver);
+    for (const member of joined) this.#addPeer(member);
+    this.sync();
+  }
+
+  send(all: readonly Message[]): void {
+    const messages = all.filter((message) => this.#repeated.maySend(message));
+    const waitMs = this.#d.stall.recentWaitMs;
+    this.catchUp.send(
+      waitMs === 0
+        ? messages
+        : messages.map((each) => (each.type === MessageType.heartbeatResponse ? withDiskWait(each, waitMs) : each)),
+    );
+  }
+
+  /** Time since which a member is connected, on the monotonic clock; undefined if it is not. */
+  activeSince(id: bigint): number | undefined {
+    return this.#peers.activeSince(id);
+  }
+
+  /** The members and their connections at this moment. */
+  view(): ClusterView {
+    const { local, membership, clock } = this.#d;
+    return {
+      localId: local.memberId,
+      members: membership.members(),
+      now: clock.now(),
+      activeSince: (id) => this.activeSince(id),
+    };
+  }
+
+  /** Updates the connections to the current and the removed members of the cluster. */
+  sync(): void {
+    const { members, removed } = this.#d.membership.state();
+    for (const id of removed) this.#peers.remove(id);
+    for (const member of members) this.#addPeer(member);
+  }
+
+  onMembershipChanged({ nodeId }: ConfChange): void {
+    const member = this.#d.membership.member(nodeId);
+    if (member === undefined) {
+      this.catchUp.drop(nodeId);
+      this.#peers.remove(nodeId);
+      return;
+    }
+    this.#addPeer(member);
+    if (!member.isLearner) this.catchUp.release(member.id);
+  }
+
+  #addPeer({ id, peerUrls }: ClusterMember): void {
+    const { local, current, aloneAt } = this.#d;
+    if (id !== local.memberId && current.appliedIndex >= aloneAt) this.#peers.add(id, peerUrls);
+  }
+
+  async stop(): Promise<void> {
+    await this.#peers.stop();
+    if (this.#peers === NO_PEERS) await this.#d.transport?.close();
+  }
+}

@@ -1,0 +1,149 @@
+/** Handles what other members send: raft messages, snapshots, and requests between members. */
+import { memberIdText } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Log } from "../../../base/platform/log.js";
+import { type Message, MessageType } from "../../../base/proto/raft.js";
+import { RaftError, type RawNode } from "../../../raft/index.js";
+import type { Access } from "../access/access.js";
+import type { ClusterRequests } from "../cluster/cluster-requests.js";
+import type { Abstention } from "../start/damaged-end.js";
+import { MemberError } from "../errors.js";
+import { invalidProposalReason } from "../log/forwarded-proposals.js";
+import type { Leadership } from "../cluster/leadership.js";
+import type { LeaseRequests } from "../leases/lease-requests.js";
+import type { FailureHandler, Lifecycle } from "../lifecycle.js";
+import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
+import type { PeerLinks } from "./peer-links.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { PeerReceiver, PeerVersions } from "../../../storage/membership/peer-transport.js";
+import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
+import type { Handover } from "../stalls/handover.js";
+import type { ReadyLoop } from "../log/ready-loop.js";
+
+export interface PeerMessagesDependencies {
+  readonly dataDir: string;
+  readonly node: RawNode;
+  readonly log: Log;
+  readonly membership: Membership;
+  readonly own: OwnVersion;
+  readonly lifecycle: Lifecycle;
+  readonly leadership: Leadership;
+  readonly abstention: Abstention;
+  readonly links: PeerLinks;
+  readonly handover: Handover;
+  readonly exchange: SnapshotExchange;
+  readonly access: Access;
+  readonly leases: LeaseRequests;
+  readonly cluster: ClusterRequests;
+  readonly maintenance: MaintenanceRequests;
+  readonly loop: ReadyLoop;
+  readonly member: FailureHandler;
+}
+
+export class PeerMessages implements PeerReceiver {
+  readonly #d: PeerMessagesDependencies;
+
+  constructor(d: PeerMessagesDependencies) {
+    this.#d = d;
+  }
+
+  receive(message: Message): void {
+    const { membership, log, abstention, leadership, handover, node } = this.#d;
+    if (membership.isRemoved(message.from)) {
+      log.warn("rejected Raft message from removed member", { "removed-member-id": memberIdText(message.from) });
+      return;
+    }
+    if (!abstention.mayReceive(message)) return;
+    if (message.from === leadership.leader) abstention.onLeaderMessage();
+    if (message.type === MessageType.heartbeatResponse && membership.member(message.from) !== undefined) {
+      handover.onHeartbeatResponse(message);
+    }
+    const why = invalidProposalReason(message);
+    if (why !== undefined) {
+      log.warn("dropped an invalid proposal from another member", {
+        "remote-peer-id": memberIdText(message.from),
+        error: why,
+      });
+      return;
+    }
+    this.#callRaft(() => node.step(message));
+  }
+
+  async receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void> {
+    await this.#d.exchange.receive(message, database);
+    this.receive(message);
+  }
+
+  isRemoved(id: bigint): boolean {
+    return this.#d.membership.isRemoved(id);
+  }
+
+  onUnreachable(id: bigint): void {
+    this.#d.links.catchUp.drop(id);
+    this.#callRaft(() => this.#d.node.reportUnreachable(id));
+  }
+
+  onSnapshotSent(id: bigint, delivered: boolean): void {
+    this.#d.exchange.onSent();
+    this.#callRaft(() => this.#d.node.reportSnapshot(id, delivered));
+  }
+
+  onRemoved(): void {
+    this.#d.member.fail(
+      new MemberError(
+        "MEMBER_REMOVED",
+        "the member has been permanently removed from the cluster, as reported by another member: " +
+          `its data in ${this.#d.dataDir} can no longer be used; add it again as a new member with an empty directory`,
+      ),
+    );
+  }
+
+  members(): ReturnType<PeerReceiver["members"]> {
+    return this.#d.membership.members();
+  }
+
+  versions(): PeerVersions {
+    return this.#d.own.report();
+  }
+
+  async hashKv(revision: number): ReturnType<PeerReceiver["hashKv"]> {
+    const answer = await this.#d.maintenance.hashKv({ revision });
+    return this.#d.own.behaviour.reportsHashRevisionToPeers ? answer : { ...answer, hashRevision: 0 };
+  }
+
+  isDowngrading(): Promise<boolean> {
+    return this.#d.cluster.isDowngrading();
+  }
+
+  async promote(id: bigint, token: string | undefined): ReturnType<PeerReceiver["promote"]> {
+    await this.#d.access.requireAdmin(token === undefined ? undefined : { token });
+    return (await this.#d.cluster.memberPromote(id)).members;
+  }
+
+  renewLease(id: bigint): ReturnType<PeerReceiver["renewLease"]> {
+    return this.#d.leases.renewAsLeader(id);
+  }
+
+  leaseTimeToLive(
+    request: Parameters<PeerReceiver["leaseTimeToLive"]>[0],
+  ): ReturnType<PeerReceiver["leaseTimeToLive"]> {
+    return this.#d.leases.timeToLiveAsLeader(request);
+  }
+
+  /** Invalid messages from other members are dropped. Only one error stops this member: proof that its own log has lost entries. */
+  #callRaft(call: () => void): void {
+    const { lifecycle, log, loop, member } = this.#d;
+    if (!lifecycle.isRunning) return;
+    try {
+      call();
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code === "RAFT_LOG_LOST") {
+        member.fail(error);
+        return;
+      }
+      if (error.code !== "RAFT_PROPOSAL_DROPPED") log.warn("dropped a raft message", { error: error.message });
+      return;
+    }
+    loop.schedule();
+  }
+}

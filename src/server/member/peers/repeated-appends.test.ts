@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimClock } from "../../../../sim/index.js";
+import { Membership } from "../../../storage/membership/membership.js";
+import type { Peers, PeerReceiver, PeerTransport } from "../../../storage/membership/peer-transport.js";
+import { silentLog } from "../../../base/platform/index.js";
+import { EntryType, makeMessage, type Message, MessageType } from "../../../base/proto/raft.js";
+import type { Abstention } from "../start/damaged-end.js";
+import { PeerLinks } from "./peer-links.js";
+
+function append(to: bigint, index: number, bytes: number): Message {
+  const entries = [{ type: EntryType.normal, term: 1, index: index + 1, data: new Uint8Array(bytes) }];
+  return makeMessage({ type: MessageType.append, from: 1n, to, term: 1, index, entries });
+}
+
+test("a large append is not repeated for each of many heartbeats; all other messages are sent", () => {
+  const clock = new SimClock();
+  let sent = 0;
+  const peers: Partial<Peers> = { send: (messages) => void (sent += messages.length) };
+  const links = new PeerLinks({
+    local: { memberId: 1n, clusterId: 1n },
+    transport: { connect: () => peers } as Partial<PeerTransport> as PeerTransport,
+    clock,
+    membership: new Membership({ clusterId: 1n, localId: 1n }, silentLog),
+    abstention: { isActive: false } as Abstention,
+    current: { appliedIndex: 0 },
+    aloneAt: 0,
+    stall: { recentWaitMs: 0 },
+  });
+  links.connect({} as PeerReceiver, []);
+  const sentOfTen = (message: (count: number) => Message): number => {
+    sent = 0;
+    for (let count = 0; count < 10; count++) links.send([message(count)]);
+    return sent;
+  };
+  const probe = (): Message => append(2n, 7, 500_000);
+  assert.equal(sentOfTen(probe), 2);
+  clock.advance(100);
+  assert.equal(sentOfTen(probe), 1, "it may have been lost");
+  assert.equal(
+    sentOfTen((count) => append(BigInt(3 + count), 7, 500_000)),
+    10,
+    "to different members",
+  );
+  assert.equal(
+    sentOfTen((count) => append(2n, 8 + count, 500_000)),
+    10,
+    "with different entries",
+  );
+  assert.equal(
+    sentOfTen(() => append(2n, 30, 100)),
+    10,
+    "small ones",
+  );
+});

@@ -1,0 +1,54 @@
+/**
+ * Checks a database received with a snapshot before it replaces this member's own, which is then deleted. etcd's peer protocol has no checksum
+ * for it.
+ */
+import { SNAPSHOT_PAUSES_MS_MAX } from "../../../base/limits.js";
+import { bytesFromLatin1 } from "../../../base/text.js";
+import { checkBolt, openBolt } from "../../../storage/bolt/index.js";
+import { PausingClock, type Platform } from "../../../base/platform/index.js";
+import { loadProgress } from "../../../storage/data-directory/index.js";
+import { MemberError } from "../errors.js";
+
+/** Number of problems listed in an error; there may be thousands. */
+const PROBLEMS_LISTED = 3;
+
+/**
+ * Checks every page and the consistent index. Pauses between slices, because the rest of the cluster serves clients meanwhile.
+ *
+ * @param index index of the snapshot that the database belongs to
+ * @throws MemberError `SNAPSHOT_DAMAGED`; DiskError
+ */
+export async function checkReceivedDatabase(platform: Platform, path: string, index: number): Promise<void> {
+  const problems = await checkBolt(
+    { ...platform, clock: new PausingClock(platform.clock, SNAPSHOT_PAUSES_MS_MAX) },
+    path,
+  );
+  if (problems.length > 0) {
+    const listed = problems.slice(0, PROBLEMS_LISTED).map(({ detail }) => detail);
+    throw damaged(index, `${problems.length} problems, first ${listed.join("; ")}`);
+  }
+  const { consistentIndex } = await progressOf(platform, path);
+  if (consistentIndex < index) throw damaged(index, `it has entries up to ${consistentIndex}`);
+}
+
+async function progressOf(platform: Platform, path: string): Promise<ReturnType<typeof loadProgress>> {
+  const database = await openBolt(platform, path, { readOnly: true, loadFreeList: false });
+  try {
+    const read = database.beginRead();
+    try {
+      return loadProgress({ get: (bucket, key) => read.bucket(bytesFromLatin1(bucket))?.get(key) });
+    } finally {
+      read.end();
+    }
+  } finally {
+    await database.close();
+  }
+}
+
+function damaged(index: number, why: string): MemberError {
+  return new MemberError(
+    "SNAPSHOT_DAMAGED",
+    `the database received with snapshot ${index} is damaged and was rejected: ${why}. ` +
+      "The leader sends another one. If this happens again, check the leader's disk and the network between the members",
+  );
+}

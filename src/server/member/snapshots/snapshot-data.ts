@@ -1,0 +1,55 @@
+/**
+ * The data of a snapshot file: the v2 store, from which etcd 3.5 recovers its membership. Keys that clients of the v2 API left in it are kept.
+ */
+import type { MembershipState } from "../../../storage/membership/membership.js";
+import { V2Store, type V2Member } from "../../../storage/snap/index.js";
+
+export class SnapshotData {
+  #store: V2Store;
+
+  /** @param data data of the snapshot before the first entry of the log; undefined if there is none */
+  constructor(data: Uint8Array | undefined) {
+    this.#store = data === undefined ? new V2Store() : V2Store.decode(data);
+  }
+
+  /** Replaces the store with that of a received snapshot. */
+  recover(data: Uint8Array): void {
+    this.#store = V2Store.decode(data);
+  }
+
+  /** The membership in the store. */
+  state(): MembershipState {
+    return this.#store.membership();
+  }
+
+  /** Updates the membership in the store and encodes the store. */
+  encode(state: MembershipState): Uint8Array {
+    const before = this.#store.membership();
+    const known = new Map(before.members.map((member) => [member.id, member]));
+    for (const id of before.removed)
+      if (!state.removed.includes(id) && isMember(state, id)) this.#store.forgetRemoval(id);
+    for (const member of state.members) this.#save(member, known.get(member.id));
+    for (const id of state.removed) if (!before.removed.includes(id)) this.#store.removeMember(id);
+    if (state.clusterVersion !== undefined && state.clusterVersion !== before.clusterVersion) {
+      this.#store.setClusterVersion(state.clusterVersion);
+    }
+    return this.#store.encode();
+  }
+
+  #save(member: V2Member, before: V2Member | undefined): void {
+    if (before === undefined) this.#store.addMember(member.id, member);
+    else if (before.isLearner !== member.isLearner || !equalTexts(before.peerUrls, member.peerUrls)) {
+      this.#store.updateMember(member.id, member);
+    }
+    if (before?.name === member.name && equalTexts(before.clientUrls, member.clientUrls)) return;
+    if (member.name !== "" || member.clientUrls.length > 0) this.#store.setMemberAttributes(member.id, member);
+  }
+}
+
+function isMember({ members }: MembershipState, id: bigint): boolean {
+  return members.some((member) => member.id === id);
+}
+
+function equalTexts(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((text, position) => text === b[position]);
+}

@@ -1,0 +1,163 @@
+/**
+ * Sends and receives snapshots between members. raft requests one when a follower needs entries that are no longer in memory. What is sent is the
+ * current state, not the last snapshot file: a message with the v2 store, followed by `db`.
+ *
+ * Invariant: the database contains the effects of all entries up to the message's index, because both are determined in the same turn of the event
+ * loop. It is then streamed from a pinned read transaction while writes continue. Just after a restart the sender's database may be ahead of the
+ * message; the receiver then skips the entries that the database already contains, as the sender does.
+ */
+import { describeError, invariant } from "../../../base/errors.js";
+import { memberIdText } from "../../../storage/membership/member.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { BackendSnapshot } from "../../../storage/mvcc/index.js";
+import type { Platform, Timer } from "../../../base/platform/index.js";
+import type { Message, Snapshot } from "../../../base/proto/raft.js";
+import type { SnapshotStore } from "../../../storage/snap/index.js";
+import type { DatabaseStream } from "../contract.js";
+import { checkReceivedDatabase } from "./received-database.js";
+import type { SnapshotData } from "./snapshot-data.js";
+import type { PeerLinks } from "../peers/peer-links.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+
+/** How long entries stay in memory after a snapshot was sent: its receiver needs them once it has loaded the snapshot (etcd's value). */
+const HOLD_AFTER_SENT_MS = 30_000;
+
+export interface SnapshotExchangeDependencies {
+  readonly platform: Platform;
+  readonly snapshots: SnapshotStore;
+  readonly data: SnapshotData;
+  readonly membership: Membership;
+  readonly current: CurrentTables;
+  readonly links: PeerLinks;
+}
+
+export class SnapshotExchange {
+  readonly #d: SnapshotExchangeDependencies;
+  #sending = 0;
+  readonly #holds = new Set<Timer>();
+
+  constructor(d: SnapshotExchangeDependencies) {
+    this.#d = d;
+  }
+
+  /** Whether a member may soon need the entries after a snapshot. */
+  get isSending(): boolean {
+    return this.#sending > 0 || this.#holds.size > 0;
+  }
+
+  /** Sends the current state instead of the snapshot that raft selected. `onSnapshotSent` reports the result. */
+  async send(message: Message): Promise<void> {
+    const { current, membership, data, links } = this.#d;
+    this.#sending++;
+    let snapshot: Snapshot | undefined;
+    try {
+      const database = await current.tables.backend.snapshot(() => {
+        const { appliedIndex: index, appliedTerm: term, confState } = current;
+        current.saveProgress();
+        snapshot = { data: data.encode(membership.state()), metadata: { index, term, confState } };
+      });
+      invariant(snapshot !== undefined, "a snapshot of db is prepared before it is created");
+      this.#d.platform.log.info("sending database snapshot", {
+        "snapshot-index": snapshot.metadata.index,
+        "remote-peer-id": memberIdText(message.to),
+        bytes: database.sizeBytes,
+      });
+      links.peers.sendSnapshot({ ...message, snapshot }, streamOf(database));
+    } catch (error) {
+      this.#d.platform.log.warn("failed to send a database snapshot", {
+        "remote-peer-id": memberIdText(message.to),
+        error: describeError(error),
+      });
+      this.onSent();
+    }
+  }
+
+  /** Called when a snapshot was delivered or has failed. */
+  onSent(): void {
+    this.#sending--;
+    const hold = this.#d.platform.clock.after(HOLD_AFTER_SENT_MS, () => this.#holds.delete(hold));
+    this.#holds.add(hold);
+  }
+
+  /**
+   * Saves the database of a snapshot in a separate file beside `db`. raft may receive the message only after the file is durable and has been
+   * checked.
+   *
+   * @throws MemberError `SNAPSHOT_DAMAGED`, and errors of the stream or the disk
+   */
+  async receive({ snapshot, from }: Message, database: AsyncIterable<Uint8Array>): Promise<void> {
+    invariant(snapshot !== undefined, "a snapshot message carries a snapshot");
+    const { index } = snapshot.metadata;
+    const { platform, snapshots } = this.#d;
+    platform.log.info("receiving database snapshot", {
+      "remote-peer-id": memberIdText(from),
+      "incoming-leader-snapshot-index": index,
+    });
+    await snapshots.saveDatabase(index, database);
+    try {
+      await checkReceivedDatabase(platform, snapshots.databasePath(index), index);
+    } catch (error) {
+      await snapshots.removeDatabase(index);
+      throw error;
+    }
+  }
+
+  stop(): void {
+    for (const hold of this.#holds) hold.cancel();
+    this.#holds.clear();
+  }
+}
+
+function streamOf(snapshot: BackendSnapshot): DatabaseStream {
+  return { totalBytes: snapshot.sizeBytes, chunks: untilEnd(snapshot) };
+}
+
+/**
+ * The pages of a snapshot, which is released when reading ends, early or not. Not a generator: if a generator is closed before its first read,
+ * its `finally` does not run, and the pages would stay pinned.
+ *
+ * @param onAllRead called once after all pages were read
+ * @param room see `BackendSnapshot.pages`
+ */
+export function untilEnd(
+  snapshot: BackendSnapshot,
+  onAllRead?: () => void,
+  room?: Uint8Array,
+): AsyncIterable<Uint8Array> {
+  return { [Symbol.asyncIterator]: () => new PagesUntilEnd(snapshot, onAllRead, room) };
+}
+
+class PagesUntilEnd implements AsyncIterator<Uint8Array, undefined> {
+  readonly #snapshot: BackendSnapshot;
+  #onAllRead: (() => void) | undefined;
+  readonly #pages: AsyncIterator<Uint8Array, unknown>;
+
+  constructor(snapshot: BackendSnapshot, onAllRead: (() => void) | undefined, room: Uint8Array | undefined) {
+    this.#snapshot = snapshot;
+    this.#onAllRead = onAllRead;
+    this.#pages = snapshot.pages(room)[Symbol.asyncIterator]();
+  }
+
+  async next(): Promise<IteratorResult<Uint8Array, undefined>> {
+    try {
+      const { done, value } = await this.#pages.next();
+      if (done !== true) return { done: false, value };
+    } catch (error) {
+      this.#snapshot.end();
+      throw error;
+    }
+    this.#snapshot.end();
+    this.#onAllRead?.();
+    this.#onAllRead = undefined;
+    return { done: true, value: undefined };
+  }
+
+  async return(): Promise<IteratorResult<Uint8Array, undefined>> {
+    try {
+      await this.#pages.return?.();
+    } finally {
+      this.#snapshot.end();
+    }
+    return { done: true, value: undefined };
+  }
+}

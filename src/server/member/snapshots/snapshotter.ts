@@ -1,0 +1,140 @@
+/**
+ * Takes snapshots of this member's own state, so that old log segments can be deleted.
+ *
+ * The order of effects, each step durable before the next: `db` with its consistent index; the `.snap` file; the snapshot record in the
+ * log; then old segments are released. A crash after any step leaves a directory that opens, because a `.snap` file without a record in the log is
+ * never loaded.
+ */
+import type { Membership } from "../../../storage/membership/membership.js";
+import type { Log } from "../../../base/platform/log.js";
+import type { MemoryStorage } from "../../../raft/index.js";
+import type { SnapshotStore } from "../../../storage/snap/index.js";
+import type { WalWriter } from "../../../storage/wal/index.js";
+import type { MemberOptions } from "../options.js";
+import type { SnapshotData } from "./snapshot-data.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+import type { SnapshotExchange } from "./snapshot-exchange.js";
+import type { FailureHandler, Lifecycle } from "../lifecycle.js";
+import { clusterBehaviour, isOlderVersion } from "../../../base/versions/index.js";
+import type { Booted } from "../start/boot.js";
+
+export interface SnapshotterDependencies {
+  readonly snapshots: SnapshotStore;
+  readonly wal: WalWriter;
+  readonly storage: MemoryStorage;
+  readonly data: SnapshotData;
+  readonly log: Log;
+  readonly membership: Membership;
+  readonly own: OwnVersion;
+  readonly lifecycle: Lifecycle;
+  readonly current: CurrentTables;
+  readonly exchange: SnapshotExchange;
+  readonly member: FailureHandler;
+}
+
+export class Snapshotter {
+  readonly #dependencies: SnapshotterDependencies;
+  readonly #options: MemberOptions;
+  /** Index of the newest snapshot, finished or in progress. */
+  #index: number;
+  #running: Promise<void> | undefined;
+  /** A snapshot is taken at the next opportunity, even if few entries were applied since the last one. */
+  #isRequested: boolean;
+  /** No other member may be sent the entries up to this index: a snapshot is taken as soon as it is applied, and they are dropped. */
+  readonly #privateUpTo: number;
+  #purging: Promise<void> | undefined;
+
+  constructor(
+    dependencies: SnapshotterDependencies,
+    options: MemberOptions,
+    start: Pick<Booted, "snapshot" | "lacksSnapshotFile" | "forcedAt">,
+  ) {
+    this.#dependencies = dependencies;
+    this.#options = options;
+    this.#index = start.snapshot?.metadata.index ?? 0;
+    this.#isRequested = start.lacksSnapshotFile;
+    this.#privateUpTo = start.forcedAt;
+  }
+
+  /** etcd stops when it replays certain entries of another version. A snapshot lets it start after them. */
+  onClusterVersion(before: string, version: string): void {
+    const isUpgrade = isOlderVersion(before, version) && clusterBehaviour(version).snapshotsAtUpgrade;
+    if (isUpgrade || isOlderVersion(version, before)) this.#isRequested = true;
+  }
+
+  /** Starts a snapshot if one was requested, or enough entries were applied since the last one. A failure stops the member. */
+  maybeSnapshot(): void {
+    const { lifecycle, current, own, member } = this.#dependencies;
+    if (lifecycle.hasFailed || current.readsAllowed !== undefined) return; // the tables may be half changed
+    const { appliedIndex } = current;
+    const snapshotCount = this.#options.snapshotCount ?? own.behaviour.snapshotCount;
+    const isDue = appliedIndex - this.#index > snapshotCount;
+    const mustDrop = this.#index < this.#privateUpTo && this.#privateUpTo <= appliedIndex;
+    const isRequested = mustDrop || (this.#isRequested && appliedIndex > this.#index);
+    if (mustDrop) this.#isRequested = true; // so that it follows a running one
+    if (this.#running !== undefined || !(isDue || isRequested)) return;
+    this.#isRequested = false;
+    this.#dependencies.log.info("triggering snapshot", {
+      "local-member-applied-index": appliedIndex,
+      "local-member-snapshot-index": this.#index,
+      "local-member-snapshot-count": snapshotCount,
+    });
+    this.#index = appliedIndex;
+    this.#running = this.#snapshot()
+      .catch((error: unknown) => member.fail(error))
+      .finally(() => {
+        this.#running = undefined;
+        if (this.#isRequested) this.maybeSnapshot(); // this one may lack the change for which another was requested
+      });
+  }
+
+  async #snapshot(): Promise<void> {
+    const { current, membership, own, exchange, snapshots, wal, storage, log } = this.#dependencies;
+    const { appliedIndex: index, confState } = current;
+    const data = this.#dependencies.data.encode(membership.state());
+    current.saveProgress(); // needed if the last entries changed nothing, so that no commit is pending
+    await current.tables.backend.commitNow(); // db first: entries before a snapshot are deleted because db has their effects
+    const snapshot = storage.createSnapshot(index, confState, data);
+    await snapshots.save(snapshot); // then the file ...
+    const { term } = snapshot.metadata;
+    await wal.saveSnapshot({ index, term, confState }); // ... then the record that makes it valid
+    wal.releaseTo(index); // only now may older segments be deleted
+    log.info(own.behaviour.snapshotSavedMessage, { "snapshot-index": index });
+    if (exchange.isSending) return; // its receiver needs the entries after the snapshot that is being sent
+    // Entries that slow followers may still need stay in memory.
+    const compactTo = Math.max(1, index - this.#options.catchUpEntries, Math.min(index, this.#privateUpTo));
+    if (compactTo >= storage.firstIndex()) {
+      storage.compact(compactTo);
+      log.info("compacted Raft logs", { "compact-index": compactTo });
+    }
+  }
+
+  /** A received snapshot counts like one taken here. */
+  onInstalled(index: number): void {
+    this.#index = Math.max(this.#index, index);
+  }
+
+  /** Resolves when no snapshot is being taken. */
+  async idle(): Promise<void> {
+    while (this.#running !== undefined) await this.#running; // another one may have started meanwhile
+  }
+
+  /** Deletes old snapshots, then old segments, keeping the configured numbers. */
+  purge(): Promise<void> {
+    this.#purging ??= this.#purge().finally(() => (this.#purging = undefined));
+    return this.#purging;
+  }
+
+  async #purge(): Promise<void> {
+    const { snapshots, wal } = this.#dependencies;
+    if (this.#options.snapshotsKept > 0) await snapshots.purge(this.#options.snapshotsKept);
+    if (this.#options.segmentsKept > 0) await wal.purge(this.#options.segmentsKept);
+  }
+
+  /** Resolves when no snapshot and no purge is in progress. */
+  async stop(): Promise<void> {
+    await this.idle();
+    await this.#purging?.catch(() => undefined); // it was reported where it was started
+  }
+}

@@ -1,0 +1,96 @@
+/** Reads what `planStart` decides with. Changes nothing. */
+import { CodedError } from "../../../base/errors.js";
+import { readDatabaseFacts, type DatabaseFacts, type Layout } from "../../../storage/data-directory/index.js";
+import type { Disk, Platform } from "../../../base/platform/index.js";
+import type { Snapshot } from "../../../base/proto/raft.js";
+import { parseSnapshotName } from "../../../storage/snap/format.js";
+import { SnapshotError, SnapshotStore, V2Store } from "../../../storage/snap/index.js";
+import type { LogHistory } from "../../../storage/wal/history.js";
+import { compareMembers, isRecorded, replacesSnapshotFile, type SnapshotFacts, type StartFacts } from "./start-plan.js";
+
+/** The facts, and the files that were read for them. */
+export interface GatheredFacts {
+  readonly facts: StartFacts;
+  /** Newest first. */
+  readonly snapshots: readonly Snapshot[];
+  readonly damaged: readonly { readonly name: string; readonly error: SnapshotError }[];
+}
+
+type FactsPlatform = Pick<Platform, "disk" | "clock" | "log">;
+
+/** @param db the facts of `db`; undefined when it is missing or empty */
+export async function gatherStartFacts(
+  platform: FactsPlatform,
+  layout: Layout,
+  log: LogHistory,
+  db: DatabaseFacts | undefined,
+): Promise<GatheredFacts> {
+  const store = new SnapshotStore(platform, layout.snapDir, { readOnly: true });
+  const consistentIndex = db?.consistentIndex ?? 0;
+  const snapshots: Snapshot[] = [];
+  const damaged: { readonly name: string; readonly error: SnapshotError }[] = [];
+  const unrecorded: Snapshot[] = [];
+  let newest: number | undefined;
+  let ownSnapshot = 0;
+  const names = (await platform.disk.stat(layout.snapDir)) === undefined ? [] : await store.names();
+  for (const { name, index } of names) {
+    const isOwn = (await store.findDatabase(index)) === undefined;
+    if (isOwn) ownSnapshot = Math.max(ownSnapshot, index);
+    try {
+      const snapshot = await store.read(name);
+      const error = compareMembers(log, snapshot.metadata, name);
+      if (error !== undefined) damaged.push({ name, error });
+      if (error !== undefined || !isRecorded(log, snapshot.metadata)) {
+        if (isOwn) unrecorded.push(snapshot);
+        continue;
+      }
+      snapshots.push(snapshot);
+      newest ??= snapshot.metadata.index;
+      if (snapshot.metadata.index <= consistentIndex) break; // an older one is never better
+    } catch (error) {
+      if (!(error instanceof SnapshotError)) throw error;
+      damaged.push({ name, error });
+    }
+  }
+  const readIfNewer = async (snapshotIndex: number): Promise<StartFacts["received"]> => {
+    const path = consistentIndex < snapshotIndex ? await store.findDatabase(snapshotIndex) : undefined;
+    const found = path === undefined ? undefined : await readReceived(platform, path);
+    return found && { ...found, snapshotIndex };
+  };
+  const recorded = log.snapshots.at(-1)?.index ?? 0;
+  const withoutFile = recorded > (newest ?? 0) ? await readIfNewer(recorded) : undefined;
+  const received =
+    withoutFile !== undefined && replacesSnapshotFile(withoutFile) ? withoutFile : await readIfNewer(newest ?? 0);
+  const facts = {
+    layout,
+    log,
+    snapshots: snapshots.map(snapshotFacts),
+    unrecorded: unrecorded.map(snapshotFacts),
+    ownSnapshot,
+    db,
+    received,
+  };
+  return { facts, snapshots, damaged };
+}
+
+function snapshotFacts({ metadata, data }: Snapshot): SnapshotFacts {
+  const { index, term, confState } = metadata;
+  const { clusterVersion, members } = V2Store.decode(data).membership();
+  return { index, term, confState, clusterVersion, members };
+}
+
+/** A damaged one is not used. */
+async function readReceived(platform: FactsPlatform, path: string): Promise<DatabaseFacts | undefined> {
+  try {
+    return await readDatabaseFacts(platform, path);
+  } catch (error) {
+    if (error instanceof CodedError && String(error.code).startsWith("BOLT_")) return undefined;
+    throw error;
+  }
+}
+
+/** The indexes of the `.snap` files, readable or not. */
+export async function snapshotIndexes(disk: Disk, { snapDir }: Layout): Promise<number[]> {
+  if ((await disk.stat(snapDir))?.kind !== "folder") return [];
+  return (await disk.list(snapDir)).flatMap(({ name }) => parseSnapshotName(name)?.index ?? []);
+}

@@ -1,0 +1,591 @@
+/**
+ * The state machine: applies committed entries to the tables in log order. It is deterministic, so every member gets the same result. An entry is
+ * applied at once or, if it affects more keys than one turn may change (`keysPerTurnMax`), in steps; the caller runs the steps and blocks reads
+ * and commits until they are done.
+ *
+ * Invariants:
+ * - entries arrive without gaps: the next index is `appliedIndex + 1`;
+ * - `db` already contains the effects of entries up to its consistent index. Such an entry only changes the v2 part of membership, which was
+ *   recovered from an older `.snap` file;
+ * - the consistent index is written in the same `db` transaction as the effects of its entry (the backend calls `saveProgress` before each
+ *   commit, and never commits in the middle of an entry).
+ */
+import type { BucketTable } from "../../../base/bucket-table.js";
+import { writeUint64BE } from "../../../base/bytes.js";
+import { CodedError, invariant } from "../../../base/errors.js";
+import type { Steps } from "../../../base/steps.js";
+import { ANONYMOUS, type Caller } from "../../auth/index.js";
+import type { Leases } from "../../lease/leases.js";
+import type { Alarms } from "../../alarm/alarms.js";
+import { encodeConfStateJson } from "../../../storage/membership/conf-state-json.js";
+import {
+  decodeAttributes,
+  memberIdText,
+  parseMemberId,
+  type MemberAttributes,
+} from "../../../storage/membership/member.js";
+import { endedDowngrade } from "../../../storage/membership/downgrade.js";
+import { removesLastVoter } from "../../../storage/membership/forced-voter.js";
+import type { Membership } from "../../../storage/membership/membership.js";
+import {
+  applyCompaction,
+  applyDeleteRange,
+  applyDeleteRangeInSteps,
+  applyPut,
+  applyRange,
+  applyTxn,
+  applyTxnInSteps,
+  isLongDeleteRange,
+  isLongTxn,
+  type Store,
+} from "../../../storage/mvcc/index.js";
+import type { Log } from "../../../base/platform/log.js";
+import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.js";
+import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmType,
+  alarmTypeToJSON,
+  type AlarmRequest,
+  type AlarmResponse,
+} from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import { requestIdOf, type RequestId } from "../../../base/proto/request-id.js";
+import { isPutOrTxnEntry } from "../../../base/proto/entry-parts.js";
+import { decodePutEntry } from "../../../base/proto/fast/put.js";
+import { decodeTxnEntry } from "../../../base/proto/fast/txn.js";
+import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
+import {
+  ConfChangeType,
+  decodeConfChange,
+  EntryType,
+  type ConfChange,
+  type ConfState,
+  type Entry,
+} from "../../../base/proto/raft.js";
+import type { V2Request } from "../../../base/proto/v2-request.js";
+import { type AppliedRequests, operationOf } from "./applied-requests.js";
+import type { Outcome, OutcomeReceiver } from "./outcome.js";
+import { ATTRIBUTES_PATH } from "../../../storage/membership/logged-members.js";
+import { META_BUCKET, META_KEYS, type Progress } from "../../../storage/data-directory/index.js";
+import { type AuthApplier, callerOf } from "./auth-applier.js";
+import { MemberError, RequestError } from "../errors.js";
+import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota } from "./quota.js";
+import type { OwnVersion } from "../cluster/own-version.js";
+
+const CLUSTER_VERSION_PATH = "/0/version";
+
+export interface ApplierDependencies {
+  readonly store: Store;
+  readonly leases: Leases;
+  readonly alarms: Alarms;
+  readonly auth: AuthApplier;
+  readonly applied: AppliedRequests;
+  readonly membership: Membership;
+  /** The buckets of `db`, in the open transaction. */
+  readonly table: BucketTable & { readonly sizeBytes: number };
+  readonly outcomes: OutcomeReceiver;
+  /** Decides the answers; default: those of 3.5. They never change the tables, so members may differ in them. */
+  readonly own?: Pick<OwnVersion, "answers">;
+  readonly log: Log;
+}
+
+/** The effects of entries outside the tables: `EntryEffects` on a running member. */
+export interface ApplierEvents {
+  /** Passes a valid change to raft; returns the new configuration. */
+  changeConfiguration(change: ConfChange): ConfState;
+  /** Passes a rejected change to raft without effect, so that raft accepts the next one. */
+  dropConfiguration(): void;
+  onMembershipChanged(change: ConfChange): void;
+  /** The cluster version is about to be set; `isNew` unless `db` already has the entry. Throws if this member does not support the version. */
+  onClusterVersion(version: string, isNew: boolean): void;
+  /** The first entry of a new leader's term was applied, so all entries of earlier terms are settled. */
+  onTermBegun(term: number): void;
+  /** An applied request put `db` over its quota. */
+  onQuotaExceeded(): void;
+  onLeaseGranted(seconds: number): void;
+  onLeaseRevoked(id: bigint): void;
+  /** This member was removed from the cluster and must stop. */
+  onRemoved(): void;
+}
+
+export interface ApplierOptions {
+  readonly quotaBytes: number | undefined;
+  readonly keysPerTurnMax: number;
+  /** Index of the entry that forces this member to be a voter (`storage/membership/forced-voter.ts`), or 0. Before it, no removal stops the member. */
+  readonly forcedAt: number;
+}
+
+export class Applier {
+  readonly #dependencies: ApplierDependencies;
+  readonly #events: ApplierEvents;
+  readonly #quotaBytes: number | undefined;
+  readonly #keysPerTurnMax: number;
+  readonly #forcedAt: number;
+  #appliedIndex: number;
+  #appliedTerm: number;
+  /** `db` contains the effects of entries up to this index; `saved <= consistent`. */
+  #consistentIndex: number;
+  #consistentTerm: number;
+  #savedIndex: number;
+  #confState: ConfState;
+  #confStateDirty = false;
+
+  /** @param start the snapshot before the first entry of the log, and the progress stored in `db` */
+  constructor(
+    dependencies: ApplierDependencies,
+    events: ApplierEvents,
+    start: {
+      readonly index: number;
+      readonly term: number;
+      readonly confState: ConfState;
+      readonly progress: Progress;
+    },
+    { quotaBytes, keysPerTurnMax, forcedAt }: ApplierOptions,
+  ) {
+    this.#dependencies = dependencies;
+    this.#events = events;
+    this.#quotaBytes = quotaBytes;
+    this.#keysPerTurnMax = keysPerTurnMax;
+    this.#forcedAt = forcedAt;
+    this.#appliedIndex = start.index;
+    this.#appliedTerm = start.term;
+    this.#confState = start.confState;
+    this.#consistentIndex = start.progress.consistentIndex;
+    this.#consistentTerm = start.progress.term;
+    this.#savedIndex = start.progress.consistentIndex;
+  }
+
+  get appliedIndex(): number {
+    return this.#appliedIndex;
+  }
+
+  get appliedTerm(): number {
+    return this.#appliedTerm;
+  }
+
+  get confState(): ConfState {
+    return this.#confState;
+  }
+
+  /** Writes consistent index, term and configuration into the transaction that is about to be committed. */
+  saveProgress(table: Pick<BucketTable, "put">): void {
+    if (this.#consistentIndex > this.#savedIndex) {
+      table.put(META_BUCKET, META_KEYS.consistentIndex, uint64(this.#consistentIndex));
+      if (this.#consistentTerm > 0) table.put(META_BUCKET, META_KEYS.term, uint64(this.#consistentTerm));
+      this.#savedIndex = this.#consistentIndex;
+    }
+    if (this.#confStateDirty) {
+      table.put(META_BUCKET, META_KEYS.confState, encodeConfStateJson(this.#confState));
+      this.#confStateDirty = false;
+    }
+  }
+
+  /** @returns the remaining steps of the entry, which must run before the next entry; undefined if it is applied */
+  apply(entry: Entry): Steps<void> | undefined {
+    invariant(
+      entry.index === this.#appliedIndex + 1,
+      () => `entry ${entry.index} is to be applied after ${this.#appliedIndex}`,
+    );
+    const fresh = entry.index > this.#consistentIndex;
+    if (entry.type === EntryType.normal) {
+      const steps = this.#applyNormal(entry, fresh);
+      if (steps !== undefined) return this.#finish(steps, entry, fresh);
+    } else this.#applyConfiguration(entry, fresh);
+    this.#onApplied(entry, fresh);
+    return undefined;
+  }
+
+  *#finish(steps: Steps<void>, entry: Entry, fresh: boolean): Steps<void> {
+    yield* steps;
+    this.#onApplied(entry, fresh);
+  }
+
+  #onApplied(entry: Entry, fresh: boolean): void {
+    this.#appliedIndex = entry.index;
+    this.#appliedTerm = entry.term;
+    if (fresh) {
+      this.#consistentIndex = entry.index;
+      this.#consistentTerm = entry.term;
+    }
+  }
+
+  // ---- configuration changes --------------------------------------------------------------------------------------
+
+  #applyConfiguration(entry: Entry, fresh: boolean): void {
+    if (entry.type !== EntryType.confChange) {
+      throw unknownEntry(entry, "is a configuration change of version 2, which etcd 3.5 does not write");
+    }
+    const { membership, log } = this.#dependencies;
+    const change = decodeConfChange(entry.data);
+    const refusal = membership.validate(change, entry.index);
+    if (refusal !== undefined) {
+      log.error("Validation on configuration change failed", { shouldApplyV3: fresh, error: refusal.message });
+      this.#events.dropConfiguration();
+      this.#dependencies.outcomes.onOutcome(requestIdOf(change.id), { kind: "refused", error: refusal });
+      return;
+    }
+    const isOverridden = entry.index < this.#forcedAt;
+    if (removesLastVoter(this.#confState, change)) {
+      if (!isOverridden) throw noVoterLeft(entry);
+      this.#events.dropConfiguration();
+      return;
+    }
+    this.#confState = this.#events.changeConfiguration(change);
+    this.#confStateDirty = true;
+    const table = fresh ? this.#dependencies.table : undefined;
+    membership.apply(change, table);
+    if (table !== undefined) membership.removeUnknownMembers(table);
+    this.#events.onMembershipChanged(change);
+    this.#dependencies.outcomes.onOutcome(requestIdOf(change.id), { kind: "answer", response: membership.members() });
+    const isOwnRemoval = change.type === ConfChangeType.removeNode && change.nodeId === membership.localId;
+    if (isOwnRemoval && !isOverridden) this.#events.onRemoved();
+  }
+
+  // ---- requests ---------------------------------------------------------------------------------------------------
+
+  #applyNormal(entry: Entry, fresh: boolean): Steps<void> | undefined {
+    if (entry.data.length === 0) {
+      this.#events.onTermBegun(entry.term);
+      return undefined;
+    }
+    const { applied } = this.#dependencies;
+    // A start applies thousands of entries whose effects `db` has. Those that change only keys need no decoding.
+    if (!fresh && isPutOrTxnEntry(entry.data)) {
+      applied.onApplied(undefined, undefined);
+      return undefined;
+    }
+    const put = fresh ? decodePutEntry(entry.data) : undefined;
+    if (put !== undefined) {
+      const outcome = this.#applyPut(put.put, put.caller ?? ANONYMOUS);
+      applied.onApplied("Put", outcome);
+      this.#dependencies.outcomes.onOutcome(put.id, outcome);
+      return undefined;
+    }
+    const txn = fresh ? decodeTxnEntry(entry.data) : undefined;
+    if (txn !== undefined) {
+      if (isLongTxn(this.#dependencies.store, txn.txn, this.#keysPerTurnMax)) {
+        return this.#applyLong("Txn", txn.id, () => this.#longTxn(txn.txn, txn.caller ?? ANONYMOUS));
+      }
+      const outcome = this.#applyTxn(txn.txn, txn.caller ?? ANONYMOUS);
+      applied.onApplied("Txn", outcome);
+      this.#dependencies.outcomes.onOutcome(txn.id, outcome);
+      return undefined;
+    }
+    const decoded = decodeRaftRequest(entry.data);
+    if (decoded.kind === "v2") {
+      this.#applyV2(decoded.request, fresh, entry);
+      applied.onAppliedV2(decoded.request.method);
+      const id = decoded.id === 0n ? decoded.request.id : decoded.id;
+      this.#dependencies.outcomes.onOutcome(requestIdOf(id), { kind: "answer", response: undefined });
+      return undefined;
+    }
+    const request = decoded.request;
+    const id = requestIdOf(request.ID === 0n ? (request.header?.ID ?? 0n) : request.ID);
+    const long = fresh ? this.#longWork(request) : undefined;
+    if (long !== undefined) return this.#applyLong(operationOf(request)!, id, long);
+    const isOfMembers = this.#applyMembershipRequest(request, fresh);
+    const outcome = isOfMembers || !fresh ? undefined : this.#applyRequest(request, entry);
+    if (outcome === undefined) applied.onApplied(isOfMembers ? operationOf(request) : undefined, undefined);
+    if (outcome !== undefined) this.#dependencies.outcomes.onOutcome(id, outcome);
+    return undefined;
+  }
+
+  // ---- requests applied in steps -----------------------------------------------------------------------------------
+
+  *#applyLong(operation: string, id: RequestId, work: () => Steps<Outcome>): Steps<void> {
+    let outcome: Outcome;
+    try {
+      this.#assertNotCorrupt();
+      outcome = yield* work();
+    } catch (error) {
+      outcome = refusalOrThrow(error);
+    }
+    this.#dependencies.applied.onApplied(operation, outcome);
+    this.#dependencies.outcomes.onOutcome(id, outcome);
+  }
+
+  /** The steps of a request that affects more keys than one turn may change; undefined for any other. */
+  #longWork(request: InternalRaftRequest): (() => Steps<Outcome>) | undefined {
+    const { store, leases, auth } = this.#dependencies;
+    const { deleteRange, txn, leaseRevoke } = request;
+    const caller = callerOf(request);
+    if (deleteRange !== undefined && isLongDeleteRange(store, deleteRange, this.#keysPerTurnMax)) {
+      return function* (): Steps<Outcome> {
+        auth.checks?.deleteRange(caller, deleteRange);
+        return { kind: "answer", response: yield* applyDeleteRangeInSteps(store, deleteRange) };
+      };
+    }
+    if (txn !== undefined && isLongTxn(store, txn, this.#keysPerTurnMax)) return () => this.#longTxn(txn, caller);
+    if (leaseRevoke !== undefined && leases.hasMoreKeysThan(leaseRevoke.ID, this.#keysPerTurnMax)) {
+      const events = this.#events;
+      return function* (): Steps<Outcome> {
+        if (auth.checks !== undefined) yield* auth.checks.leaseWriteInSteps(caller, leaseRevoke.ID);
+        yield* leases.revokeInSteps(leaseRevoke.ID, store);
+        events.onLeaseRevoked(leaseRevoke.ID);
+        return { kind: "answer", response: { header: headerOf(store.revision) } };
+      };
+    }
+    return undefined;
+  }
+
+  *#longTxn(txn: TxnRequest, caller: Caller): Steps<Outcome> {
+    const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
+    this.#dependencies.auth.checks?.txn(caller, txn);
+    return this.#unlessOverQuota(
+      yield* applyTxnInSteps(this.#dependencies.store, txn, this.#dependencies.own?.answers),
+      fits,
+    );
+  }
+
+  // ---- requests applied at once -------------------------------------------------------------------------------------
+
+  #applyV2(request: V2Request, fresh: boolean, entry: Entry): void {
+    const { membership, log } = this.#dependencies;
+    const table = fresh ? this.#dependencies.table : undefined;
+    if (request.method === "SYNC" || request.method === "QGET") return; // the v2 store has no expiring keys and no readers
+    const attributes = ATTRIBUTES_PATH.exec(request.path);
+    if (request.method === "PUT" && attributes !== null) {
+      const id = parseMemberId(attributes[1]!);
+      this.#publish(id, decodeAttributes(request.val), table);
+    } else if (request.method === "PUT" && request.path === CLUSTER_VERSION_PATH) {
+      this.#events.onClusterVersion(request.val, fresh);
+      membership.setClusterVersion(request.val, table);
+    } else {
+      // etcd 3.6 removed the v2 API, and 3.5 disables it by default.
+      log.warn("ignored a v2 request: the v2 API is not supported", {
+        method: request.method,
+        path: request.path,
+        index: entry.index,
+      });
+    }
+  }
+
+  #publish(id: bigint, attributes: MemberAttributes, table: BucketTable | undefined): void {
+    const { membership } = this.#dependencies;
+    membership.publish(id, attributes, table);
+    if (table !== undefined && id === membership.localId) membership.removeUnknownMembers(table);
+  }
+
+  /** Applies requests that change membership. If `db` already has their effects, they still change the v2 part of membership. */
+  #applyMembershipRequest(request: InternalRaftRequest, fresh: boolean): boolean {
+    const { membership } = this.#dependencies;
+    const table = fresh ? this.#dependencies.table : undefined;
+    const id = request.header?.ID ?? 0n;
+    if (request.clusterVersionSet !== undefined) {
+      this.#events.onClusterVersion(request.clusterVersionSet.ver, fresh);
+      membership.setClusterVersion(request.clusterVersionSet.ver, table);
+    } else if (request.clusterMemberAttrSet !== undefined) {
+      const { memberID, memberAttributes } = request.clusterMemberAttrSet;
+      const attributes = { name: memberAttributes?.name ?? "", clientUrls: memberAttributes?.clientUrls ?? [] };
+      this.#publish(memberID, attributes, table);
+    } else if (request.downgradeInfoSet !== undefined) {
+      const { enabled, ver } = request.downgradeInfoSet;
+      const { downgrade, clusterVersion } = membership;
+      membership.setDowngrade(
+        enabled ? { enabled, targetVersion: ver } : endedDowngrade(downgrade, ver, clusterVersion),
+        table,
+      );
+    } else if (request.downgradeVersionTest !== undefined) {
+      // Only the tests of etcd write it, and it has no effect.
+    } else {
+      return false;
+    }
+    this.#dependencies.outcomes.onOutcome(requestIdOf(id), { kind: "answer", response: undefined });
+    return true;
+  }
+
+  #applyRequest(request: InternalRaftRequest, entry: Entry): Outcome {
+    const { auth, applied, own } = this.#dependencies;
+    let outcome: Outcome;
+    try {
+      const isPublic = request.authStatus !== undefined && own?.answers.authStatusCaller === "anyone";
+      if (!isPublic) auth.checkAdmin(request, callerOf(request));
+    } catch (error) {
+      return refusalOrThrow(error); // not counted as applied, as in etcd
+    }
+    try {
+      outcome = this.#mustApply(request, entry);
+    } catch (error) {
+      outcome = refusalOrThrow(error);
+    }
+    applied.onApplied(operationOf(request), outcome);
+    return outcome;
+  }
+
+  #applyPut(put: PutRequest, caller: Caller): Outcome {
+    try {
+      this.#assertNotCorrupt();
+      return this.#mustApplyPut(put, caller);
+    } catch (error) {
+      return refusalOrThrow(error);
+    }
+  }
+
+  #mustApplyPut(put: PutRequest, caller: Caller): Outcome {
+    const fits = this.#checkQuota(costOfPut(put));
+    this.#dependencies.auth.checks?.put(caller, put);
+    return this.#unlessOverQuota(applyPut(this.#dependencies.store, put), fits);
+  }
+
+  #applyTxn(txn: TxnRequest, caller: Caller): Outcome {
+    try {
+      this.#assertNotCorrupt();
+      return this.#mustApplyTxn(txn, caller);
+    } catch (error) {
+      return refusalOrThrow(error);
+    }
+  }
+
+  #mustApplyTxn(txn: TxnRequest, caller: Caller): Outcome {
+    const fits = this.#checkQuota(costOfTxn(txn, this.#dependencies.membership));
+    this.#dependencies.auth.checks?.txn(caller, txn);
+    return this.#unlessOverQuota(applyTxn(this.#dependencies.store, txn, this.#dependencies.own?.answers), fits);
+  }
+
+  #assertNotCorrupt(): void {
+    if (!this.#dependencies.alarms.has(AlarmType.CORRUPT)) return;
+    throw new RequestError("SERVER_CORRUPT", "the CORRUPT alarm is active: no request is applied until it is disarmed");
+  }
+
+  #mustApply(request: InternalRaftRequest, entry: Entry): Outcome {
+    const { store, auth } = this.#dependencies;
+    if (request.alarm !== undefined) return { kind: "answer", response: this.#applyAlarm(request.alarm) };
+    const caller = callerOf(request);
+    const answer = auth.apply(request, caller, entry.index);
+    if (answer !== undefined) return { kind: "answer", response: answer };
+    this.#assertNotCorrupt();
+    if (request.put !== undefined) return this.#mustApplyPut(request.put, caller);
+    if (request.range !== undefined) {
+      auth.checks?.range(caller, request.range);
+      return { kind: "answer", response: applyRange(store, request.range) };
+    }
+    if (request.deleteRange !== undefined) {
+      auth.checks?.deleteRange(caller, request.deleteRange);
+      return { kind: "answer", response: applyDeleteRange(store, request.deleteRange) };
+    }
+    if (request.txn !== undefined) return this.#mustApplyTxn(request.txn, caller);
+    if (request.compaction !== undefined) {
+      const { response, finished } = applyCompaction(store, request.compaction);
+      return { kind: "answer", response, finished };
+    }
+    if (request.leaseRevoke !== undefined) auth.checks?.leaseWrite(caller, request.leaseRevoke.ID);
+    const lease = this.#applyLeaseRequest(request);
+    if (lease !== undefined) return lease;
+    throw unknownEntry(entry, `contains a request type that this version does not support (${kindOf(request)})`);
+  }
+
+  #applyLeaseRequest(request: InternalRaftRequest): Outcome | undefined {
+    const { store, leases } = this.#dependencies;
+    if (request.leaseGrant !== undefined) {
+      const { ID, TTL } = request.leaseGrant;
+      const fits = this.#checkQuota(COST_OF_LEASE);
+      const granted = leases.grant(ID, TTL);
+      this.#events.onLeaseGranted(granted);
+      const response = { header: headerOf(store.revision), ID, TTL: granted, error: "" };
+      return this.#unlessOverQuota(response, fits);
+    }
+    if (request.leaseRevoke !== undefined) {
+      leases.revoke(request.leaseRevoke.ID, store);
+      this.#events.onLeaseRevoked(request.leaseRevoke.ID);
+      return { kind: "answer", response: { header: headerOf(store.revision) } };
+    }
+    if (request.leaseCheckpoint !== undefined) {
+      for (const { ID, remainingTTL } of request.leaseCheckpoint.checkpoints) leases.checkpoint(ID, remainingTTL);
+      return { kind: "answer", response: { header: headerOf(0) } };
+    }
+    return undefined;
+  }
+
+  /**
+   * While the NOSPACE alarm is active, requests that add data are rejected, before their permissions are checked. Otherwise a request that exceeds the quota is applied, but its caller
+   * gets an error and the alarm is raised (as in etcd).
+   *
+   * @returns whether the request fits; pass it to `#unlessOverQuota` after applying the request
+   */
+  #checkQuota(cost: number): boolean {
+    if (cost > 0 && this.#dependencies.alarms.has(AlarmType.NOSPACE)) {
+      throw new RequestError("SERVER_NO_SPACE", "the NOSPACE alarm is active: compact, defragment, then disarm it");
+    }
+    return fitsQuota(cost, this.#dependencies.table.sizeBytes, this.#quotaBytes);
+  }
+
+  #unlessOverQuota(response: unknown, fits: boolean): Outcome {
+    if (fits) return { kind: "answer", response };
+    this.#events.onQuotaExceeded();
+    const error = new RequestError("SERVER_NO_SPACE", `db has reached its quota of ${this.#quotaBytes} bytes`);
+    return { kind: "refused", error };
+  }
+
+  #applyAlarm(request: AlarmRequest): AlarmResponse {
+    const { alarms, log } = this.#dependencies;
+    const alarm = { memberID: request.memberID, alarm: request.alarm };
+    const fields = { alarm: alarmTypeToJSON(request.alarm), from: memberIdText(request.memberID) };
+    const wasActive = alarms.has(request.alarm);
+    switch (request.action) {
+      case AlarmAction.GET:
+        return { header: undefined, alarms: alarms.list(request.alarm) };
+      case AlarmAction.ACTIVATE: {
+        if (request.alarm === AlarmType.NONE) return { header: undefined, alarms: [] };
+        const raised = alarms.raise(alarm);
+        if (!wasActive) log.warn("alarm raised", fields);
+        return { header: undefined, alarms: [raised] };
+      }
+      case AlarmAction.DEACTIVATE: {
+        const cleared = alarms.clear(alarm);
+        if (cleared === undefined) return { header: undefined, alarms: [] };
+        if (!alarms.has(request.alarm)) log.warn("alarm disarmed", fields);
+        return { header: undefined, alarms: [cleared] };
+      }
+      default:
+        return { header: undefined, alarms: [] };
+    }
+  }
+}
+
+/** Error codes of invalid requests besides those with known prefixes. All other errors are failures of the member itself. */
+const REFUSALS = ["MVCC_COMPACTED", "MVCC_FUTURE_REVISION", "KEY_NOT_FOUND"];
+
+/** A rejected request is an outcome, the same on every member; any other error is a failure of this member and is thrown. */
+function refusalOrThrow(error: unknown): Outcome {
+  if (error instanceof CodedError && !(error instanceof MemberError) && isRefusal(error.code)) {
+    return { kind: "refused", error };
+  }
+  throw error;
+}
+
+function isRefusal(code: string): boolean {
+  return code.startsWith("SERVER_") || code.startsWith("LEASE_") || code.startsWith("AUTH_") || REFUSALS.includes(code);
+}
+
+function noVoterLeft({ index }: Entry): MemberError {
+  return new MemberError(
+    "NO_VOTER_LEFT",
+    `entry ${index} removes the last voter of the cluster: start this member once with --force-new-cluster, which keeps its data and makes it the only voter`,
+  );
+}
+
+function unknownEntry(entry: Entry, what: string): MemberError {
+  return new MemberError(
+    "ENTRY_UNKNOWN",
+    `entry ${entry.index} of term ${entry.term} ${what}: the member stops, because it must not skip a committed entry. ` +
+      "Start the etcd version that wrote the directory, stop it cleanly so that its db holds the entry, then start Walnut again",
+  );
+}
+
+function headerOf(revision: number): ResponseHeader {
+  return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
+}
+
+function kindOf(request: InternalRaftRequest): string {
+  const kinds = Object.entries(request).filter(([name, value]) => {
+    return value !== undefined && name !== "header" && name !== "ID" && !(value instanceof Uint8Array);
+  });
+  return kinds.map(([name]) => name).join(", ") || "unknown to etcd 3.5";
+}
+
+function uint64(value: number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  writeUint64BE(bytes, 0, value);
+  return bytes;
+}

@@ -1,0 +1,44 @@
+/**
+ * Estimates how much a request adds to `db`, and checks it against the quota. The estimate is etcd's, so that all members of a mixed cluster
+ * reject requests at the same size.
+ */
+import type { PutRequest, TxnRequest, RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { clusterBehaviour } from "../../../base/versions/index.js";
+
+/** Estimated size of a key's metadata, in addition to key and value. */
+const KEY_OVERHEAD_BYTES = 256;
+
+export function costOfPut(request: PutRequest): number {
+  return KEY_OVERHEAD_BYTES + request.key.length + request.value.length;
+}
+
+/** Estimated size of a lease. */
+export const COST_OF_LEASE = 64;
+
+interface Cluster {
+  readonly clusterVersion: string | undefined;
+}
+
+/**
+ * The cost of the more expensive branch; 0 for a transaction without puts. In a cluster of 3.5 nested transactions count as 0, so they are applied
+ * even while the NOSPACE alarm is active.
+ */
+export function costOfTxn(request: TxnRequest, cluster: Cluster): number {
+  return Math.max(costOfOperations(request.success, cluster), costOfOperations(request.failure, cluster));
+}
+
+function costOfOperations(operations: readonly RequestOp[], cluster: Cluster): number {
+  let cost = 0;
+  for (const { request } of operations) {
+    if (request?.$case === "requestPut") cost += costOfPut(request.value);
+    else if (request?.$case === "requestTxn" && clusterBehaviour(cluster.clusterVersion).chargesNestedTxns) {
+      cost += costOfTxn(request.value, cluster);
+    }
+  }
+  return cost;
+}
+
+/** Whether a request of this cost fits. A cost of 0 always does. */
+export function fitsQuota(cost: number, dbBytes: number, quotaBytes: number | undefined): boolean {
+  return cost === 0 || quotaBytes === undefined || dbBytes + cost < quotaBytes;
+}

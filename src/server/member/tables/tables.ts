@@ -1,0 +1,83 @@
+/**
+ * The replicated tables, which entries change, all stored in one `db`. They are opened at boot, and again for the database of a snapshot from the
+ * leader; the applier, reads and snapshots then use the new tables.
+ */
+import { ALARM_BUCKET, Alarms } from "../../alarm/alarms.js";
+import { AUTH_BUCKET, AUTH_ROLES_BUCKET, AUTH_USERS_BUCKET, AuthTables, type Tokens } from "../../auth/index.js";
+import { LEASE_BUCKET, Leases } from "../../lease/leases.js";
+import { CLUSTER_BUCKET, MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "../../../storage/membership/membership.js";
+import { readClusterVersion } from "../../../storage/membership/storage-version.js";
+import {
+  Store,
+  visitInSlices,
+  type Backend,
+  type FinishedCompaction,
+  type OperationCounts,
+  type RestoreProgress,
+  type StoreOptions,
+} from "../../../storage/mvcc/index.js";
+import type { Platform } from "../../../base/platform/index.js";
+import { clusterBehaviour } from "../../../base/versions/index.js";
+import type { MemberOptions } from "../options.js";
+
+/** Buckets that etcd creates when it opens `db`, even if they stay empty. */
+const BUCKETS_OF_ETCD = [
+  ALARM_BUCKET,
+  LEASE_BUCKET,
+  MEMBERS_BUCKET,
+  MEMBERS_REMOVED_BUCKET,
+  CLUSTER_BUCKET,
+  AUTH_BUCKET,
+  AUTH_USERS_BUCKET,
+  AUTH_ROLES_BUCKET,
+];
+
+export interface Tables {
+  readonly backend: Backend;
+  readonly store: Store;
+  readonly leases: Leases;
+  readonly alarms: Alarms;
+  readonly auth: AuthTables;
+}
+
+/** The options of a member that its tables depend on. */
+export type TableOptions = Pick<
+  MemberOptions,
+  "electionMs" | "leaseCheckpointPersist" | "compactionBatchMax" | "compactionPauseMs"
+> &
+  Pick<StoreOptions, "allocate" | "unsortedKeysMax">;
+
+/** @throws MvccError and other errors for a damaged `db`; the backend stays open then */
+export async function openTables(
+  platform: Pick<Platform, "clock" | "log">,
+  options: TableOptions,
+  backend: Backend,
+  tokens: Tokens,
+  onProgress: (progress: RestoreProgress) => void,
+  onCompacted: (compaction: FinishedCompaction) => void,
+  counts: OperationCounts,
+): Promise<Tables> {
+  for (const bucket of BUCKETS_OF_ETCD) backend.createBucket(bucket);
+  // Leases before keys: the store attaches each restored key to its lease.
+  const leases = new Leases(backend, {
+    minimumSeconds: minimumLeaseSeconds(options),
+    get keepsCheckpoints(): boolean {
+      return options.leaseCheckpointPersist || clusterBehaviour(readClusterVersion(backend)).storesLeaseCheckpoints;
+    },
+    now: () => platform.clock.now(),
+  });
+  await visitInSlices(platform.clock, backend.reader(LEASE_BUCKET), undefined, undefined, (_, stored) =>
+    leases.restore(stored),
+  );
+  const { compactionBatchMax, compactionPauseMs, allocate, unsortedKeysMax = 0 } = options;
+  const compaction = { compactionBatchMax, compactionPauseMs, onCompacted };
+  const index = { unsortedKeysMax, ...(allocate === undefined ? {} : { allocate }) };
+  const store = await Store.open(platform, backend, { leases, onProgress, counts, ...compaction, ...index });
+  const auth = new AuthTables(backend, tokens, platform.log);
+  return { backend, store, leases, alarms: new Alarms(backend), auth };
+}
+
+/** The minimum TTL of a lease: one and a half election timeouts, rounded up to a second. */
+function minimumLeaseSeconds(options: TableOptions): number {
+  return Math.ceil((1.5 * options.electionMs) / 1000);
+}

@@ -1,0 +1,319 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../../base/testing/seeded-random.js";
+import { settle, SimClock, SimDisk } from "../../../../sim/index.js";
+import { CodedError } from "../../../base/errors.js";
+import { latin1FromBytes } from "../../../base/text.js";
+import type { KeySpan, Watcher, WatchEvent } from "../../../storage/mvcc/index.js";
+import { storeFixture, type StoreFixture } from "../../../storage/mvcc/testing/fixture.js";
+import { Event } from "../../../base/proto/generated/mvccpb/kv.js";
+import { LeaderLoss } from "../cluster/leader-loss.js";
+import { noMetrics } from "../metrics.js";
+import { RequestError } from "../errors.js";
+import { putRequest, startMember, stopMember, timePassesUntil, machineOf } from "../testing/fixture.js";
+import type { WatchCreation, WatchNotice, WatchStream, WatchStreamReceiver } from "./watch-contract.js";
+import { WatchStreams, type WatchStreamsDependencies } from "./watch-streams.js";
+
+const ONE: KeySpan = { key: "a", end: undefined };
+
+const creation = (fields: Partial<WatchCreation> = {}): WatchCreation => ({
+  span: ONE,
+  startRevision: 0,
+  withoutPuts: false,
+  withoutDeletes: false,
+  withPrevious: false,
+  inFragments: false,
+  reportsProgress: false,
+  watchId: 0,
+  ...fields,
+});
+
+/** Records all responses as text: `1 created @5`, `1 +a@6`, `-1 progress @6`. */
+class RecordingReceiver implements WatchStreamReceiver {
+  isReady = true;
+  readonly lines: string[] = [];
+
+  onEvents({ id }: Watcher, events: readonly WatchEvent[], revision: number): void {
+    const shown = events.map((event) => {
+      const { type, kv } = Event.decode(event.encoded(false));
+      return `${type === 1 ? "-" : "+"}${latin1FromBytes(kv!.key)}@${kv!.modRevision}`;
+    });
+    this.lines.push(`${id} ${shown.join(" ")} @${revision}`);
+  }
+
+  onNotice({ watchId, created, canceled, revision, compactRevision, refusal }: WatchNotice): void {
+    const what = [created ? "created" : "", canceled ? "canceled" : "", created || canceled ? "" : "progress"];
+    const why = refusal instanceof CodedError ? ` ${(refusal as CodedError<string>).code}` : "";
+    const compacted = compactRevision === 0 ? "" : ` compacted ${compactRevision}`;
+    this.lines.push(`${watchId} ${what.filter((word) => word !== "").join(" ")} @${revision}${compacted}${why}`);
+  }
+
+  onEnd(error: unknown): void {
+    this.lines.push(`end ${(error as CodedError<string>).code}`);
+  }
+}
+
+interface Fixture {
+  readonly s: StoreFixture;
+  readonly clock: SimClock;
+  readonly streams: WatchStreams;
+  readonly received: RecordingReceiver;
+  readonly stream: WatchStream;
+  readonly failures: unknown[];
+  hasLeader: boolean;
+}
+
+async function fixture(
+  t: Parameters<typeof storeFixture>[0],
+  options: Partial<WatchStreamsDependencies> & { readonly requiresLeader?: boolean } = {},
+): Promise<Fixture> {
+  const s = await storeFixture(t);
+  const clock = new SimClock();
+  const failures: unknown[] = [];
+  const state = { hasLeader: true };
+  const streams = new WatchStreams({
+    metrics: noMetrics,
+    clock,
+    random: new SeededRandom(1),
+    progressMs: 60_000,
+    leaderLoss: new LeaderLoss({ clock, electionMs: 1000, hasLeader: () => state.hasLeader }),
+    stall: { onFallenBehind: () => () => undefined },
+    access: { mayWatch: () => undefined },
+    member: { fail: (error) => failures.push(error) },
+    ...options,
+  });
+  streams.attach(s.store);
+  const received = new RecordingReceiver();
+  const stream = streams.open(received, { requiresLeader: options.requiresLeader ?? false }, {});
+  t.after(() => {
+    stream.close();
+    streams.close(new RequestError("SERVER_STOPPED", "the member is stopping"));
+    assert.equal(clock.timers, 0, "no timer is left");
+    assert.equal(streams.watcherCount, 0, "no watcher is left");
+    assert.deepEqual(failures, []);
+  });
+  return Object.assign(state, { s, clock, streams, received, stream, failures });
+}
+
+test("watcher IDs are assigned from 0 or chosen by the client, and are free again after a cancel", async (t) => {
+  const { stream, received } = await fixture(t);
+  for (const watchId of [0, 1, 1, 0, -5, 0]) stream.create(creation({ watchId }));
+  stream.cancel(1);
+  stream.cancel(99);
+  stream.create(creation({ watchId: 1 }));
+  assert.deepEqual(received.lines, [
+    "0 created @1",
+    "1 created @1",
+    "-1 created canceled @1 WATCH_ID_TAKEN",
+    "2 created @1",
+    "-5 created @1",
+    "3 created @1",
+    "1 canceled @1",
+    "1 created @1",
+  ]);
+});
+
+test("invalid watch requests are rejected with their first error, and the stream stays open", async (t) => {
+  const { stream, received, s } = await fixture(t, {
+    access: {
+      mayWatch: ({ key }) => {
+        if (key === "secret") throw new RequestError("SERVER_NOT_SUPPORTED", "no");
+      },
+    },
+  });
+  stream.create(creation({ span: { key: "b", end: "a" } }));
+  stream.create(creation({ span: { key: "b", end: "b" } }));
+  stream.create(creation({ span: { key: "secret", end: "a" } }));
+  stream.create(creation({ span: { key: "secret", end: "a" }, startRevision: -1 }));
+  stream.create(creation({ span: { key: "b", end: "" } }));
+  s.put("c");
+  assert.deepEqual(received.lines, [
+    "-1 created canceled @1 WATCH_RANGE_EMPTY",
+    "-1 created canceled @1 WATCH_RANGE_EMPTY",
+    "-1 created canceled @1 SERVER_NOT_SUPPORTED",
+    "-1 created canceled @1 MVCC_COMPACTED",
+    "0 created @1",
+    "0 +c@2 @2",
+  ]);
+});
+
+test("past events are sent after the creation response, in a later turn, with the store's revision", async (t) => {
+  const { stream, received, s } = await fixture(t);
+  s.put("a");
+  s.put("a");
+  s.put("b");
+  stream.create(creation({ startRevision: 2 }));
+  assert.deepEqual(received.lines, ["0 created @4"]);
+  await settle();
+  s.put("a");
+  assert.deepEqual(received.lines, ["0 created @4", "0 +a@2 +a@3 @4", "0 +a@5 @5"]);
+});
+
+test("a compacted start revision is reported after the creation response; the watch ID stays in use until it is canceled", async (t) => {
+  const { stream, received, s } = await fixture(t);
+  for (let i = 0; i < 5; i++) s.put("a");
+  await s.compact(4);
+  stream.create(creation({ startRevision: 3, watchId: 7 }));
+  await settle();
+  stream.create(creation({ watchId: 7 }));
+  stream.create(creation());
+  stream.requestProgress();
+  stream.cancel(7);
+  stream.cancel(7);
+  stream.requestProgress();
+  assert.deepEqual(received.lines, [
+    "7 created @6",
+    "7 canceled @0 compacted 4",
+    "-1 created canceled @6 WATCH_ID_TAKEN",
+    "0 created @6",
+    "7 canceled @6",
+    "-1 progress @6",
+  ]);
+});
+
+test("progress is reported only when all watchers of the stream have received all events", async (t) => {
+  const { stream, received, s } = await fixture(t);
+  stream.requestProgress();
+  assert.deepEqual(received.lines, [], "without watchers there is no progress response");
+  s.put("a");
+  stream.create(creation());
+  stream.requestProgress();
+  stream.create(creation({ startRevision: 1 }));
+  stream.requestProgress();
+  await settle();
+  stream.requestProgress();
+  stream.create(creation({ startRevision: 4 }));
+  s.put("b");
+  stream.requestProgress();
+  s.put("b");
+  stream.requestProgress();
+  assert.deepEqual(received.lines, [
+    "0 created @2",
+    "-1 progress @2",
+    "1 created @2",
+    "1 +a@2 @2",
+    "-1 progress @2",
+    "2 created @2",
+    "-1 progress @4",
+  ]);
+});
+
+test("progress does not overtake events that a slow client has not received", async (t) => {
+  const { stream, received, s } = await fixture(t, { progressMs: 1000 });
+  stream.create(creation({ reportsProgress: true }));
+  s.put("a");
+  received.isReady = false;
+  s.put("a");
+  received.isReady = true;
+  stream.requestProgress();
+  assert.deepEqual(received.lines.slice(1), ["0 +a@2 @2"]);
+  stream.resume();
+  await settle();
+  stream.requestProgress();
+  assert.deepEqual(received.lines.slice(2), ["0 +a@3 @3", "-1 progress @3"]);
+});
+
+test("a watcher with progress notifications receives them at intervals without events", async (t) => {
+  const { stream, received, s, clock } = await fixture(t, { progressMs: 1000 });
+  stream.create(creation());
+  stream.create(creation({ span: { key: "b", end: undefined }, reportsProgress: true }));
+  const interval = 1100; // with all of the jitter
+  s.put("a");
+  clock.advance(interval);
+  assert.deepEqual(received.lines.slice(2), ["0 +a@2 @2", "1 progress @2"]);
+  s.put("b");
+  clock.advance(interval);
+  assert.deepEqual(received.lines.slice(4), ["1 +b@3 @3"]);
+  clock.advance(interval);
+  assert.deepEqual(received.lines.slice(5), ["1 progress @3"]);
+  stream.cancel(1);
+  clock.advance(3 * interval);
+  assert.deepEqual(received.lines.slice(6), ["1 canceled @3"]);
+});
+
+test("a stream that requires a leader ends after three election timeouts without one", async (t) => {
+  const p = await fixture(t, { requiresLeader: true });
+  const other = new RecordingReceiver();
+  const patient = p.streams.open(other, { requiresLeader: false }, {});
+  p.stream.create(creation());
+  p.hasLeader = false;
+  p.clock.advance(2000);
+  p.hasLeader = true;
+  p.clock.advance(1000);
+  p.hasLeader = false;
+  p.clock.advance(2999);
+  assert.deepEqual(p.received.lines, ["0 created @1"]);
+  p.clock.advance(1);
+  assert.deepEqual(p.received.lines, ["0 created @1", "end SERVER_NO_LEADER"]);
+  p.s.put("a");
+  p.stream.create(creation());
+  assert.equal(p.received.lines.length, 2);
+  assert.deepEqual(other.lines, []);
+  assert.equal(p.streams.streamCount, 1);
+  patient.close();
+});
+
+test("when the member stops, all open and new streams end", async (t) => {
+  const { streams, received, stream, s } = await fixture(t);
+  stream.create(creation());
+  streams.close(new RequestError("SERVER_STOPPED", "the member is stopping"));
+  s.put("a");
+  const late = new RecordingReceiver();
+  streams.open(late, { requiresLeader: true }, {}).create(creation());
+  assert.deepEqual(received.lines, ["0 created @1", "end SERVER_STOPPED"]);
+  assert.deepEqual(late.lines, ["end SERVER_STOPPED"]);
+});
+
+test("an unreadable history stops the member", async (t) => {
+  const { streams, stream, s, failures } = await fixture(t);
+  s.put("a");
+  const { revisionBytes } = await import("../../../storage/mvcc/revision.js");
+  s.backend.put("key", revisionBytes(2, 0), Uint8Array.of(1, 2, 3));
+  stream.create(creation({ startRevision: 1 }));
+  await settle();
+  assert.equal(failures.length, 1);
+  failures.length = 0;
+  assert.equal(streams.unsyncedCount, 1);
+});
+
+test("a member sends applied changes to its watchers, and ends their streams when it stops", async () => {
+  const running = await startMember(machineOf(new SimDisk()));
+  const { member, clock } = running;
+  const received = new RecordingReceiver();
+  const stream = member.watches.open(received, { requiresLeader: true });
+  stream.create(creation({ startRevision: 1, reportsProgress: true }));
+  for (const value of ["1", "2"]) await timePassesUntil({ clock }, member.writes.put(putRequest("a", value)));
+  await settle();
+  assert.deepEqual(received.lines, ["0 created @1", "0 +a@2 @2", "0 +a@3 @3"]);
+  await stopMember(running);
+  assert.equal(received.lines.at(-1), "end SERVER_STOPPED");
+});
+
+test("a watcher that resumes after a restart misses no events", async () => {
+  const disk = new SimDisk();
+  const first = await startMember(machineOf(disk));
+  for (const value of ["1", "2", "3"]) {
+    await timePassesUntil(first, first.member.writes.put(putRequest("a", value)));
+  }
+  await stopMember(first);
+  const second = await startMember(machineOf(disk, 2));
+  const received = new RecordingReceiver();
+  second.member.watches.open(received, { requiresLeader: false }).create(creation({ startRevision: 3 }));
+  await settle();
+  assert.deepEqual(received.lines, ["0 created @4", "0 +a@3 +a@4 @4"]);
+  await stopMember(second);
+});
+
+test("a client with many requests that wait for a permission check is paused, not ended", async (t) => {
+  const { streams } = await fixture(t, { access: { mayWatch: () => Promise.resolve() } });
+  let isPaused = false;
+  const received = Object.assign(new RecordingReceiver(), { onBacklog: (isFull: boolean) => void (isPaused = isFull) });
+  const stream = streams.open(received, { requiresLeader: false }, {});
+  const mustWait = (): boolean => isPaused;
+  for (let i = 0; i < 1_200; i++) {
+    while (mustWait()) await settle();
+    stream.create(creation());
+  }
+  await settle();
+  assert.deepEqual([received.lines.length, received.lines.at(-1)], [1_200, "1199 created @1"]);
+});

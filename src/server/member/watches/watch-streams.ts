@@ -1,0 +1,400 @@
+/**
+ * The watch streams of a member. They add timing to the watchers of the store (`storage/mvcc/watchers.ts`), which have no clock.
+ *
+ * Unsynced watchers are served between requests: a few milliseconds of work, then an equal pause if there is other work. When a snapshot from
+ * the leader replaces the tables, watchers wait, and continue with the new store at the same revision.
+ *
+ * Invariants of a stream:
+ * - the creation response is sent before anything else of a watcher, and nothing is sent after its end;
+ * - progress is reported only if every watcher it applies to has received all events up to that revision.
+ *
+ * A watcher whose start revision is compacted has ended, but its ID stays in use until the client cancels it, and no progress is reported for the
+ * stream meanwhile, as in etcd.
+ */
+import { CodedError } from "../../../base/errors.js";
+import { WATCH_PROGRESS_MS_MIN, WATCH_REQUESTS_WAITING_MAX } from "../../../base/limits.js";
+import {
+  MvccError,
+  Watcher,
+  Watchers,
+  type KeySpan,
+  type RevisionRange,
+  type Store,
+  type WatchEvents,
+  type WatchLimits,
+  type WatchReceiver,
+} from "../../../storage/mvcc/index.js";
+import { equalOptions, type WatcherOptions } from "../../../storage/mvcc/watcher.js";
+import type { Clock, Random, Timer } from "../../../base/platform/index.js";
+import { BackgroundPacer } from "../../../base/platform/background-pacer.js";
+import type { CallContext } from "../contract.js";
+import { RequestError } from "../errors.js";
+import type { Metrics } from "../metrics.js";
+import type { LeaderLoss } from "../cluster/leader-loss.js";
+import type { DiskStall } from "../stalls/disk-stall.js";
+import type {
+  WatchCreation,
+  WatchNotice,
+  WatchStream,
+  WatchStreamOptions,
+  WatchStreamReceiver,
+} from "./watch-contract.js";
+import type { FailureHandler } from "../lifecycle.js";
+
+/** Reasons to reject a watcher. */
+export class WatchError extends CodedError<"WATCH_RANGE_EMPTY" | "WATCH_ID_TAKEN"> {
+  override readonly name = "WatchError";
+}
+
+/** etcd's watch ID for a watcher that was not created, and for all watchers of a stream. */
+const NO_WATCH_ID = -1;
+/** Pause after each millisecond of work on unsynced watchers, if there is other work; the same ratio as in etcd. */
+const PAUSE_PER_MS = 1;
+/** Progress notifications are delayed by up to a tenth of the interval, so that not all streams send them at the same time. */
+const JITTER = 0.1;
+
+/** Decides who may watch which keys: `Access`. */
+export interface WatchPermissions {
+  /** Throws or rejects with a coded error if the caller may not read the keys. */
+  mayWatch(span: KeySpan, context: CallContext): void | Promise<void>;
+}
+
+export interface WatchStreamsDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly metrics: Metrics;
+  /** Interval between progress notifications. */
+  readonly progressMs: number;
+  /** Omit it for the default limits. */
+  readonly limits?: WatchLimits;
+  /** Ends the streams that require a leader. */
+  readonly leaderLoss: Pick<LeaderLoss, "onLost">;
+  readonly stall: Pick<DiskStall, "onFallenBehind">;
+  readonly access: WatchPermissions;
+  /** Fails if the history cannot be read. */
+  readonly member: FailureHandler;
+}
+
+export class WatchStreams {
+  readonly #d: WatchStreamsDependencies;
+  readonly #watchers: Watchers;
+  readonly #streams = new Set<Stream>();
+  readonly #callbacks: StreamCallbacks;
+  #isWorking = false;
+  #closed: RequestError | undefined;
+
+  constructor(d: WatchStreamsDependencies) {
+    this.#d = d;
+    this.#watchers = new Watchers(() => this.#schedule(), d.limits);
+    this.#callbacks = {
+      access: d.access,
+      startTicking: (run) => {
+        const intervalMs = Math.max(WATCH_PROGRESS_MS_MIN, d.progressMs);
+        return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), () => {
+          const began = d.clock.now();
+          run();
+          d.metrics.observe(
+            "etcd_debugging_server_watch_send_loop_progress_duration_seconds",
+            (d.clock.now() - began) / 1000,
+          );
+        });
+      },
+      onClosed: (stream) => this.#streams.delete(stream),
+    };
+  }
+
+  /** For metrics. */
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+  get watcherCount(): number {
+    return this.#watchers.size;
+  }
+  get unsyncedCount(): number {
+    return this.#watchers.unsyncedCount;
+  }
+  get eventCount(): number {
+    return this.#watchers.eventCount;
+  }
+
+  /** Connects the watchers to a store: the first one, or that of a received snapshot. */
+  attach(store: Store): void {
+    if (this.#closed === undefined) this.#watchers.attach(store);
+  }
+
+  /** Disconnects the watchers from the store before it is replaced. */
+  detach(): void {
+    this.#watchers.detach();
+  }
+
+  /** Opens a stream of watchers. The receiver may be notified of its end before this returns. */
+  open(receiver: WatchStreamReceiver, options: WatchStreamOptions, context: CallContext = {}): WatchStream {
+    const stream = new Stream(receiver, this.#watchers, context, this.#callbacks);
+    if (this.#closed !== undefined) {
+      stream.end(this.#closed);
+      return stream;
+    }
+    this.#streams.add(stream);
+    if (options.requiresLeader) {
+      const end = (error: unknown): void => stream.end(error);
+      const removals = [this.#d.leaderLoss.onLost(end), this.#d.stall.onFallenBehind(end)];
+      stream.removeLossCallback = () => removals.forEach((remove) => remove());
+    }
+    return stream;
+  }
+
+  /** Ends all open and future streams. */
+  close(error: RequestError): void {
+    if (this.#closed !== undefined) return;
+    this.#closed = error;
+    for (const stream of this.#streams) stream.end(error);
+    this.#watchers.detach();
+  }
+
+  #schedule(): void {
+    if (this.#isWorking || this.#closed !== undefined) return;
+    this.#isWorking = true;
+    this.#work().catch((error: unknown) => this.#d.member.fail(error));
+  }
+
+  /** Serves unsynced watchers, until there are none. */
+  async #work(): Promise<void> {
+    const watchers = this.#watchers;
+    try {
+      await this.#d.clock.yield();
+      watchers.beginTurn();
+      const pacer = new BackgroundPacer(this.#d.clock, PAUSE_PER_MS);
+      while (watchers.hasWork) {
+        watchers.catchUp();
+        if (!pacer.isSliceOver) continue;
+        await pacer.pause();
+        watchers.beginTurn();
+      }
+    } finally {
+      this.#isWorking = false;
+    }
+  }
+}
+
+/** Shared by all streams. */
+interface StreamCallbacks {
+  readonly access: WatchPermissions;
+  startTicking(run: () => void): Timer;
+  onClosed(stream: Stream): void;
+}
+
+class Stream implements WatchStream, WatchReceiver {
+  readonly #receiver: WatchStreamReceiver;
+  readonly #watchers: Watchers;
+  readonly #context: CallContext;
+  readonly #callbacks: StreamCallbacks;
+  /** Called when the stream closes, if it requires a leader. */
+  removeLossCallback: (() => void) | undefined;
+  /** Watchers by ID: active ones, and ended ones with a compacted start revision that the client has not canceled yet. */
+  readonly #byId = new Map<number, Watcher>();
+  #nextId = 0;
+  #ticking: Timer | undefined;
+  /** Watchers with events since the last tick, which need no progress notification now. */
+  #hadEvents: Set<Watcher> | undefined;
+  #isClosed = false;
+  /** Shared by watchers with equal options: the garbage collector copies all that thousands of new watchers keep. */
+  #lastOptions: WatcherOptions | undefined;
+  /** Pending requests; the first one is running. */
+  #waiting: (() => void | Promise<void>)[] = [];
+  #hasBacklog = false;
+
+  constructor(receiver: WatchStreamReceiver, watchers: Watchers, context: CallContext, callbacks: StreamCallbacks) {
+    this.#receiver = receiver;
+    this.#watchers = watchers;
+    this.#context = context;
+    this.#callbacks = callbacks;
+  }
+
+  // ---- requests of the client --------------------------------------------------------------------------------------
+
+  create(request: WatchCreation): void {
+    this.#runInOrder(() => this.#create(request));
+  }
+
+  #create(request: WatchCreation): void | Promise<void> {
+    let permission: void | Promise<void>;
+    try {
+      // The order of the checks is etcd's: the first error is reported.
+      if (request.startRevision < 0)
+        throw new MvccError("MVCC_COMPACTED", `revision ${request.startRevision} is negative`);
+      permission = this.#callbacks.access.mayWatch(request.span, this.#context);
+    } catch (error) {
+      this.#reject(error);
+      return;
+    }
+    if (permission === undefined) this.#add(request);
+    else {
+      return permission.then(
+        () => this.#add(request),
+        (error: unknown) => this.#reject(error),
+      );
+    }
+  }
+
+  #add(request: WatchCreation): void {
+    if (this.#isClosed) return;
+    let watcher: Watcher;
+    try {
+      watcher = this.#make(request);
+    } catch (error) {
+      this.#reject(error);
+      return;
+    }
+    this.#watchers.add(watcher);
+    this.#byId.set(watcher.id, watcher);
+    if (request.reportsProgress) this.#ticking ??= this.#callbacks.startTicking(() => this.#tick());
+    this.#notify({ watchId: watcher.id, created: true });
+  }
+
+  #reject(error: unknown): void {
+    if (!(error instanceof CodedError)) throw error;
+    if (!this.#isClosed) this.#notify({ watchId: NO_WATCH_ID, created: true, canceled: true, refusal: error });
+  }
+
+  #make(request: WatchCreation): Watcher {
+    const { span, watchId } = request;
+    if (span.end !== undefined && span.end !== "" && span.key >= span.end) {
+      throw new WatchError("WATCH_RANGE_EMPTY", "the end of the range is not greater than its start");
+    }
+    if (watchId !== 0 && this.#byId.has(watchId)) {
+      throw new WatchError("WATCH_ID_TAKEN", `watch ID ${watchId} is already in use in this stream`);
+    }
+    if (this.#lastOptions === undefined || !equalOptions(this.#lastOptions, request)) this.#lastOptions = request;
+    return new Watcher(watchId === 0 ? this.#freeId() : watchId, span, this, this.#lastOptions);
+  }
+
+  /** Runs the requests of a client in order, because each may have to wait for the permission check of the previous one. */
+  #runInOrder(run: () => void | Promise<void>): void {
+    if (this.#isClosed) return;
+    if (this.#waiting.length > 0) {
+      this.#waiting.push(run);
+      if (this.#waiting.length >= WATCH_REQUESTS_WAITING_MAX / 2) this.#setBacklog(true);
+      if (this.#waiting.length > WATCH_REQUESTS_WAITING_MAX) {
+        this.end(
+          new RequestError(
+            "SERVER_TOO_MANY_REQUESTS",
+            "too many requests of one stream wait for the check of its token",
+          ),
+        );
+      }
+      return;
+    }
+    const work = run();
+    if (work === undefined) return;
+    this.#waiting.push(run);
+    void work.then(
+      () => this.#runWaiting(),
+      (error: unknown) => this.end(error),
+    );
+  }
+
+  #runWaiting(): void {
+    const [, ...rest] = this.#waiting;
+    this.#waiting = [];
+    for (const run of rest) this.#runInOrder(run);
+    if (this.#waiting.length === 0) this.#setBacklog(false);
+  }
+
+  #setBacklog(isFull: boolean): void {
+    if (this.#hasBacklog === isFull || this.#isClosed) return;
+    this.#hasBacklog = isFull;
+    this.#receiver.onBacklog?.(isFull);
+  }
+
+  #freeId(): number {
+    while (this.#byId.has(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+
+  cancel(watchId: number): void {
+    this.#runInOrder(() => this.#cancel(watchId));
+  }
+
+  #cancel(watchId: number): void {
+    const watcher = this.#byId.get(watchId);
+    if (watcher === undefined) return;
+    this.#byId.delete(watchId);
+    this.#hadEvents?.delete(watcher);
+    this.#watchers.cancel(watcher);
+    this.#notify({ watchId, canceled: true });
+  }
+
+  requestProgress(): void {
+    this.#runInOrder(() => this.#sendProgress());
+  }
+
+  #sendProgress(): void {
+    // A client that does not read its responses gets no progress responses either; etcd drops them, too.
+    if (this.#byId.size === 0 || !this.#receiver.isReady) return;
+    for (const watcher of this.#byId.values()) if (!this.#watchers.isCurrent(watcher)) return;
+    this.#notify({ watchId: NO_WATCH_ID });
+  }
+
+  resume(): void {
+    this.#watchers.resume(this);
+  }
+
+  reread(watcher: Watcher, revisions: RevisionRange, done: (events: WatchEvents | undefined) => void): void {
+    this.#watchers.reread(watcher, revisions, done);
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#ticking?.cancel();
+    for (const watcher of this.#byId.values()) this.#watchers.cancel(watcher);
+    this.#byId.clear();
+    this.#hadEvents = undefined;
+    this.#callbacks.onClosed(this);
+    this.removeLossCallback?.();
+  }
+
+  /** Closes the stream and reports the reason. */
+  end(error: unknown): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#receiver.onEnd(error);
+  }
+
+  // ---- events from the watchers ------------------------------------------------------------------------------------
+
+  get isReady(): boolean {
+    return this.#receiver.isReady;
+  }
+
+  onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
+    if (watcher.options.reportsProgress) (this.#hadEvents ??= new Set()).add(watcher);
+    this.#receiver.onEvents(watcher, events, revision);
+  }
+
+  onCompacted(watcher: Watcher, compactRevision: number): void {
+    this.#receiver.onNotice({
+      revision: 0,
+      watchId: watcher.id,
+      created: false,
+      canceled: true,
+      compactRevision,
+      refusal: undefined,
+    });
+  }
+
+  #tick(): void {
+    for (const watcher of this.#byId.values()) {
+      if (!watcher.options.reportsProgress || this.#hadEvents?.has(watcher) === true) continue;
+      if (this.#receiver.isReady && this.#watchers.isCurrent(watcher)) this.#notify({ watchId: watcher.id });
+    }
+    this.#hadEvents = undefined;
+  }
+
+  #notify(notice: Partial<Pick<WatchNotice, "created" | "canceled" | "refusal">> & Pick<WatchNotice, "watchId">): void {
+    const { revision } = this.#watchers;
+    // No spread of objects: it would take most of the time of opening a watcher.
+    const { watchId, created = false, canceled = false, refusal } = notice;
+    this.#receiver.onNotice({ revision, watchId, created, canceled, compactRevision: 0, refusal });
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Opens connections to the peer ports of other members, and tracks all sockets, so that `close()` can close them.
+ *
+ * A snapshot uses a connection of its own; other requests reuse theirs.
+ */
+import * as http from "node:http";
+import * as https from "node:https";
+import { connect, type Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { TCP_KEEP_ALIVE_MS } from "../../base/limits.js";
+import type { Clock, Timer } from "../../base/platform/index.js";
+import { type ConnectionSetup, plainAgent, secureAgent } from "./agents.js";
+import { PeerError } from "./errors.js";
+import { connectToHost } from "../../base/platform/node/host-connection.js";
+import type { ClientTls } from "../../net/tls/index.js";
+import { RefusedHosts } from "./refused-hosts.js";
+import { afterSilence, type PeerTimeouts } from "./timeouts.js";
+import { isEncrypted, peerAddress } from "./urls.js";
+
+export interface DialOptions {
+  readonly method: "GET" | "POST";
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Reuses idle connections; without it, a new connection is opened. */
+  readonly pool?: ConnectionPool | undefined;
+  /** Called when the request has an established connection. From then on, the caller must limit its time. */
+  readonly onConnected?: () => void;
+}
+
+export interface DialerDependencies {
+  readonly clock: Clock;
+  readonly timeouts: Pick<PeerTimeouts, "dialMs" | "handshakeMs">;
+  readonly tls: ClientTls;
+  /** Whether this member has a certificate; without one, `unixs` URLs are dialed as `unix`. */
+  readonly hasCertificate: boolean;
+  /** Source IP address of TCP connections. */
+  readonly localAddress?: string | undefined;
+}
+
+/** Connections of requests to other members. Each agent is made for its first request: a member without peers needs none. */
+export class ConnectionPool {
+  readonly #options: http.AgentOptions;
+  #plain: http.Agent | undefined;
+  #secure: https.Agent | undefined;
+
+  private constructor(options: http.AgentOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Connections to one member. The other side may close an idle one at any time, so the user must be able to repeat a
+   * request; it also limits their number.
+   *
+   * @param idleMs when to close idle connections
+   */
+  static keeping(idleMs: number): ConnectionPool {
+    return new ConnectionPool({ keepAlive: true, keepAliveMsecs: TCP_KEEP_ALIVE_MS, timeout: idleMs });
+  }
+
+  /** For requests whose connection is not reused. */
+  static single(): ConnectionPool {
+    return new ConnectionPool({});
+  }
+
+  get plain(): http.Agent {
+    return (this.#plain ??= plainAgent(this.#options));
+  }
+
+  get secure(): https.Agent {
+    return (this.#secure ??= secureAgent(this.#options));
+  }
+
+  close(): void {
+    this.#plain?.destroy();
+    this.#secure?.destroy();
+  }
+}
+
+export class Dialer {
+  readonly #clock: Clock;
+  readonly #timeouts: DialerDependencies["timeouts"];
+  readonly #tls: ClientTls;
+  readonly #hasCertificate: boolean;
+  readonly #source: { readonly localAddress?: string };
+  readonly #requests = new Set<http.ClientRequest>();
+  readonly #sockets = new Set<Socket>();
+  readonly #single = ConnectionPool.single();
+  readonly #refused: RefusedHosts;
+  #closed = false;
+  #onEmpty: (() => void) | undefined;
+
+  constructor({ clock, timeouts, tls, hasCertificate, localAddress }: DialerDependencies) {
+    this.#clock = clock;
+    this.#timeouts = timeouts;
+    this.#tls = tls;
+    this.#hasCertificate = hasCertificate;
+    this.#source = localAddress === undefined ? {} : { localAddress };
+    this.#refused = new RefusedHosts(clock);
+  }
+
+  /**
+   * Starts a request; the caller writes and ends its body, and must listen for `error` in the same turn. @throws
+   * PeerError
+   */
+  request(url: string, { method, path, headers, pool, onConnected }: DialOptions): http.ClientRequest {
+    if (this.#closed) throw new PeerError("PEER_CLOSED", `no request to ${url}: this member's peer port is closed`);
+    const address = peerAddress(url);
+    const { host, port, socketPath } = address;
+    const secure = isEncrypted(address, this.#hasCertificate);
+    const where = socketPath ?? `${host}:${port}`;
+    this.#refused.assertOpen(where);
+    const opening = new AbortController();
+    const openSocket = async (): Promise<Socket> =>
+      socketPath === undefined
+        ? connectToHost({ host, port }, opening.signal, { clock: this.#clock, open: (...to) => this.#open(...to) })
+        : this.#keep(connect({ path: socketPath }));
+    const onSecured = (socket: TLSSocket): void => this.#tls.verify(socket, host);
+    const opener: ConnectionSetup = { openSocket, onSecured };
+    const options: http.RequestOptions = { host, port, method, path, headers: { ...headers }, ...opener };
+    const request = secure
+      ? https.request({ ...options, ...this.#tls.options(), agent: (pool ?? this.#single).secure })
+      : http.request({ ...options, agent: (pool ?? this.#single).plain });
+    this.#requests.add(request);
+    request.once("close", () => this.#requests.delete(request));
+    endWith(request, opening);
+    this.#limitDialing(request, where, onConnected);
+    return request;
+  }
+
+  /** Starts a connection to one address of a host. */
+  #open(host: string, port: number): Socket {
+    const options = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_MS };
+    return this.#keep(connect({ ...options, ...this.#source }));
+  }
+
+  /** Tracks a socket until it is closed. */
+  #keep(socket: Socket): Socket {
+    this.#sockets.add(socket);
+    socket.on("error", () => undefined); // its current user handles errors
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      if (this.#sockets.size === 0) this.#onEmpty?.();
+    });
+    return socket;
+  }
+
+  /** Destroys a request whose connection or TLS handshake takes too long. Each has its own timeout. */
+  #limitDialing(request: http.ClientRequest, where: string, onConnected?: () => void): void {
+    const limit = (what: string, limitMs: number): Timer =>
+      afterSilence(this.#clock, limitMs, () => {
+        request.destroy(new PeerError("PEER_TIMEOUT", `no ${what} ${where} within ${limitMs} ms`));
+      });
+    let timer = limit("connection to", this.#timeouts.dialMs);
+    request.once("close", () => timer.cancel());
+    request.once("socket", (socket) => {
+      timer.cancel();
+      if (!isShakingHands(socket)) {
+        onConnected?.();
+        return;
+      }
+      timer = limit("TLS handshake with", this.#timeouts.handshakeMs);
+      socket.once("secureConnect", () => {
+        timer.cancel();
+        this.#refused.watch(socket as TLSSocket, request, where);
+        onConnected?.();
+      });
+    });
+  }
+
+  /** Aborts all requests. Resolves when all sockets are closed. */
+  close(): Promise<void> {
+    this.#closed = true;
+    const reason = new PeerError("PEER_CLOSED", "this member's peer port is closed");
+    for (const request of this.#requests) request.destroy(reason);
+    for (const socket of this.#sockets) socket.destroy();
+    if (this.#sockets.size === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onEmpty = resolve;
+    });
+  }
+}
+
+/** Aborts the connection attempt with its request: Node does not do so before the request has a socket. */
+function endWith(request: http.ClientRequest, opening: AbortController): void {
+  const destroy = request.destroy.bind(request);
+  request.destroy = (error) => {
+    destroy(error);
+    opening.abort(error ?? new PeerError("PEER_CLOSED", "the request was aborted before it was connected"));
+    return request;
+  };
+}
+
+/** The property is missing in Node's types. */
+function isShakingHands(socket: Socket & { readonly secureConnecting?: boolean }): boolean {
+  return socket.secureConnecting === true;
+}

@@ -1,0 +1,140 @@
+/**
+ * Sends messages to a member without an open stream: each as a separate request, a few at a time. Also reaches
+ * senders that are not members yet (`X-PeerURLs`), so that a joining member can answer its leader.
+ */
+import type { IncomingMessage } from "node:http";
+import { describeError } from "../../base/errors.js";
+import { PIPELINE_MESSAGES_MAX, PIPELINE_REQUESTS_MAX } from "../../base/limits.js";
+import { memberIdText } from "../../storage/membership/index.js";
+import { encodeMessage, type Message } from "../../base/proto/raft.js";
+import { readText } from "./read-body.js";
+import { ConnectionPool } from "./dialer.js";
+import { PeerError } from "./errors.js";
+import { identityHeaders } from "./headers.js";
+import type { PeerStatus } from "./peer-status.js";
+import { afterSilence } from "./timeouts.js";
+import type { UrlPicker } from "./urls.js";
+import type { TransportContext } from "./transport-context.js";
+
+export class Pipeline {
+  readonly #context: TransportContext;
+  readonly #peerId: bigint;
+  readonly #picker: UrlPicker;
+  readonly #status: PeerStatus;
+  readonly #labels: Readonly<Record<string, string>>;
+  readonly #pool: ConnectionPool;
+  readonly #queue: Message[] = [];
+  #activeRequests = 0;
+  #stopped = false;
+
+  constructor(context: TransportContext, peerId: bigint, picker: UrlPicker, status: PeerStatus) {
+    this.#context = context;
+    this.#peerId = peerId;
+    this.#picker = picker;
+    this.#status = status;
+    this.#labels = { To: memberIdText(peerId) };
+    this.#pool = ConnectionPool.keeping(context.timeouts.connectionMs);
+  }
+
+  /** Returns false if the queue is full. */
+  send(message: Message): boolean {
+    if (this.#queue.length >= PIPELINE_MESSAGES_MAX) return false;
+    this.#queue.push(message);
+    if (this.#activeRequests < PIPELINE_REQUESTS_MAX) void this.#work();
+    return true;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#queue.length = 0;
+    this.#pool.close();
+  }
+
+  /** One of the workers that send messages until the queue is empty. Never rejects. */
+  async #work(): Promise<void> {
+    this.#activeRequests++;
+    for (let message = this.#queue.shift(); message !== undefined; message = this.#queue.shift()) {
+      try {
+        const bytes = encodeMessage(message);
+        await this.#post(bytes);
+        if (this.#stopped) break;
+        this.#status.activate();
+        this.#context.metrics.count("etcd_network_peer_sent_bytes_total", bytes.length, this.#labels);
+      } catch (error) {
+        if (this.#stopped) break;
+        this.#status.deactivate({ action: "write", source: "pipeline" }, describeError(error));
+        this.#context.metrics.count("etcd_network_peer_sent_failures_total", 1, this.#labels);
+        this.#context.notify.unreachable(this.#peerId);
+      }
+    }
+    this.#activeRequests--;
+  }
+
+  async #post(bytes: Uint8Array): Promise<void> {
+    const url = this.#picker.pick();
+    try {
+      const response = await this.#exchange(url, bytes);
+      await assertAccepted(response, url);
+    } catch (error) {
+      this.#picker.unreachable(url);
+      throw error;
+    }
+  }
+
+  async #exchange(url: string, bytes: Uint8Array): Promise<IncomingMessage> {
+    const first = this.#sendRequest(url, bytes, this.#pool);
+    try {
+      return await first.response;
+    } catch (error) {
+      // The other side closed the idle connection just before this request: it was not processed, so retry on a new one.
+      const { code } = error as NodeJS.ErrnoException;
+      if (!first.reused() || this.#stopped || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
+      return this.#sendRequest(url, bytes).response;
+    }
+  }
+
+  #sendRequest(
+    url: string,
+    bytes: Uint8Array,
+    pool?: ConnectionPool,
+  ): { response: Promise<IncomingMessage>; reused: () => boolean } {
+    const { local, versions, advertiseUrls, timeouts, clock, dialer } = this.#context;
+    const request = dialer.request(url, {
+      method: "POST",
+      path: "/raft",
+      pool,
+      headers: {
+        ...identityHeaders(local, versions, advertiseUrls),
+        "Content-Type": "application/protobuf",
+        "Content-Length": String(bytes.length),
+      },
+    });
+    const limitMs = REQUEST_TIMEOUTS * timeouts.connectionMs;
+    const timer = afterSilence(clock, limitMs, () => {
+      request.destroy(new PeerError("PEER_TIMEOUT", `${url} does not answer within ${limitMs} ms`));
+    });
+    const response = new Promise<IncomingMessage>((resolve, reject) => {
+      request.on("error", reject);
+      request.once("response", resolve);
+      request.once("close", () => {
+        timer.cancel();
+        reject(new PeerError("PEER_CUT", `${url} closed the connection without an answer`));
+      });
+      request.end(bytes);
+    });
+    return { response, reused: () => request.reusedSocket };
+  }
+}
+
+/**
+ * Read timeouts that a request may take. etcd has no limit, so that a large message gets through a slow network;
+ * without any, four lost connections would block the pipeline.
+ */
+const REQUEST_TIMEOUTS = 6;
+
+/** A posted message was accepted if the answer is 204. @throws PeerError */
+export async function assertAccepted(response: IncomingMessage, url: string): Promise<void> {
+  const text = (await readText(response)).trimEnd();
+  if (response.statusCode === 204) return;
+  throw new PeerError("PEER_REFUSED", `${url} answers ${response.statusCode}: ${text}`);
+}

@@ -1,0 +1,58 @@
+/**
+ * Remembers hosts where TLS connections fail because of a certificate: this member rejects theirs, or they close the
+ * connection without an answer. A handshake costs both sides milliseconds, and each stream would retry ten times a
+ * second, so such a host is not dialed for one second. Only several failures in a row count: a member that is killed
+ * closes its connections without an answer, too.
+ */
+import type { ClientRequest } from "node:http";
+import type { TLSSocket } from "node:tls";
+import type { Clock } from "../../base/platform/index.js";
+import { alertIn, TlsError } from "../../net/tls/index.js";
+import { PeerError } from "./errors.js";
+
+const PAUSE_MS = 1_000;
+/** More than the connections that are opened to a member at the same time. */
+export const REFUSALS_BEFORE_PAUSE = 10;
+
+const CLOSED = "the connection was closed without an answer: this member's certificate may be refused there";
+
+export class RefusedHosts {
+  readonly #clock: Clock;
+  /** By host and port. */
+  readonly #refused = new Map<string, { readonly count: number; readonly at: number; readonly reason: string }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @throws PeerError `PEER_REFUSED` with the original reason while the host is blocked */
+  assertOpen(host: string): void {
+    const refusal = this.#refused.get(host);
+    if (refusal === undefined || refusal.count < REFUSALS_BEFORE_PAUSE) return;
+    if (this.#clock.now() < refusal.at + PAUSE_MS) throw new PeerError("PEER_REFUSED", refusal.reason);
+  }
+
+  /** Watches the first request after a handshake. */
+  watch(socket: TLSSocket, request: ClientRequest, host: string): void {
+    const refuse = (reason: string | undefined): void => {
+      stopWatching();
+      if (reason === undefined) return;
+      const count = (this.#refused.get(host)?.count ?? 0) + 1;
+      this.#refused.set(host, { count, at: this.#clock.now(), reason });
+    };
+    const onError = (error: Error): void => refuse(reasonOf(error));
+    const onEnd = (): void => refuse(CLOSED);
+    const stopWatching = (): void => void socket.off("error", onError).off("end", onEnd);
+    socket.on("error", onError).on("end", onEnd);
+    request.once("response", () => {
+      stopWatching();
+      this.#refused.delete(host);
+    });
+  }
+}
+
+/** Undefined for errors that are unrelated to certificates, such as an aborted request. */
+function reasonOf(error: NodeJS.ErrnoException): string | undefined {
+  if (error instanceof TlsError) return error.detail;
+  return error.code === "ECONNRESET" || error.code === "EPIPE" ? CLOSED : alertIn(error);
+}

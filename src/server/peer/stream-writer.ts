@@ -1,0 +1,189 @@
+/**
+ * The sending end of a stream that another member opened: messages in order, as a response without an end.
+ *
+ * Invariant: nothing blocks on the connection. Messages that it cannot accept yet are queued without copying their
+ * entries, up to a number and a size. Further messages are dropped, and the member is reported to raft as
+ * unreachable.
+ */
+import { WireWriter } from "../../base/bytes.js";
+import { describeError } from "../../base/errors.js";
+import { kibibytes } from "../../base/units.js";
+import { STREAM_BYTES_MAX, STREAM_MESSAGES_MAX, STREAM_WRITE_BYTES } from "../../base/limits.js";
+import type { ResponseStream } from "../../net/http/index.js";
+import { memberIdText } from "../../storage/membership/index.js";
+import type { Message } from "../../base/proto/raft.js";
+import { AppendEncoder } from "./append-stream.js";
+import { LINK_HEARTBEAT, MessageEncoder, type StreamEncoder } from "./message-stream.js";
+import type { PeerStatus } from "./peer-status.js";
+import type { TransportContext } from "./transport-context.js";
+
+export type StreamKind = "append" | "message";
+
+/** etcd's names of the two streams in log messages. */
+export const STREAM_NAMES = { append: "stream MsgApp v2", message: "stream Message" } as const;
+
+/** A buffer that has grown for a larger write is not kept. */
+const REUSED_BYTES_MAX = 2 * STREAM_WRITE_BYTES;
+const SPARE_BUFFERS_MAX = 2;
+
+interface Attached {
+  readonly stream: ResponseStream;
+  readonly encoder: StreamEncoder;
+}
+
+export class StreamWriter {
+  readonly #context: TransportContext;
+  readonly #status: PeerStatus;
+  readonly #peerId: bigint;
+  readonly #kind: StreamKind;
+  readonly #labels: Readonly<Record<string, string>>;
+  #attached: Attached | undefined;
+  /** Empty buffers whose writes have completed. New memory costs more than the encoding. */
+  readonly #spareBuffers: WireWriter[] = [];
+  #queue: Message[] = [];
+  /** Total size of the entries in the queue. */
+  #queuedBytes = 0;
+  /** The connection's buffer is full; `onDrain` is called when it has space. */
+  #full = false;
+  /** Number of pending writes, and the time of the last completed one. */
+  #writes = 0;
+  #progressAt = 0;
+
+  constructor(context: TransportContext, peerId: bigint, kind: StreamKind, status: PeerStatus) {
+    this.#context = context;
+    this.#peerId = peerId;
+    this.#kind = kind;
+    this.#status = status;
+    this.#labels = { To: memberIdText(peerId) };
+  }
+
+  get working(): boolean {
+    return this.#attached !== undefined;
+  }
+
+  /** Uses this stream from now on. It replaces an older one, which its reader has closed. */
+  attach(stream: ResponseStream): void {
+    this.#detach("replaced by a newer one");
+    const attached: Attached = {
+      stream,
+      encoder: this.#kind === "append" ? new AppendEncoder() : new MessageEncoder(),
+    };
+    this.#attached = attached;
+    this.#progressAt = this.#context.clock.now();
+    stream.listen({
+      onDrain: () => {
+        if (this.#attached !== attached) return;
+        this.#full = false;
+        this.flush();
+      },
+      onClose: (error) => this.#lost(attached, error === undefined ? "the other side closed it" : describeError(error)),
+    });
+    this.#status.activate();
+    this.#context.log.info("established TCP streaming connection with remote peer", this.#fields());
+  }
+
+  /** Queues a message for the next `flush`; returns false if the queue is full or there is no stream. */
+  add(message: Message): boolean {
+    if (this.#attached === undefined) return false;
+    const bytes = entryBytes(message);
+    if (this.#queue.length >= STREAM_MESSAGES_MAX || this.#queuedBytes + bytes > STREAM_BYTES_MAX) {
+      if (this.#queue.length > 0) return false;
+    }
+    this.#queue.push(message);
+    this.#queuedBytes += bytes;
+    return true;
+  }
+
+  /** Writes the queued messages as far as the connection accepts them, in one write for each turn. */
+  flush(): void {
+    let taken = 0;
+    while (this.#attached !== undefined && !this.#full && taken < this.#queue.length) {
+      const { encoder } = this.#attached;
+      const buffer = this.#takeBuffer();
+      do {
+        const message = this.#queue[taken++]!;
+        this.#queuedBytes -= entryBytes(message);
+        encoder.encode(buffer, message);
+      } while (taken < this.#queue.length && buffer.length < STREAM_WRITE_BYTES);
+      this.#write(this.#attached, buffer);
+    }
+    // A short queue makes `splice` cheap, and a long one is written in few turns.
+    if (taken > 0 && this.#queue.length > 0) this.#queue.splice(0, taken);
+  }
+
+  #takeBuffer(): WireWriter {
+    return this.#spareBuffers.pop() ?? new WireWriter(kibibytes(16));
+  }
+
+  #write(attached: Attached, buffer: WireWriter): void {
+    if (this.#writes === 0) this.#progressAt = this.#context.clock.now();
+    this.#writes++;
+    const bytes = buffer.view();
+    const taken = attached.stream.write(bytes, () => {
+      if (this.#attached !== attached) return;
+      buffer.reset();
+      if (bytes.length <= REUSED_BYTES_MAX && this.#spareBuffers.length < SPARE_BUFFERS_MAX)
+        this.#spareBuffers.push(buffer);
+      this.#writes--;
+      this.#progressAt = this.#context.clock.now();
+    });
+    if (!taken) this.#full = true;
+    this.#context.metrics.count("etcd_network_peer_sent_bytes_total", bytes.length, this.#labels);
+  }
+
+  /** Called three times per connection timeout: keeps an idle stream open, and closes one that makes no progress. */
+  async tick(): Promise<void> {
+    if (this.#isStalled()) {
+      // If only the event loop was blocked, the connection may be ready: let its events be handled first.
+      await this.#context.clock.yield();
+      if (this.#isStalled())
+        this.#lost(this.#attached!, `nothing written for ${this.#context.timeouts.connectionMs} ms`);
+      return;
+    }
+    if (this.#attached === undefined || this.#full) return;
+    const buffer = this.#takeBuffer();
+    this.#attached.encoder.encode(buffer, LINK_HEARTBEAT);
+    this.#write(this.#attached, buffer);
+  }
+
+  #isStalled(): boolean {
+    const waited = this.#context.clock.now() - this.#progressAt;
+    return this.#attached !== undefined && this.#writes > 0 && waited > this.#context.timeouts.connectionMs;
+  }
+
+  #lost(attached: Attached, reason: string): void {
+    if (this.#attached !== attached) return;
+    this.#status.deactivate({ action: "write", source: STREAM_NAMES[this.#kind] }, reason);
+    this.#context.metrics.count("etcd_network_peer_sent_failures_total", 1, this.#labels);
+    this.#detach(reason);
+  }
+
+  close(): void {
+    this.#detach("stopped");
+  }
+
+  #detach(reason: string): void {
+    const attached = this.#attached;
+    if (attached === undefined) return;
+    const unsent = this.#writes > 0 || this.#queue.length > 0;
+    this.#attached = undefined;
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    this.#writes = 0;
+    this.#full = false;
+    attached.stream.destroy();
+    // A failure is already a warning of the member's status.
+    this.#context.log.info("lost TCP streaming connection with remote peer", { ...this.#fields(), error: reason });
+    if (unsent) this.#context.notify.unreachable(this.#peerId);
+  }
+
+  #fields(): Record<string, unknown> {
+    return { "stream-writer-type": STREAM_NAMES[this.#kind], "remote-peer-id": this.#labels["To"] };
+  }
+}
+
+function entryBytes(message: Message): number {
+  let bytes = 0;
+  for (const entry of message.entries) bytes += entry.data.length;
+  return bytes;
+}

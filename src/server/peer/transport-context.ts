@@ -1,0 +1,26 @@
+/** Settings and dependencies that all parts of a member's peer transport share. */
+import type { Clock, Log } from "../../base/platform/index.js";
+import type { LocalIdentity, PeerReceiver } from "../../storage/membership/peer-transport.js";
+import type { Dialer } from "./dialer.js";
+import type { OwnVersions } from "./headers.js";
+import type { PeerMetrics } from "./metrics.js";
+import type { PeerTimeouts } from "./timeouts.js";
+
+export interface TransportContext {
+  readonly local: LocalIdentity;
+  readonly versions: OwnVersions;
+  readonly advertiseUrls: readonly string[];
+  readonly timeouts: PeerTimeouts;
+  readonly messageBytesMax: number;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: PeerMetrics;
+  readonly dialer: Dialer;
+  readonly receiver: PeerReceiver;
+  /** Notifies the receiver at the end of the turn, so that raft is not called while it is running. */
+  readonly notify: {
+    unreachable(id: bigint): void;
+    snapshotSent(id: bigint, delivered: boolean): void;
+    removed(): void;
+  };
+}

@@ -1,0 +1,190 @@
+/** Copies a database without its free pages: etcd's defragmentation. */
+import { compareBytes } from "../../base/bytes.js";
+import type { Steps } from "../../base/steps.js";
+import { mebibytes } from "../../base/units.js";
+import { BackgroundPacer } from "../../base/platform/background-pacer.js";
+import type { Clock } from "../../base/platform/clock.js";
+import { DiskError, type DiskFile } from "../../base/platform/disk.js";
+import type { Bucket } from "./bucket.js";
+import type { BoltDependencies } from "./database.js";
+import { BoltError } from "./errors.js";
+import { grownBytes, mapBytes } from "./file-growth.js";
+import {
+  encodeMeta,
+  PAGE_HEADER_BYTES,
+  PageKind,
+  SEQUENCE_ZERO,
+  sequenceFromNumber,
+  writePageHeader,
+} from "./format.js";
+import { Page, type TreePage } from "./page.js";
+import { PageAppender } from "./page-appender.js";
+import type { ReadTransaction } from "./transaction.js";
+import { TreeBuilder } from "./tree-builder.js";
+
+/** Limits of one slice of the work. Its pages are in memory until they are written. */
+const SLICE_MS = 2;
+const SLICE_BYTES = mebibytes(1);
+
+/** Options of `compactBolt`. */
+export interface CompactOptions {
+  readonly initialMapBytes?: number;
+  /** Whether a server is running at the same time: then the copy only uses idle time. */
+  readonly beside?: boolean;
+  /** Called regularly with the number of keys copied so far. */
+  readonly onProgress?: (keys: number) => void;
+}
+
+/**
+ * Copies all buckets and keys of a state into a new file, whose contents are durable when it resolves. Its name is not: the caller
+ * renames the file and syncs the folder, or removes it. On failure the file is removed.
+ *
+ * @throws DiskError `DISK_EXISTS` when the target exists, and for disk errors; BoltError for corruption in the source
+ */
+export async function compactBolt(
+  source: ReadTransaction,
+  dependencies: BoltDependencies,
+  targetPath: string,
+  options: CompactOptions = {},
+): Promise<void> {
+  if ((await dependencies.disk.stat(targetPath)) !== undefined) {
+    throw new DiskError("DISK_EXISTS", targetPath, `${targetPath}: the target file already exists; remove it first`);
+  }
+  try {
+    const file = await dependencies.disk.open(targetPath, "replace");
+    const pages = new PageAppender(file, source.pages.pageSize, options.beside === true);
+    try {
+      if (!file.tryLock("database")) {
+        throw new BoltError(
+          "BOLT_LOCKED",
+          { path: targetPath },
+          "another process has the target file open; stop it first",
+        );
+      }
+      const root = await copyInSlices(source, pages, dependencies.clock, options);
+      await finishFile(file, pages, root, options);
+    } finally {
+      await pages.idle();
+      await file.close();
+    }
+  } catch (error) {
+    await dependencies.disk.removeFile(targetPath).catch(() => undefined); // the first failure is the one to report
+    throw error;
+  }
+}
+
+/** Returns the id of the root page. */
+async function copyInSlices(
+  source: ReadTransaction,
+  pages: PageAppender,
+  clock: Clock,
+  options: CompactOptions,
+): Promise<number> {
+  const copy = new Copy(pages);
+  const steps = copy.run(source);
+  const pacer = new BackgroundPacer(clock);
+  for (;;) {
+    const began = clock.now();
+    do {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    } while (pages.pendingBytes < SLICE_BYTES && clock.now() - began < SLICE_MS);
+    const workedMs = clock.now() - began;
+    options.onProgress?.(copy.keys);
+    await pages.written();
+    await clock.yield(); // the writes end in this turn, which the pacer would take for the work of requests
+    if (options.beside === true) await pacer.pauseAfter(workedMs);
+  }
+}
+
+/** Writes an empty free list and the meta pages, and makes the file durable. */
+async function finishFile(
+  file: DiskFile,
+  pages: PageAppender,
+  root: number,
+  { initialMapBytes = 0 }: CompactOptions,
+): Promise<void> {
+  const freeList = pages.append(PAGE_HEADER_BYTES, (bytes, id, span) =>
+    writePageHeader(bytes, { id, kind: PageKind.freeList, count: 0, span }),
+  );
+  await pages.finish();
+  const { pageSize, highWater } = pages;
+  const needed = (highWater + 1) * pageSize;
+  await file.truncate(grownBytes(highWater * pageSize, needed, mapBytes(Math.max(needed, initialMapBytes))));
+  for (const txid of [0, 1]) {
+    const bytes = new Uint8Array(pageSize);
+    encodeMeta(bytes, txid, { pageSize, root, sequence: SEQUENCE_ZERO, freeList, highWater, txid });
+    await file.write([bytes], txid * pageSize);
+  }
+  await file.sync();
+}
+
+/** Copies trees, one leaf in each step. */
+class Copy {
+  readonly #pages: PageAppender;
+  /** Keys copied so far. */
+  keys = 0;
+
+  constructor(pages: PageAppender) {
+    this.#pages = pages;
+  }
+
+  /** Returns the id of the root page. */
+  *run(source: ReadTransaction): Steps<number> {
+    const tree = new TreeBuilder(this.#pages);
+    for (const name of source.buckets()) tree.addBucket(name, yield* this.#bucket(source.bucket(name)!));
+    return tree.finish();
+  }
+
+  /** Returns the bucket's value in its parent. */
+  *#bucket(from: Bucket): Steps<Uint8Array> {
+    const tree = new TreeBuilder(this.#pages);
+    let lastKey: Uint8Array | undefined;
+    for (const leaf of lentLeaves(from, from.rootPage(), 0)) {
+      if (lastKey !== undefined && compareBytes(leaf.keyAt(0), lastKey) <= 0) {
+        throw new BoltError(
+          "BOLT_PAGE_ORDER",
+          from.pages,
+          "the keys of a leaf are not in order with those of its neighbour",
+        );
+      }
+      lastKey = leaf.keyAt(leaf.count - 1).slice();
+      if (!(leaf instanceof Page)) yield* this.#elements(from, leaf, tree);
+      else if (hasBuckets(leaf)) yield* this.#elements(from, leaf.copy(), tree);
+      else this.keys += leaf.visitFrom(0, tree.add);
+      yield;
+      from.rootPage(); // throws when the transaction has ended: its pages may be reused then
+    }
+    return tree.finishNested(sequenceFromNumber(from.sequence));
+  }
+
+  /** @param leaf not a lent one, because other pages are read meanwhile */
+  *#elements(from: Bucket, leaf: TreePage, tree: TreeBuilder): Steps<void> {
+    for (let index = 0; index < leaf.count; index++) {
+      const key = leaf.keyAt(index);
+      if (leaf.isBucketAt(index)) {
+        tree.addBucket(key, yield* this.#bucket(from.bucket(key)!));
+        continue;
+      }
+      const value = leaf.valueAt(index);
+      tree.add(key, 0, key.length, value, 0, value.length);
+      this.keys++;
+    }
+  }
+}
+
+/** The leaves with keys below a page, in order. See `PageStore.lendChildOf` for how long their bytes are valid. */
+function* lentLeaves(bucket: Bucket, page: TreePage, depth: number): Generator<TreePage> {
+  if (page.leaf) {
+    if (page.count > 0) yield page;
+    return;
+  }
+  bucket.pages.checkDepth(depth, page);
+  for (let index = 0; index < page.count; index++)
+    yield* lentLeaves(bucket, bucket.pages.lendChildOf(page, index), depth + 1);
+}
+
+function hasBuckets(leaf: TreePage): boolean {
+  for (let index = 0; index < leaf.count; index++) if (leaf.isBucketAt(index)) return true;
+  return false;
+}

@@ -1,0 +1,247 @@
+/** Opens and creates bolt files. */
+import { silentLog, type Log } from "../../base/platform/log.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { publishFile } from "../../base/platform/publish.js";
+import { checkFile, readFreeList } from "./check.js";
+import { BoltDatabase, CACHE_BYTES_DEFAULT, type BoltDependencies, type OpenedFile } from "./database.js";
+import { BoltError } from "./errors.js";
+import {
+  decodeMeta,
+  encodeMeta,
+  INITIAL_PAGES,
+  META_END,
+  PAGE_BYTES_DEFAULT,
+  PAGE_BYTES_MAX,
+  PAGE_BYTES_MIN,
+  PageKind,
+  sealPage,
+  SEQUENCE_ZERO,
+  writePageHeader,
+  type Meta,
+} from "./format.js";
+import { FreeList, freePagesBeside, PageSet } from "./free-list.js";
+import type { State } from "./transaction.js";
+
+/** Options of `openBolt`. Sizes are in bytes. */
+export interface BoltOptions {
+  /** Uses a shared lock and never writes. */
+  readonly readOnly?: boolean;
+  /** False rejects a file that does not exist; otherwise it is created atomically. */
+  readonly create?: boolean;
+  /** Size of the page cache; 256 MiB by default. */
+  readonly cacheBytes?: number;
+  /** Page size of a new file; an existing one keeps its own. */
+  readonly pageSize?: number;
+  /** See `DatabaseSettings`. */
+  readonly initialMapBytes?: number;
+  /** See `DatabaseSettings`; only for a temporary file. */
+  readonly sync?: boolean;
+  /** See `DatabaseSettings`; true when omitted. */
+  readonly syncFreeList?: boolean;
+  /**
+   * False, with `readOnly`, does not load the free pages: `stats` then reports none. This saves a traversal of all pages when the file has
+   * no free list.
+   */
+  readonly loadFreeList?: boolean;
+}
+
+/** Suffix of the temporary file for a new database. etcd, too, removes `db.tmp*` when it starts. */
+const TEMPORARY_SUFFIX = ".tmp.create";
+
+/**
+ * Opens a bolt file, and creates it when it does not exist.
+ *
+ * @throws BoltError `BOLT_LOCKED`, `BOLT_INVALID_META`, `BOLT_VERSION`, `BOLT_CHECKSUM`, `BOLT_TRUNCATED`, `BOLT_FREE_LIST` and
+ *   those for corrupted pages; DiskError
+ */
+export async function openBolt(
+  dependencies: BoltDependencies,
+  path: string,
+  options: BoltOptions = {},
+): Promise<BoltDatabase> {
+  const readOnly = options.readOnly ?? false;
+  if (!readOnly && options.create !== false)
+    await maybeCreate(dependencies.disk, path, options.pageSize ?? PAGE_BYTES_DEFAULT, options.sync === false);
+  const opened = await openFile(dependencies, path, readOnly, !readOnly || options.loadFreeList !== false);
+  if (!readOnly && options.sync !== false) await syncOpened(opened.file);
+  if (opened.damagedMeta !== undefined) {
+    dependencies.log.warn("bolt meta page unreadable, the other one is used", {
+      path,
+      error: opened.damagedMeta.message,
+    });
+  }
+  return new BoltDatabase(dependencies, opened, {
+    readOnly,
+    cacheBytes: options.cacheBytes ?? CACHE_BYTES_DEFAULT,
+    initialMapBytes: options.initialMapBytes ?? 0,
+    sync: options.sync ?? true,
+    syncFreeList: options.syncFreeList ?? true,
+  });
+}
+
+/**
+ * A killed process may have left pages that are only in the system's cache, including its last meta page. A process that opens the file
+ * treats that state as durable: it overwrites pages that the previous state still uses, and returns data to clients. (This does not
+ * write pages that a failed sync left in the cache as clean: see `BoltDatabase.makeDurable`.)
+ */
+async function syncOpened(file: DiskFile): Promise<void> {
+  try {
+    await file.sync();
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+/**
+ * Opens and locks a file and reads what a database needs first. For `openBolt` and the offline tools.
+ *
+ * @param searchesFreePages whether to search for the free pages of a file without a free list; otherwise it appears to have none
+ */
+export async function openFile(
+  dependencies: Pick<BoltDependencies, "disk" | "clock"> & { readonly log?: Log },
+  path: string,
+  readOnly: boolean,
+  searchesFreePages: boolean,
+): Promise<OpenedFile> {
+  const log = dependencies.log ?? silentLog;
+  const file = await dependencies.disk.open(path, readOnly ? "read" : "write");
+  try {
+    if (!file.tryLock(readOnly ? "database-shared" : "database")) {
+      throw new BoltError("BOLT_LOCKED", { path }, "another process has the database open; stop it first");
+    }
+    const fileBytes = await file.size();
+    const { meta, damagedMeta } = readMetas(file, path, fileBytes);
+    if (meta.highWater * meta.pageSize > fileBytes) {
+      const detail = `the file has ${fileBytes} bytes, its meta page ${meta.txid % 2} requires ${meta.highWater * meta.pageSize}`;
+      throw new BoltError("BOLT_TRUNCATED", { path }, detail);
+    }
+    const { state, freeList } = await readFreeListOf(dependencies, file, path, meta, searchesFreePages, log);
+    return { file, path, state, freeList, fileBytes, damagedMeta };
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+async function readFreeListOf(
+  dependencies: Pick<BoltDependencies, "clock">,
+  file: DiskFile,
+  path: string,
+  meta: Meta,
+  searches: boolean,
+  log: Log,
+): Promise<{ state: State; freeList: FreeList }> {
+  if (meta.freeList !== undefined) {
+    const origin = { path, pageSize: meta.pageSize, id: meta.freeList, offset: meta.freeList * meta.pageSize };
+    const { set, span } = readFreeList(file, origin, meta.highWater);
+    return { state: { meta, freeListSpan: span }, freeList: new FreeList(set) };
+  }
+  if (!searches) return { state: { meta, freeListSpan: 0 }, freeList: new FreeList(new PageSet(0)) };
+  const began = dependencies.clock.now();
+  const { used, problems } = await checkFile({ file, path, clock: dependencies.clock, meta });
+  log.info("bolt file without a free list: searched for free pages", {
+    path,
+    pages: meta.highWater,
+    took: `${Math.round(dependencies.clock.now() - began)}ms`,
+  });
+  const problem = problems[0];
+  if (problem !== undefined) {
+    const detail = `it has no free list, and the search for free pages failed: ${problem.detail}`;
+    throw new BoltError("BOLT_FREE_LIST", { path }, detail);
+  }
+  return { state: { meta, freeListSpan: 0 }, freeList: new FreeList(freePagesBeside(path, used, meta.highWater)) };
+}
+
+/** Returns the newer of the readable meta pages. Each contains the page size, which determines the position of the second one. */
+function readMetas(
+  file: DiskFile,
+  path: string,
+  fileBytes: number,
+): { meta: Meta; damagedMeta: BoltError | undefined } {
+  const first = readMetaAt(file, path, 0);
+  if (first instanceof BoltError) {
+    for (let at = PAGE_BYTES_MIN; at <= PAGE_BYTES_MAX && at < fileBytes; at *= 2) {
+      const second = readMetaAt(file, path, at);
+      if (!(second instanceof BoltError) && second.pageSize === at) return { meta: second, damagedMeta: first };
+    }
+    throw first;
+  }
+  const second = readMetaAt(file, path, first.pageSize);
+  if (second instanceof BoltError) return { meta: first, damagedMeta: second };
+  return { meta: second.txid > first.txid ? second : first, damagedMeta: undefined };
+}
+
+function readMetaAt(file: DiskFile, path: string, offset: number): Meta | BoltError {
+  const bytes = new Uint8Array(META_END);
+  const count = file.readNow(bytes, offset);
+  const decoded = decodeMeta(bytes.subarray(0, count));
+  if (decoded.kind === "meta") return decoded.meta;
+  return new BoltError(decoded.code, { path, page: offset === 0 ? 0 : 1, offset }, decoded.why);
+}
+
+function checkPageSize(path: string, pageSize: number): void {
+  const isPower = Number.isSafeInteger(pageSize) && (pageSize & (pageSize - 1)) === 0;
+  if (isPower && pageSize >= PAGE_BYTES_MIN && pageSize <= PAGE_BYTES_MAX) return;
+  const detail = `page size ${pageSize}, not a power of two in [${PAGE_BYTES_MIN}, ${PAGE_BYTES_MAX}]`;
+  throw new BoltError("BOLT_OUT_OF_RANGE", { path }, detail);
+}
+
+/**
+ * Creates the file when it does not exist or is empty, as a crash of bbolt during creation leaves it. A working copy (which is synced
+ * only at its end, and renamed by its creator) is not made durable: its folder may contain files that must be.
+ */
+async function maybeCreate(disk: Disk, path: string, pageSize: number, isWorkingCopy: boolean): Promise<void> {
+  checkPageSize(path, pageSize);
+  const found = await disk.stat(path);
+  if (found !== undefined && found.size > 0) return;
+  if (found !== undefined) await rejectLocked(disk, path);
+  if (!isWorkingCopy) {
+    await publishFile(disk, path + TEMPORARY_SUFFIX, path, (file) => writeInitialPages(file, pageSize));
+    return;
+  }
+  const file = await disk.open(path, "replace");
+  try {
+    await writeInitialPages(file, pageSize);
+  } finally {
+    await file.close();
+  }
+}
+
+/** An empty file may belong to another process that is about to write it. */
+async function rejectLocked(disk: Disk, path: string): Promise<void> {
+  const file = await disk.open(path, "write");
+  try {
+    if (!file.tryLock("database")) {
+      throw new BoltError("BOLT_LOCKED", { path }, "another process is creating the database; stop it first");
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+/** Writes the pages one by one: the meta pages are rewritten by each commit, without the other pages (see `WRITE_BYTES_MAX`). */
+async function writeInitialPages(file: DiskFile, pageSize: number): Promise<void> {
+  const bytes = initialPages(pageSize);
+  for (let at = 0; at < bytes.length; at += pageSize) await file.write([bytes.subarray(at, at + pageSize)], at);
+}
+
+/** The pages of a new file: two meta pages, an empty free list, an empty root leaf. */
+function initialPages(pageSize: number): Uint8Array {
+  const bytes = new Uint8Array(INITIAL_PAGES * pageSize);
+  const page = (id: number): Uint8Array => bytes.subarray(id * pageSize, (id + 1) * pageSize);
+  for (const txid of [0, 1]) {
+    encodeMeta(page(txid), txid, {
+      pageSize,
+      root: 3,
+      sequence: SEQUENCE_ZERO,
+      freeList: 2,
+      highWater: INITIAL_PAGES,
+      txid,
+    });
+  }
+  writePageHeader(page(2), { id: 2, kind: PageKind.freeList, count: 0, span: 1 });
+  writePageHeader(page(3), { id: 3, kind: PageKind.leaf, count: 0, span: 1 });
+  for (const id of [2, 3]) sealPage(page(id), id);
+  return bytes;
+}

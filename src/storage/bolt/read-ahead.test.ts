@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimClock, SimDisk } from "../../../sim/index.js";
+import { silentLog } from "../../base/platform/log.js";
+import { checkFile } from "./check.js";
+import { openBolt } from "./index.js";
+import { PageStore } from "./page-store.js";
+import { bytesOf } from "./testing/model-bucket.js";
+
+const PATH = "/data/db";
+const LEAVES = 60;
+
+test("leaves of ten pages each are read ahead, several with one system call", async (t) => {
+  const d = { disk: new SimDisk(), clock: new SimClock(), log: silentLog };
+  const db = await openBolt(d, PATH);
+  t.after(() => db.close());
+  const write = db.beginWrite();
+  const bucket = write.createBucket(bytesOf("key"));
+  for (let i = 0; i < LEAVES; i++) bucket.put(Uint8Array.of(i), new Uint8Array(40_000));
+  await write.commit();
+  const root = db.beginRead().bucket(bytesOf("key"))!.rootPage();
+  const file = await d.disk.open(PATH, "read");
+  t.after(() => file.close());
+  const reads = t.mock.method(file, "readNow");
+  const pages = new PageStore(file, PATH, db.pageSize, db.pages.highWater, 0);
+  for (let i = 10; i < LEAVES; i++) assert.deepEqual(pages.lendChildOf(root, i).keyAt(0), Uint8Array.of(i));
+  assert.ok(reads.mock.callCount() < LEAVES / 4, `${reads.mock.callCount()} reads`);
+  reads.mock.resetCalls();
+  const { problems } = await checkFile({ file, path: PATH, clock: d.clock, meta: db.beginRead().state.meta });
+  assert.deepEqual(problems, []);
+  assert.ok(reads.mock.callCount() < LEAVES / 2, `${reads.mock.callCount()} reads for the check of the file`);
+});

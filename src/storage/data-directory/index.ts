@@ -1,0 +1,16 @@
+/**
+ * The owner of a data directory: the server and every command ask here where its files are and what its `db` says about itself.
+ *
+ * - `layout.ts`: the paths of the parts. `locate.ts`: the directory around a path that a user names.
+ * - `database-file.ts`, `database-facts.ts`, `progress.ts`: reading a `db`.
+ * - `copy.ts`: copying a `db`, also while its server runs.
+ *
+ * The keys of `meta` are named in `storage/mvcc/meta-keys.ts`, because the store below this module writes some of them.
+ */
+export { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
+export * from "./copy.js";
+export * from "./database-facts.js";
+export * from "./database-file.js";
+export * from "./layout.js";
+export * from "./locate.js";
+export * from "./progress.js";

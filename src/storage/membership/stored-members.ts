@@ -1,0 +1,25 @@
+/** The cluster as the buckets of `db` describe it, at the consistent index. */
+import type { BucketTable } from "../../base/bucket-table.js";
+import { latin1FromBytes } from "../../base/text.js";
+import { EMPTY_CONF_STATE, type ConfState } from "../../base/proto/raft.js";
+import { MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET } from "./buckets.js";
+import { compareIds, decodeMember, parseMemberId, type Member } from "./member.js";
+import type { MembershipState } from "./membership.js";
+import { readClusterVersion } from "./storage-version.js";
+
+/** @throws MembershipFormatError */
+export function readMembership(table: Pick<BucketTable, "get" | "keys">): MembershipState {
+  const members = table.keys(MEMBERS_BUCKET).map((key) => decodeMember(table.get(MEMBERS_BUCKET, key)!));
+  const removed = table.keys(MEMBERS_REMOVED_BUCKET).map((key) => parseMemberId(latin1FromBytes(key)));
+  return { members, removed, clusterVersion: readClusterVersion(table) };
+}
+
+/** raft's configuration with these members. */
+export function confStateOfMembers(members: readonly Member[]): ConfState {
+  const idsOf = (isLearner: boolean): bigint[] =>
+    members
+      .filter((member) => member.isLearner === isLearner)
+      .map(({ id }) => id)
+      .sort(compareIds);
+  return { ...EMPTY_CONF_STATE, voters: idsOf(false), learners: idsOf(true) };
+}

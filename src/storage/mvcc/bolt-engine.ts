@@ -1,0 +1,18 @@
+/** The storage engine of the backend: `src/storage/bolt`, configured as etcd configures bbolt. */
+import { compactBolt, openBolt, type BoltOptions, type ReadTransaction } from "../bolt/index.js";
+import { gibibytes } from "../../base/units.js";
+import type { BoltEngine } from "./bolt-interface.js";
+
+/** etcd's InitialMmapSize. It matters here only for how the file grows: 16 MiB at a time. */
+const INITIAL_MAP_BYTES = gibibytes(10);
+
+/** @param options settings that differ from etcd's */
+export function makeBoltEngine(options: BoltOptions = {}): BoltEngine {
+  return {
+    open: (d, path) => openBolt(d, path, { initialMapBytes: INITIAL_MAP_BYTES, syncFreeList: false, ...options }),
+    // Every read comes from a database that this engine opened, so it is a bolt transaction.
+    compact: (read, d, path) => compactBolt(read as ReadTransaction, d, path, { beside: true }),
+  };
+}
+
+export const boltEngine: BoltEngine = makeBoltEngine();

@@ -1,0 +1,115 @@
+/**
+ * The interface to a bolt database that the backend needs. `src/storage/bolt` implements it; tests have a simple implementation in memory.
+ */
+import type { KeyPositionCache } from "../../base/key-position-cache.js";
+import type { Clock, Disk, Log } from "../../base/platform/index.js";
+
+export interface BoltEngine {
+  /** Opens a database file; creates it when it is missing. */
+  open(d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log }, path: string): Promise<BoltDatabase>;
+  /** Writes the state that a read sees into a new file without free pages, and syncs it. */
+  compact(
+    read: BoltRead,
+    d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
+    path: string,
+  ): Promise<void>;
+}
+
+export interface BoltDatabase {
+  readonly sizeBytes: number;
+  readonly freeBytes: number;
+  /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */
+  readonly pendingWrite?: number | undefined;
+  beginWrite(): BoltWrite;
+  /** Sees the last transaction passed to `commit`; with `durable`, the last one whose commit is durable. */
+  beginRead(options?: { readonly durable?: boolean }): BoltRead;
+  /** Resolves when what was read at the opening is durable, even if an earlier sync had failed. The first commit ensures this as well. */
+  makeDurable(): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface BoltWrite {
+  bucket(name: Uint8Array): BoltBucket | undefined;
+  createBucketIfNotExists(name: Uint8Array): BoltBucket;
+  /**
+   * Accepts the transaction within this turn; a new one may begin immediately. Resolves when it is durable.
+   *
+   * @param options `freeList`: also writes the list of free pages, so that the next opening need not search for them; for the last commit
+   *   before a file is closed
+   */
+  commit(options?: { readonly freeList?: boolean }): Promise<void>;
+  rollback(): void;
+}
+
+export interface BoltRead {
+  readonly sizeBytes: number;
+  bucket(name: Uint8Array): BoltBucket | undefined;
+  /** Names of the top-level buckets, in order. */
+  buckets(): Iterable<Uint8Array>;
+  /**
+   * The whole file as this read sees it, `sizeBytes` in all.
+   *
+   * @param room buffer for all chunks; each is then valid only until the next one is requested
+   */
+  copy(room?: Uint8Array): AsyncIterable<Uint8Array>;
+  end(): void;
+}
+
+export interface BoltBucket {
+  fillPercent: number;
+  /** A view that stays valid for as long as it is referenced. */
+  get(key: Uint8Array): Uint8Array | undefined;
+  /** The same; faster for keys that are read in ascending order. */
+  getNear(key: Uint8Array): Uint8Array | undefined;
+  /**
+   * The same for a key that exists and whose value never changes; faster for one that was read before.
+   *
+   * @param number 0 or more, always the same for a key; preferably a different one for each key
+   * @param positions of this bucket's keys
+   */
+  getUnchanging(key: Uint8Array, number: number, positions: KeyPositionCache): Uint8Array | undefined;
+  /**
+   * Calls `visit` with the value of each key that `next` returns, until it returns none; undefined for a missing key. The value is valid
+   * only until `visit` returns. For ascending keys each page is read once.
+   */
+  visitValues(next: () => Uint8Array | undefined, visit: (value: Uint8Array | undefined) => void): void;
+  /** Copies key and value. */
+  put(key: Uint8Array, value: Uint8Array): void;
+  /** Puts a value of this size, which the caller writes within the same turn. */
+  reserve(key: Uint8Array, size: number): Uint8Array;
+  delete(key: Uint8Array): boolean;
+  /**
+   * Deletes some of the keys in `[from, to)`, in order; returns the key at which the callback stopped the walk. The bytes are valid only until
+   * `judge` returns.
+   */
+  pruneLent(
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    judge: (key: Uint8Array, value: Uint8Array) => PruneAction,
+  ): Uint8Array | undefined;
+  /** The greatest key; undefined in an empty bucket. */
+  lastKey(): Uint8Array | undefined;
+  /** Calls `visit` for each key in `[from, to)`, in order, until it returns false. */
+  forEach(
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+    visit: (key: Uint8Array, value: Uint8Array) => boolean | void,
+  ): void;
+  /** The same from a key on, with the positions of key and value instead of views of them. */
+  forEachInPlace(from: Uint8Array, visit: PairVisitor): void;
+  /** The same, but the bytes are valid only until `visit` returns: for traversals that copy what they need. */
+  forEachLent(from: Uint8Array, visit: PairVisitor): void;
+}
+
+/** What to do with a key: keep it, delete it, or stop before it. */
+export type PruneAction = "keep" | "delete" | "stop";
+
+/** Called with a key `keyBytes[keyStart, keyEnd)` and its value. The bytes must not be written. */
+export type PairVisitor = (
+  keyBytes: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  valueBytes: Uint8Array,
+  valueStart: number,
+  valueEnd: number,
+) => boolean | void;

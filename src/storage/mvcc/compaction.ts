@@ -1,0 +1,352 @@
+/**
+ * Compaction: removes the revisions that no read at the compact revision or later can see. Also the hash by which members check that they
+ * hold the same data.
+ *
+ *     compact(90)    write `scheduledCompactRev` = 90 into the open batch; compact revision = 90: reads below it are rejected
+ *     background     commit (the mark is durable before anything is deleted), compact the key index, then scan the bucket
+ *                    `key` up to 90 in batches of 1,000: delete what the index did not keep, pause
+ *     at the end     write `finishedCompactRev` = 90 into the batch of the last deletions
+ *
+ * A restart that finds the first mark above the second one repeats the work; deleting twice is harmless. Compactions run one after
+ * another. Deletions are committed with the batches of all writes; etcd commits after each thousand, because it holds its
+ * lock meanwhile. The hash of the revisions that a compaction scanned is kept, as in etcd, for HashKV calls at its revision.
+ *
+ * HashKV covers the bucket's name and the key and value of each revision up to the requested one, with two exceptions: revisions up
+ * to the compact revision that a read at the requested one cannot see (one member may have deleted them, another not yet), and a
+ * tombstone at the compact revision itself (etcd up to 3.5.15 deletes it, later versions keep it). Where such a read sees nothing, etcd
+ * covers what its compaction has not deleted yet, so its hash changes until the end; Walnut covers what is left at the end.
+ */
+import { crc32c } from "../../base/crc32c.js";
+import { formatDuration } from "../../base/go-duration.js";
+import {
+  COMPACTION_BATCH_BYTES_MAX,
+  COMPACTION_BATCH_MAX,
+  COMPACTION_PAUSE_MS,
+  REQUEST_SLICE_MS,
+} from "../../base/limits.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
+import type { Clock, Log } from "../../base/platform/index.js";
+import { runInSlices } from "../../base/platform/slices.js";
+import { BUCKETS, type Backend } from "./backend.js";
+import type { PairVisitor } from "./bolt-interface.js";
+import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
+import { compactedError, futureError, MvccError } from "./errors.js";
+import type { KeyIndex } from "./key-index.js";
+import { META_KEYS } from "./meta-keys.js";
+import {
+  isRevisionKey,
+  isTombstoneKey,
+  mainOf,
+  mainRevisionBytes,
+  revisionBytes,
+  RevisionSet,
+  subOf,
+} from "./revision.js";
+
+export interface KeyValueHash {
+  readonly hash: number;
+  /** The compact revision that the hash starts from; -1 when there was none. */
+  readonly compactRevision: number;
+  readonly currentRevision: number;
+}
+
+export interface CompactionOptions {
+  /** Revisions scanned in one batch: etcd's `--experimental-compaction-batch-limit`. */
+  readonly compactionBatchMax?: number;
+  /** Pause between two batches: etcd's `--experimental-compaction-sleep-interval`. */
+  readonly compactionPauseMs?: number;
+  /** Called after each finished compaction. */
+  readonly onCompacted?: (compaction: FinishedCompaction) => void;
+}
+
+export interface FinishedCompaction {
+  readonly revision: number;
+  /** Pauses included. */
+  readonly tookMs: number;
+  /** Number of deleted revisions. */
+  readonly deleted: number;
+  /** The part of `tookMs` spent on the key index. */
+  readonly indexMs: number;
+  /** For how long each batch blocked the event loop. */
+  readonly batchMs: readonly number[];
+}
+
+/** Number of hashes of past compactions to keep, as in etcd. */
+const HASHES_KEPT = 10;
+
+const KEY_BUCKET_NAME = bytesFromLatin1(BUCKETS.key);
+
+/** The compaction marks of the bucket `meta`; undefined when there is none. */
+export interface CompactionMarks {
+  readonly scheduled: number | undefined;
+  readonly finished: number | undefined;
+}
+
+/** @throws MvccError `MVCC_CORRUPT` for a mark that is not a revision */
+export function readMarks(backend: Pick<Backend, "get" | "path">): CompactionMarks {
+  const read = (key: Uint8Array): number | undefined => {
+    const value = backend.get(BUCKETS.meta, key);
+    if (value === undefined) return undefined;
+    if (isRevisionKey(value)) return mainOf(value);
+    const detail = `${backend.path}: the mark ${latin1FromBytes(key)} in the bucket meta is not a revision; restore this member from a healthy one`;
+    throw new MvccError("MVCC_CORRUPT", detail);
+  };
+  return { scheduled: read(META_KEYS.scheduledCompaction), finished: read(META_KEYS.finishedCompaction) };
+}
+
+/** The hash of a past compaction, which is the same on all members. */
+export interface StoredHash {
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly hash: number;
+}
+
+interface CompactorDependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly backend: Backend;
+  readonly index: KeyIndex;
+}
+
+export class Compactor {
+  readonly #d: CompactorDependencies;
+  readonly #batchMax: number;
+  readonly #pauseMs: number;
+  readonly #onCompacted: (compaction: FinishedCompaction) => void;
+  /** Revisions scanned by the running compaction. */
+  #seen = 0;
+  #revision = -1;
+  #hashes: StoredHash[] = [];
+  /** The last one of the queued compactions. Never rejects. */
+  #jobs: Promise<void> = Promise.resolve();
+  /** The last one of the queued index scans. A compacting scan must not overtake one that reads at a lower revision. */
+  #scans: Promise<void> = Promise.resolve();
+  readonly #holds = new Set<{ readonly at: number; readonly released: Promise<void> }>();
+  #closed = false;
+  #wake: (() => void) | undefined;
+
+  constructor(d: CompactorDependencies, options: CompactionOptions) {
+    this.#d = d;
+    this.#batchMax = options.compactionBatchMax ?? COMPACTION_BATCH_MAX;
+    this.#pauseMs = options.compactionPauseMs ?? COMPACTION_PAUSE_MS;
+    this.#onCompacted = options.onCompacted ?? ((): void => undefined);
+  }
+
+  /** The last compaction's revision; -1 when there was none. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Restores the state from the marks; resumes a compaction that was scheduled and not finished. */
+  restore(marks: CompactionMarks, current: number): void {
+    this.#revision = marks.finished ?? -1;
+    const scheduled = marks.scheduled ?? 0;
+    if (scheduled === 0 || scheduled <= this.#revision) return;
+    this.#d.log.info("resume scheduled compaction", { "scheduled-compact-revision": scheduled });
+    void this.compact(scheduled, current);
+  }
+
+  compact(revision: number, current: number): { readonly finished: Promise<void> } {
+    if (revision <= this.#revision) throw compactedError(revision, this.#revision);
+    if (revision > current) throw futureError(revision, current);
+    const marks = readMarks(this.#d.backend);
+    const previous = { revision: this.#revision, completed: marks.scheduled === marks.finished };
+    this.#revision = revision;
+    this.#d.backend.put(BUCKETS.meta, META_KEYS.scheduledCompaction, revisionBytes(revision, 0));
+    const finished = this.#jobs.then(() => this.#run(revision, previous));
+    this.#jobs = finished.catch((error: unknown) => {
+      if (!this.#closed) this.#d.log.warn("Failed compaction", { revision, error: String(error) });
+    });
+    return { finished };
+  }
+
+  /** The hashes of the last compactions, in the order of their revisions. */
+  get hashes(): readonly StoredHash[] {
+    return this.#hashes;
+  }
+
+  /** Until released, keeps compactions above `at` from removing what a read in slices at that revision still needs. */
+  hold(at: number): () => void {
+    let resolve: () => void = () => undefined;
+    const hold = { at, released: new Promise<void>((done) => (resolve = done)) };
+    this.#holds.add(hold);
+    return () => {
+      this.#holds.delete(hold);
+      resolve();
+    };
+  }
+
+  async hashKv(asked: number, current: () => number): Promise<KeyValueHash> {
+    const stored = this.#hashes.find(({ revision }) => revision === asked);
+    if (stored !== undefined) {
+      return { hash: stored.hash, compactRevision: stored.compactRevision, currentRevision: current() };
+    }
+    this.#checkAsked(asked, current());
+    let revision = asked;
+    let compactRevision = 0;
+    let currentRevision = 0;
+    let kept: Promise<RevisionSet | undefined> | undefined;
+    const read = await this.#d.backend.pin(() => {
+      this.#checkAsked(asked, current());
+      currentRevision = current();
+      compactRevision = this.#revision;
+      if (asked === 0) revision = currentRevision;
+      kept = this.#keptAt(revision, compactRevision);
+    });
+    try {
+      const hasher = new KeyValueHasher(compactRevision, revision, await kept!);
+      const bucket = read.bucket(KEY_BUCKET_NAME)!;
+      await runInSlices(scanBucket(bucket, hasher.add), this.#d.clock);
+      return { hash: hasher.hash, compactRevision, currentRevision };
+    } finally {
+      read.end();
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#wake?.();
+    await this.#jobs;
+    await this.#scans;
+  }
+
+  #checkAsked(asked: number, current: number): void {
+    if (asked > 0 && asked < this.#revision) throw compactedError(asked, this.#revision);
+    if (asked > current) throw futureError(asked, current);
+  }
+
+  async #run(revision: number, previous: { readonly revision: number; readonly completed: boolean }): Promise<void> {
+    const { backend, clock, log } = this.#d;
+    const began = clock.now();
+    await backend.commitNow();
+    // Reads below the compact revision are rejected by now, so no further holds can be added.
+    for (const { at, released } of this.#holds) if (at < revision) await released;
+    const keep = new RevisionSet();
+    const indexBegan = clock.now();
+    await this.#afterScans(() => this.#scanIndex((low) => this.#d.index.compactSlice(low, revision, keep)));
+    const indexMs = clock.now() - indexBegan;
+    const batchMs: number[] = [];
+    // The same as etcd's hash, since etcd compares members: when nothing is kept, it covers everything that is deleted.
+    const hasher = new KeyValueHasher(previous.revision, revision, keep.size > 0 ? keep : undefined);
+    let from = revisionBytes(0, 0);
+    this.#seen = 0;
+    for (;;) {
+      if (this.#closed) throw new MvccError("MVCC_CLOSED", `the store was closed while it compacted up to ${revision}`);
+      const batchBegan = clock.now();
+      const next = this.#deleteBatch(from, revision, keep, hasher);
+      batchMs.push(clock.now() - batchBegan);
+      if (next === undefined) break;
+      from = next;
+      await backend.whenWritable();
+      await this.#pause();
+    }
+    backend.put(BUCKETS.meta, META_KEYS.finishedCompaction, revisionBytes(revision, 0));
+    log.info("finished scheduled compaction", {
+      "compact-revision": revision,
+      took: formatDuration(clock.now() - began),
+      hash: hasher.hash,
+      "current-db-size-bytes": backend.sizeBytes,
+      "current-db-size-in-use-bytes": backend.sizeInUseBytes,
+    });
+    this.#onCompacted({ revision, tookMs: clock.now() - began, deleted: this.#seen - keep.size, indexMs, batchMs });
+    // After an interrupted compaction the hash would miss what that one deleted, and differ from the other members'.
+    if (previous.completed) this.#storeHash({ revision, compactRevision: previous.revision, hash: hasher.hash });
+  }
+
+  /** Deletes the next revisions that are not in `keep`; returns the first key of the next batch, undefined after the last one. */
+  #deleteBatch(from: Uint8Array, revision: number, keep: RevisionSet, hasher: KeyValueHasher): Uint8Array | undefined {
+    let seen = 0;
+    let bytes = 0;
+    return this.#d.backend.prune(BUCKETS.key, from, mainRevisionBytes(revision + 1), (key, value) => {
+      if (seen === this.#batchMax || bytes >= COMPACTION_BATCH_BYTES_MAX) return "stop";
+      seen++;
+      this.#seen++;
+      bytes += value.length;
+      hasher.add(key, 0, key.length, value, 0, value.length);
+      return keep.has(mainOf(key), subOf(key)) ? "keep" : "delete";
+    });
+  }
+
+  /** Waits for the pause between two batches, or for `close`. */
+  async #pause(): Promise<void> {
+    if (this.#closed) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.#d.clock.after(this.#pauseMs, resolve, "process");
+      this.#wake = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+    this.#wake = undefined;
+  }
+
+  /**
+   * The revisions up to the compact revision that a hash at `revision` covers: those that reads there see. If there are none, those that the
+   * compaction leaves. Undefined without a compaction.
+   */
+  async #keptAt(revision: number, compactRevision: number): Promise<RevisionSet | undefined> {
+    if (compactRevision <= 0) return undefined;
+    const keep = new RevisionSet();
+    await this.#afterScans(async () => {
+      await this.#scanIndex((low) => this.#d.index.keepSlice(low, revision, keep));
+      if (keep.size === 0) await this.#scanIndex((low) => this.#d.index.keepSlice(low, compactRevision, keep));
+    });
+    return keep;
+  }
+
+  /** Scans the index after all scans that were requested before. */
+  #afterScans(scan: () => Promise<void>): Promise<void> {
+    const scanned = this.#scans.then(scan);
+    this.#scans = scanned.catch(() => undefined); // the caller receives the failure through `scanned`
+    return scanned;
+  }
+
+  /** Scans the index in slices. */
+  async #scanIndex(slice: (low: string) => string | undefined): Promise<void> {
+    const { clock } = this.#d;
+    let low: string | undefined = "";
+    while (low !== undefined) {
+      const began = clock.now();
+      do low = slice(low);
+      while (low !== undefined && clock.now() - began < REQUEST_SLICE_MS);
+      if (low !== undefined) await clock.yield();
+    }
+  }
+
+  #storeHash(hash: StoredHash): void {
+    this.#hashes.push(hash);
+    this.#hashes.sort((a, b) => a.revision - b.revision);
+    if (this.#hashes.length > HASHES_KEPT) this.#hashes = this.#hashes.slice(-HASHES_KEPT);
+  }
+}
+
+/** CRC-32C over the bucket's name and the revisions in order, without the exceptions described at the top of this file. */
+export class KeyValueHasher {
+  readonly #compactRevision: number;
+  readonly #revision: number;
+  readonly #keep: RevisionSet | undefined;
+  #crc = crc32c(0, KEY_BUCKET_NAME);
+
+  /** @param keep the revisions that reads at `revision` see; undefined to include those that they do not see */
+  constructor(compactRevision: number, revision: number, keep: RevisionSet | undefined) {
+    this.#compactRevision = compactRevision;
+    this.#revision = revision;
+    this.#keep = keep;
+  }
+
+  get hash(): number {
+    return this.#crc >>> 0;
+  }
+
+  /** Returns false for a revision after the last one of the hash. */
+  readonly add: PairVisitor = (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+    const main = mainOf(key, keyStart);
+    if (main > this.#revision) return false;
+    if (main <= this.#compactRevision) {
+      if (this.#keep?.has(main, subOf(key, keyStart)) === false) return true;
+      if (main === this.#compactRevision && isTombstoneKey(key, keyStart, keyEnd)) return true;
+    }
+    this.#crc = crc32cOfPair(this.#crc, key, keyStart, keyEnd, value, valueStart, valueEnd);
+    return true;
+  };
+}

@@ -1,0 +1,95 @@
+/** The compares of a transaction, which decide between its `success` and its `failure` operations. */
+import { compareBytes, EMPTY_BYTES } from "../../base/bytes.js";
+import { runToCompletion, type Steps } from "../../base/steps.js";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type Compare,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { allPairs, rangeInSteps } from "./requests.js";
+import type { ReadView, Store } from "./store.js";
+
+/**
+ * Whether a compare is true for every key of its span. For a span without keys it is evaluated on a pair of zeros; a compare of values is
+ * false there.
+ */
+export function evaluateCompare(store: Store, compare: Compare): boolean {
+  if (compare.rangeEnd.length === 0 && isInIndex(compare.target)) {
+    store.counts.ranges++;
+    const found = store.keyRevisionsOf(compare.key);
+    if (found === undefined) return isTrueFor(compare, NO_PAIR);
+    const { createRevision, modRevision, version } = found;
+    return isTrueFor(compare, {
+      key: EMPTY_BYTES,
+      createRevision,
+      modRevision,
+      version,
+      value: EMPTY_BYTES,
+      lease: 0n,
+    });
+  }
+  return runToCompletion(evaluateCompareInSteps(store, compare));
+}
+
+/** The same in steps, on `view`. */
+export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: Compare): Steps<boolean> {
+  const { kvs } = yield* rangeInSteps(view, allPairs(compare, compare.target !== Compare_CompareTarget.VALUE));
+  if (kvs.length > 0) return kvs.every((kv) => isTrueFor(compare, kv));
+  return compare.target !== Compare_CompareTarget.VALUE && isTrueFor(compare, NO_PAIR);
+}
+
+/** Whether the key index alone can evaluate a target. */
+function isInIndex(target: Compare_CompareTarget): boolean {
+  return (
+    target === Compare_CompareTarget.CREATE ||
+    target === Compare_CompareTarget.MOD ||
+    target === Compare_CompareTarget.VERSION
+  );
+}
+
+const NO_PAIR: KeyValue = {
+  key: EMPTY_BYTES,
+  createRevision: 0,
+  modRevision: 0,
+  version: 0,
+  value: EMPTY_BYTES,
+  lease: 0n,
+};
+
+function isTrueFor(compare: Compare, kv: KeyValue): boolean {
+  const order = orderOf(compare, kv);
+  switch (compare.result) {
+    case Compare_CompareResult.EQUAL:
+      return order === 0;
+    case Compare_CompareResult.NOT_EQUAL:
+      return order !== 0;
+    case Compare_CompareResult.GREATER:
+      return order > 0;
+    case Compare_CompareResult.LESS:
+      return order < 0;
+    default:
+      return true; // an unknown result is true, as in etcd
+  }
+}
+
+/** Negative, 0 or positive: the pair against the compare's operand. An operand of another kind than the target counts as zero or empty. */
+function orderOf(compare: Compare, kv: KeyValue): number {
+  const operand = compare.targetUnion;
+  switch (compare.target) {
+    case Compare_CompareTarget.VALUE:
+      return compareBytes(kv.value, operand?.$case === "value" ? operand.value : EMPTY_BYTES);
+    case Compare_CompareTarget.CREATE:
+      return kv.createRevision - (operand?.$case === "createRevision" ? operand.value : 0);
+    case Compare_CompareTarget.MOD:
+      return kv.modRevision - (operand?.$case === "modRevision" ? operand.value : 0);
+    case Compare_CompareTarget.VERSION:
+      return kv.version - (operand?.$case === "version" ? operand.value : 0);
+    case Compare_CompareTarget.LEASE: {
+      const lease = operand?.$case === "lease" ? operand.value : 0n;
+      return kv.lease < lease ? -1 : kv.lease > lease ? 1 : 0;
+    }
+    default:
+      return 0;
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * The pairs of a response, encoded and packed: each is a field `kvs` of a `RangeResponse`, so their concatenated bytes are part of the response.
+ *
+ * A range copies its pairs into these blocks, because each may be on a page of 4 KB of its own: memory use then follows the size of the
+ * response. The blocks are outside of the garbage-collected heap, and no object exists per pair; a pair is identified by its place.
+ */
+import { EMPTY_BYTES, WireType } from "../../base/bytes.js";
+import { encodeKeyValueInto, keyValueSize } from "../../base/proto/fast/key-value.js";
+import { varintAt, varintSize, writeVarint } from "../../base/proto/fast/varint.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+
+const TAG_KVS = 0x12;
+/** Tag of a `KeyValue`'s value; written only when there is a value. */
+const TAG_VALUE = 0x2a;
+const BLOCK_BYTES_MIN = 8 * 1024;
+/** Larger pairs have a block of their own. */
+const BLOCK_BYTES_MAX = 1024 * 1024;
+/** Size of a part that is assembled from pairs of several places. */
+const PART_BYTES = 64 * 1024;
+/** A place is the number of a block times this unit, plus the offset in the block. */
+const PLACE_UNIT = 2 ** 32;
+
+export class PairBlocks {
+  readonly #blocks: Uint8Array[] = [];
+  /** Bytes used of each block. */
+  readonly #used: number[] = [];
+  #bytes = 0;
+  /** Bytes that `compareValues` has compared since the owner set this to 0. */
+  comparedBytes = 0;
+
+  /** Bytes of all pairs. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Adds an encoded `KeyValue` and returns its place. */
+  add(pair: Uint8Array): number {
+    const place = this.#begin(pair.length);
+    const block = this.#blocks.at(-1)!;
+    block.set(pair, this.#used.at(-1)! - pair.length);
+    return place;
+  }
+
+  addKeyValue(kv: KeyValue): number {
+    const size = keyValueSize(kv);
+    const place = this.#begin(size);
+    encodeKeyValueInto(this.#blocks.at(-1)!, this.#used.at(-1)! - size, kv);
+    return place;
+  }
+
+  /** Writes the field's tag and length; the space for the pair is at the end of the used part of the last block. */
+  #begin(size: number): number {
+    const whole = 1 + varintSize(size) + size;
+    let last = this.#blocks.length - 1;
+    if (last < 0 || this.#used[last]! + whole > this.#blocks[last]!.length) {
+      // Unused space counts towards the next garbage collection, too: so blocks grow slowly, and fit pairs of this size.
+      const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
+      const wanted = Math.floor(room / whole) * whole;
+      this.#blocks.push(new Uint8Array(Math.max(wanted, whole)));
+      this.#used.push(0);
+      last++;
+    }
+    const start = this.#used[last]!;
+    const block = this.#blocks[last]!;
+    block[start] = TAG_KVS;
+    writeVarint(block, start + 1, size);
+    this.#used[last] = start + whole;
+    this.#bytes += whole;
+    return last * PLACE_UNIT + start;
+  }
+
+  /** The encoded `KeyValue` at a place, as a view. */
+  pairAt(place: number): Uint8Array {
+    const number = Math.floor(place / PLACE_UNIT);
+    const block = this.#blocks[number]!;
+    const start = place - number * PLACE_UNIT + 1;
+    const size = varintAt(block, start);
+    return block.subarray(start + varintSize(size), start + varintSize(size) + size);
+  }
+
+  /** The place of a pair's value, beginning with its length. 0 for a pair without a value, since no value can begin there. */
+  valuePlaceOf(place: number): number {
+    const number = Math.floor(place / PLACE_UNIT);
+    const block = this.#blocks[number]!;
+    const start = place - number * PLACE_UNIT + 1;
+    const size = varintAt(block, start);
+    const end = start + varintSize(size) + size;
+    for (let at = end - size; at < end;) {
+      const tag = block[at++]!;
+      if (tag === TAG_VALUE) return number * PLACE_UNIT + at;
+      const value = at;
+      while (block[at]! >= 0x80) at++;
+      at++;
+      if ((tag & 7) === WireType.bytes) at += varintAt(block, value);
+    }
+    return 0;
+  }
+
+  /** The order of two values, by the results of `valuePlaceOf`. */
+  compareValues(one: number, other: number): number {
+    if (one === 0 || other === 0) return one === other ? 0 : one - other;
+    const [oneNumber, otherNumber] = [Math.floor(one / PLACE_UNIT), Math.floor(other / PLACE_UNIT)];
+    const [a, b] = [this.#blocks[oneNumber]!, this.#blocks[otherNumber]!];
+    const [aAt, bAt] = [one - oneNumber * PLACE_UNIT, other - otherNumber * PLACE_UNIT];
+    const [aSize, bSize] = [varintAt(a, aAt), varintAt(b, bAt)];
+    const [aStart, bStart] = [aAt + varintSize(aSize), bAt + varintSize(bSize)];
+    const shared = Math.min(aSize, bSize);
+    for (let i = 0; i < shared; i++) {
+      const difference = a[aStart + i]! - b[bStart + i]!;
+      if (difference === 0) continue;
+      this.comparedBytes += i;
+      return difference;
+    }
+    this.comparedBytes += shared;
+    return aSize - bSize;
+  }
+
+  /** All pairs in the order in which they were added. Can be read only once: each block is released when it has been read. */
+  *parts(): Generator<Uint8Array> {
+    for (const [at, block] of this.#blocks.entries()) {
+      const part = block.subarray(0, this.#used[at]);
+      this.#blocks[at] = EMPTY_BYTES;
+      yield part;
+    }
+  }
+
+  /** The pairs `places[order[0]]`, `places[order[1]]` and so on. A part is valid until the next one is requested. */
+  *partsOf(order: Uint32Array, places: Float64Array): Generator<Uint8Array> {
+    const part = new Uint8Array(PART_BYTES);
+    let size = 0;
+    for (const position of order) {
+      const place = places[position]!;
+      const number = Math.floor(place / PLACE_UNIT);
+      const block = this.#blocks[number]!;
+      const start = place - number * PLACE_UNIT;
+      const pairSize = varintAt(block, start + 1);
+      const field = block.subarray(start, start + 1 + varintSize(pairSize) + pairSize);
+      if (size > 0 && size + field.length > PART_BYTES) {
+        yield part.subarray(0, size);
+        size = 0;
+      }
+      if (field.length > PART_BYTES) yield field;
+      else {
+        part.set(field, size);
+        size += field.length;
+      }
+    }
+    if (size > 0) yield part.subarray(0, size);
+  }
+}

@@ -1,0 +1,421 @@
+/**
+ * Ranges of many keys, read as encoded pairs in steps between which other writes may happen:
+ *
+ *     scan       scan the index for the revision of each key that the range sees
+ *     select     filter, sort, limit
+ *     read       read `db` in the order of revisions, which is that of its pages: each page is read once, however the keys are scattered
+ *     respond    the pairs in the order of the response, packed
+ *
+ * Invariants:
+ * - all steps see the same revision: later writes have a greater one, and the caller holds compactions back;
+ * - the response is etcd's: equal elements are in the order of etcd's sort, and a limit is applied before or after the sort as in etcd;
+ * - memory use follows the size of the response, plus some 50 bytes per key. Only a sort by values reads more pairs than it returns.
+ *
+ * For `keysOnly` the index and the leases have all the data of the newest pairs, and `db` is not read.
+ */
+import { EMPTY_BYTES, WireReader } from "../../base/bytes.js";
+import { goSortInSteps } from "../../base/go-sort.js";
+import { orderInSteps } from "../../base/number-order.js";
+import type { Steps } from "../../base/steps.js";
+import type { Clock } from "../../base/platform/clock.js";
+import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { varintSize } from "../../base/proto/fast/varint.js";
+import {
+  RangeRequest_SortOrder as Order,
+  RangeRequest_SortTarget as Target,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { BUCKETS, type Backend } from "./backend.js";
+import { corruptError } from "./errors.js";
+import type { KeyIndex, KeySpan } from "./key-index.js";
+import type { LeaseAttacher } from "./lease-attacher.js";
+import { PairBlocks } from "./pair-blocks.js";
+import type { RangeRead } from "./request-rules.js";
+import { REVISION_BYTES, writeRevision } from "./revision.js";
+
+/** Keys of the index that one step scans, and keys that are read between two checks of the clock. */
+const KEYS_PER_STEP = 512;
+const KEYS_PER_CLOCK_CHECK = 32;
+/** Numbers that one step processes, less one; a power of two, less one. */
+const NUMBERS_MASK = 0x3fff;
+/** Bytes that one step of a sort compares at most, and the number of bytes whose comparison takes as long as the call itself. */
+const COMPARED_BYTES_MAX = 256 * 1024;
+const COMPARISON_BYTES = 128;
+/** Time limit of one reading step: each key may be on a page that has to be read from disk. */
+const READING_MS_MAX = 1;
+/** Bytes that one step reads at most, except for the last pair. */
+const READING_BYTES_MAX = 512 * 1024;
+
+const TAG_PAIR_KEY = 0x0a;
+
+export interface RangeSource {
+  readonly index: KeyIndex;
+  readonly backend: Backend;
+  readonly clock: Pick<Clock, "now">;
+  /** Undefined when only `db` has the lease of each pair. */
+  readonly leases: Pick<LeaseAttacher, "leaseOf"> | undefined;
+}
+
+export interface RangeQuery {
+  readonly span: KeySpan;
+  /** The revision to read at. */
+  readonly at: number;
+  /** Whether `at` is the newest revision of the index when the first step runs. */
+  readonly isNewest: boolean;
+  /** The revision that the response reports as the current one. */
+  readonly current: number;
+  /** Of this, sort, filters, limit, `countOnly`, `keysOnly` and `withoutLeases` are used. */
+  readonly request: RangeRead;
+  /** Whether the response's count is not needed. */
+  readonly isUncounted: boolean;
+}
+
+/** The pairs of a response, encoded. Can be read only once, with either of the two methods. */
+export interface EncodedPairs {
+  /** Number of pairs, and bytes of all parts. */
+  readonly length: number;
+  readonly bytes: number;
+  /** Whole fields `kvs` of a `RangeResponse`. A part is valid until the next one is requested. */
+  parts(): Iterable<Uint8Array>;
+  decode(): Steps<KeyValue[]>;
+}
+
+export interface EncodedRange {
+  readonly pairs: EncodedPairs;
+  readonly more: boolean;
+  /** Keys of the span at that revision; where the count is not needed, at least the number of pairs found. */
+  readonly count: number;
+  /** The newest revision when the range began. */
+  readonly revision: number;
+}
+
+/** Keys of a range, each with the revision that the range sees. */
+interface FoundKeys {
+  length: number;
+  readonly rows: Int32Array;
+  readonly mains: Float64Array;
+  readonly subs: Float64Array;
+  /** The sort keys, for a sort by version or create revision. */
+  readonly numbers: Float64Array | undefined;
+}
+
+/** @throws MvccError `MVCC_CORRUPT` */
+export function* readRange(source: RangeSource, query: RangeQuery): Steps<EncodedRange> {
+  return yield* new RangeReader(source, query).read();
+}
+
+class RangeReader {
+  readonly #source: RangeSource;
+  readonly #query: RangeQuery;
+  readonly #key = new Uint8Array(REVISION_BYTES);
+  readonly #stored = new StoredPair();
+
+  constructor(source: RangeSource, query: RangeQuery) {
+    this.#source = source;
+    this.#query = query;
+  }
+
+  *read(): Steps<EncodedRange> {
+    const { request, current } = this.#query;
+    const { found, count } = yield* this.#scan();
+    const more = request.limit > 0 && found.length > request.limit;
+    const length = more ? request.limit : found.length;
+    const pairs =
+      request.sortTarget === Target.VALUE && isSorted(request)
+        ? yield* this.#readByValue(found, length)
+        : yield* this.#read(found, (yield* this.#sort(found)).subarray(0, length), request.keysOnly);
+    return { pairs, more, count, revision: current };
+  }
+
+  // ---- Scan the index
+
+  *#scan(): Steps<{ readonly found: FoundKeys; readonly count: number }> {
+    const { index } = this.#source;
+    const { span, at, isNewest, request, isUncounted } = this.#query;
+    // For the newest revision the index has the count; for an older one the scan counts.
+    const known = isNewest ? index.countAt(span, at, true) : undefined;
+    // A sort or a filter needs all pairs; otherwise one more than the limit shows whether there are more.
+    const isCut = request.limit > 0 && !isFiltered(request) && request.sortOrder === Order.NONE;
+    const wanted = request.countOnly ? 0 : isCut ? request.limit + 1 : Infinity;
+    const found = this.#allocate(Math.min(wanted, known ?? index.estimateCount(span)));
+    const scan = { count: 0, goesOn: true };
+    const visit = (row: number, main: number, sub: number): void => {
+      if (!scan.goesOn) return;
+      scan.count++;
+      if (found.length < wanted && this.#isWanted(row, main, sub)) this.#addKey(found, row, main, sub);
+      scan.goesOn = found.length < wanted || (known === undefined && !isUncounted);
+    };
+    if (request.countOnly && known !== undefined) return { found, count: known };
+    if (span.end === undefined) index.visitAt(span, at, (row, main, sub) => (visit(row, main, sub), false));
+    for (let low = span.end === undefined ? undefined : span.key; low !== undefined && scan.goesOn;) {
+      low = index.visitSliceAt(low, span, at, KEYS_PER_STEP, visit);
+      yield;
+    }
+    return { found, count: known ?? scan.count };
+  }
+
+  #allocate(length: number): FoundKeys {
+    const { sortTarget } = this.#query.request;
+    const isByNumber = sortTarget === Target.VERSION || sortTarget === Target.CREATE;
+    return {
+      length: 0,
+      rows: new Int32Array(length),
+      mains: new Float64Array(length),
+      subs: new Float64Array(length),
+      numbers: isByNumber ? new Float64Array(length) : undefined,
+    };
+  }
+
+  #addKey(found: FoundKeys, row: number, main: number, sub: number): void {
+    const at = found.length++;
+    found.rows[at] = row;
+    found.mains[at] = main;
+    found.subs[at] = sub;
+    if (found.numbers === undefined) return;
+    const { createRevision, version } = this.#numbersOf(row, main, sub);
+    found.numbers[at] = this.#query.request.sortTarget === Target.VERSION ? version : createRevision;
+  }
+
+  #isWanted(row: number, main: number, sub: number): boolean {
+    const { request } = this.#query;
+    if (!isFiltered(request)) return true;
+    const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+    if (!isWithin(main, minModRevision, maxModRevision)) return false;
+    if (minCreateRevision === 0 && maxCreateRevision === 0) return true;
+    return isWithin(this.#numbersOf(row, main, sub).createRevision, minCreateRevision, maxCreateRevision);
+  }
+
+  /** Taken from the index for the newest revision of a key, from `db` for older ones. */
+  #numbersOf(row: number, main: number, sub: number): Pick<KeyValue, "createRevision" | "version"> {
+    const { index, backend } = this.#source;
+    if (this.#isNewest(row, main, sub)) {
+      return { createRevision: index.createdOf(row), version: index.versionOf(row) };
+    }
+    writeRevision(this.#key, main, sub);
+    this.#stored.read(this.#checked(backend.getNear(BUCKETS.key, this.#key), row, main, sub));
+    return this.#stored;
+  }
+
+  #isNewest(row: number, main: number, sub: number): boolean {
+    const { index } = this.#source;
+    return index.mainOf(row) === main && index.subOf(row) === sub;
+  }
+
+  // ---- Sort
+
+  /** The positions of the found keys, in the order of the response. */
+  *#sort({ length, mains, numbers }: FoundKeys): Steps<Uint32Array> {
+    const { request } = this.#query;
+    const order = yield* positions(length);
+    if (!isSorted(request)) return order;
+    const descends = request.sortOrder === Order.DESCEND;
+    // Keys are unique and already in order.
+    if (request.sortTarget === Target.KEY) return descends ? order.reverse() : order;
+    const by = request.sortTarget === Target.MOD ? mains : numbers!;
+    yield* goSortInSteps(order, descends ? (a, b) => by[b]! < by[a]! : (a, b) => by[a]! < by[b]!);
+    return order;
+  }
+
+  /** All pairs have to be read before it is known which ones to return. */
+  *#readByValue(found: FoundKeys, length: number): Steps<EncodedPairs> {
+    const { keysOnly, sortOrder } = this.#query.request;
+    const order = yield* positions(found.length);
+    const blocks = new PairBlocks();
+    const places = yield* this.#readInto(blocks, found, order, false);
+    const values = new Float64Array(places.length);
+    for (let at = 0; at < places.length; at++) {
+      values[at] = blocks.valuePlaceOf(places[at]!);
+      if (at % KEYS_PER_STEP === 0) yield;
+    }
+    const isLess = (a: number, b: number): boolean => blocks.compareValues(values[a]!, values[b]!) < 0;
+    let compared = 0;
+    // Values may be long and have long common prefixes.
+    const isStepOver = (): boolean => {
+      const isOver = blocks.comparedBytes + ++compared * COMPARISON_BYTES >= COMPARED_BYTES_MAX;
+      if (isOver) compared = blocks.comparedBytes = 0;
+      return isOver;
+    };
+    yield* goSortInSteps(order, sortOrder === Order.DESCEND ? (a, b) => isLess(b, a) : isLess, isStepOver);
+    if (keysOnly || length < found.length) return yield* this.#read(found, order.subarray(0, length), keysOnly);
+    return new PackedPairs(blocks, places, order);
+  }
+
+  // ---- Read the pairs
+
+  /** @param order positions of the found keys, in the order of the response */
+  *#read(found: FoundKeys, order: Uint32Array, keysOnly: boolean): Steps<EncodedPairs> {
+    const blocks = new PairBlocks();
+    const places = yield* this.#readInto(blocks, found, order, keysOnly);
+    for (let at = 1; at < places.length; at++) {
+      if (places[at]! < places[at - 1]!) return new PackedPairs(blocks, places, yield* positions(places.length));
+      if (at % KEYS_PER_STEP === 0) yield;
+    }
+    return new PackedPairs(blocks, places, undefined);
+  }
+
+  /** Reads pairs and returns the place of each. @param keysOnly omits the values */
+  *#readInto(blocks: PairBlocks, found: FoundKeys, order: Uint32Array, keysOnly: boolean): Steps<Float64Array> {
+    const { backend, clock } = this.#source;
+    const { rows, mains, subs } = found;
+    const omitted =
+      this.#query.request.withoutLeases === true ? { value: EMPTY_BYTES, lease: 0n } : { value: EMPTY_BYTES };
+    const places = new Float64Array(order.length);
+    const unread = yield* keysOnly ? this.#readFromIndex(blocks, found, order, places) : positions(order.length);
+    const revisions = yield* revisionsOf(found, order, unread);
+    const turns = yield* orderInSteps(revisions, unread.length);
+    for (let next = 0; next < unread.length;) {
+      const first = next;
+      const until = clock.now() + READING_MS_MAX;
+      const bytesMax = blocks.bytes + READING_BYTES_MAX;
+      const isStepOver = (): boolean =>
+        blocks.bytes >= bytesMax ||
+        (next > first && (next - first) % KEYS_PER_CLOCK_CHECK === 0 && clock.now() >= until);
+      let at = 0;
+      let position = 0;
+      backend.visitValues(
+        BUCKETS.key,
+        () => {
+          if (next === unread.length || isStepOver()) return undefined;
+          at = unread[turns === undefined ? next : turns[next]!]!;
+          position = order[at]!;
+          writeRevision(this.#key, mains[position]!, subs[position]!);
+          return this.#key;
+        },
+        (stored) => {
+          const pair = this.#checked(stored, rows[position]!, mains[position]!, subs[position]!);
+          places[at] = keysOnly ? blocks.addKeyValue({ ...decodeKeyValue(pair), ...omitted }) : blocks.add(pair);
+          next++;
+        },
+      );
+      yield;
+    }
+    return places;
+  }
+
+  /** Creates the pairs without values that the index and the leases have all data of; returns the positions of the others in the response. */
+  *#readFromIndex(
+    blocks: PairBlocks,
+    { rows, mains, subs }: FoundKeys,
+    order: Uint32Array,
+    places: Float64Array,
+  ): Steps<Uint32Array> {
+    const { index, leases } = this.#source;
+    if (leases?.leaseOf === undefined) return yield* positions(order.length);
+    const { withoutLeases = false } = this.#query.request;
+    const unread: number[] = [];
+    for (let at = 0; at < order.length; at++) {
+      if (at % KEYS_PER_STEP === 0) yield;
+      const position = order[at]!;
+      const row = rows[position]!;
+      const main = mains[position]!;
+      if (!this.#isNewest(row, main, subs[position]!)) {
+        unread.push(at);
+        continue;
+      }
+      const key = index.keyOf(row);
+      places[at] = blocks.addKeyValue({
+        key,
+        createRevision: index.createdOf(row),
+        modRevision: main,
+        version: index.versionOf(row),
+        value: EMPTY_BYTES,
+        lease: withoutLeases ? 0n : leases.leaseOf(key),
+      });
+    }
+    return Uint32Array.from(unread);
+  }
+
+  /** Pairs are sent without being decoded, so check at least that a pair belongs to the key of its row. */
+  #checked(pair: Uint8Array | undefined, row: number, main: number, sub: number): Uint8Array {
+    const { index, backend } = this.#source;
+    if (pair === undefined) throw corruptError(backend.path, main, sub, "is missing");
+    if (isPairOf(index, row, pair)) return pair;
+    throw corruptError(backend.path, main, sub, "does not belong to the key that the index has for it");
+  }
+}
+
+/** Pairs that were read into blocks, in the order of the response. */
+class PackedPairs implements EncodedPairs {
+  readonly length: number;
+  readonly bytes: number;
+  readonly #blocks: PairBlocks;
+  readonly #places: Float64Array;
+  readonly #order: Uint32Array | undefined;
+
+  /** @param order of the places; undefined when the blocks have the pairs in the order of the response */
+  constructor(blocks: PairBlocks, places: Float64Array, order: Uint32Array | undefined) {
+    this.length = places.length;
+    this.bytes = blocks.bytes;
+    this.#blocks = blocks;
+    this.#places = places;
+    this.#order = order;
+  }
+
+  parts(): Iterable<Uint8Array> {
+    return this.#order === undefined ? this.#blocks.parts() : this.#blocks.partsOf(this.#order, this.#places);
+  }
+
+  *decode(): Steps<KeyValue[]> {
+    const kvs: KeyValue[] = [];
+    for (let at = 0; at < this.length; at++) {
+      const place = this.#places[this.#order === undefined ? at : this.#order[at]!]!;
+      kvs.push(decodeKeyValue(this.#blocks.pairAt(place)));
+      if (at % KEYS_PER_STEP === 0) yield;
+    }
+    return kvs;
+  }
+}
+
+/** A number for each pair to read, ascending in the order of `db`. */
+function* revisionsOf({ mains, subs }: FoundKeys, order: Uint32Array, unread: Uint32Array): Steps<Float64Array> {
+  const revisions = new Float64Array(unread.length);
+  let subsMax = 1;
+  for (let i = 0; i < unread.length; i++) {
+    while (subs[order[unread[i]!]!]! >= subsMax) subsMax *= 2;
+    if ((i & NUMBERS_MASK) === NUMBERS_MASK) yield;
+  }
+  for (let i = 0; i < unread.length; i++) {
+    const position = order[unread[i]!]!;
+    revisions[i] = mains[position]! * subsMax + subs[position]!;
+    if ((i & NUMBERS_MASK) === NUMBERS_MASK) yield;
+  }
+  return revisions;
+}
+
+/** Whether an encoded pair belongs to the key of a row. */
+export function isPairOf(index: KeyIndex, row: number, pair: Uint8Array): boolean {
+  const size = index.keyLength(row);
+  if (pair[0] !== TAG_PAIR_KEY) return false;
+  const at = 1 + varintSize(size);
+  const isOfSize = size < 0x80 ? pair[1] === size : new WireReader(pair, 1).varint() === size;
+  return isOfSize && index.hasKey(row, pair, at, at + size);
+}
+
+function isFiltered(request: RangeRequest): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  return minModRevision !== 0 || maxModRevision !== 0 || minCreateRevision !== 0 || maxCreateRevision !== 0;
+}
+
+/** A bound of 0 means no bound. */
+function isWithin(revision: number, min: number, max: number): boolean {
+  return (max === 0 || revision <= max) && (min === 0 || revision >= min);
+}
+
+/** A target without an order means ascending, with the limit applied before the sort, as in etcd. */
+function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
+  if (sortOrder === Order.NONE && sortTarget === Target.KEY) return false;
+  const isKnownOrder = sortOrder >= Order.NONE && sortOrder <= Order.DESCEND;
+  return isKnownOrder && sortTarget >= Target.KEY && sortTarget <= Target.VALUE;
+}
+
+/** 0, 1, 2 and so on. */
+function* positions(count: number): Steps<Uint32Array> {
+  const all = new Uint32Array(count);
+  for (let at = 0; at < count; at++) {
+    all[at] = at;
+    if ((at & NUMBERS_MASK) === NUMBERS_MASK) yield;
+  }
+  return all;
+}

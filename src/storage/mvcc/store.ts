@@ -1,0 +1,714 @@
+/**
+ * The multi-version store: every change of every key since the last compaction, each under its revision.
+ *
+ * The key index (in memory) has the revisions of each key; the bucket `key` of `db` has the key and its value under that revision.
+ * All changes of one write transaction share a main revision; a transaction that changes nothing uses none.
+ *
+ * Invariants:
+ * - `compactRevision <= revision`; both only grow;
+ * - the index knows exactly the revisions that `db` holds, except for those that a running compaction has still to delete;
+ * - there is one write transaction at a time. It begins and ends within one synchronous turn, or its owner prevents commits and new reads
+ *   meanwhile (`Backend.beginLongChange`); reads in steps that began before it continue and do not see its changes;
+ * - reads are synchronous and see every transaction that ended before them.
+ *
+ * At the start the index is built by scanning the bucket `key` once, in the order of revisions. `compaction.ts` describes compaction.
+ */
+import type { Allocate } from "../../base/allocate.js";
+import { invariant } from "../../base/errors.js";
+import { SLICE_MS_MAX } from "../../base/limits.js";
+import { KeyPositionCache } from "../../base/key-position-cache.js";
+import type { Steps } from "../../base/steps.js";
+import { latin1FromBytes } from "../../base/text.js";
+import type { Clock, Log } from "../../base/platform/index.js";
+import { runInSlices } from "../../base/platform/slices.js";
+import { decodeKeyValue, encodeKeyValue, KEY_VALUE_CODEC } from "../../base/proto/fast/key-value.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import type { RangeRequest } from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { EMPTY_BYTES } from "../../base/bytes.js";
+import { BUCKETS, type Backend } from "./backend.js";
+import { Compactor, type CompactionOptions, type KeyValueHash, readMarks, type StoredHash } from "./compaction.js";
+import { compactedError, corruptError, futureError } from "./errors.js";
+import { readStoredRevision } from "./stored-revision.js";
+import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
+import { noLeases, type LeaseAttacher } from "./lease-attacher.js";
+import { OperationCounts } from "./operation-counts.js";
+import { isPairOf, readRange, type EncodedRange, type RangeQuery } from "./range-reader.js";
+import {
+  isTombstoneKey,
+  mainOf,
+  REVISION_BYTES,
+  revisionBytes,
+  subOf,
+  tombstoneBytes,
+  writeRevision,
+} from "./revision.js";
+
+export interface StoreDependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export interface StoreOptions extends CompactionOptions {
+  readonly leases?: LeaseAttacher;
+  /** Called every few milliseconds while the index is built. */
+  readonly onProgress?: (progress: RestoreProgress) => void;
+  readonly observer?: Observer;
+  /** Counters to continue; by default new ones. */
+  readonly counts?: OperationCounts;
+  /** Where the index of the keys gets its memory from. */
+  readonly allocate?: Allocate;
+  /** New keys that are sorted into the index together, which is faster but blocks the event loop; by default none. */
+  readonly unsortedKeysMax?: number;
+}
+
+export interface RestoreProgress {
+  /** Revisions read so far. */
+  readonly revisions: number;
+  /** The last main revision read. */
+  readonly main: number;
+}
+
+/** Notified after each write transaction that changed something. It must not write, and must not throw. */
+export interface Observer {
+  /** A transaction with a single put, the most frequent case. */
+  onPut(kv: KeyValue): void;
+  /**
+   * @param changes in the order of their sub revisions. `pairBefore` returns the previous pair of a key. Undefined for a transaction with so
+   *   many changes that they are not kept in memory: read them with `visitHistory`
+   */
+  onTransaction(revision: number, changes: readonly Change[] | undefined): void;
+}
+
+/**
+ * Called with a change and the pair stored for it, `value[start, end)`: an encoded `KeyValue`, for a deletion with the key only.
+ * `sub` is the number of the change within its revision. Returning false ends the scan.
+ */
+export type HistoryVisitor = (
+  revision: number,
+  deleted: boolean,
+  value: Uint8Array,
+  start: number,
+  end: number,
+  sub: number,
+) => boolean;
+
+/** A put, or a deletion, whose `kv` has only the key and the revision. */
+export interface Change {
+  readonly deleted: boolean;
+  readonly kv: KeyValue;
+}
+
+export interface RangeOptions {
+  /** Main revision to read at; 0 or less means the current one. */
+  readonly revision?: number;
+  /** Maximum number of pairs; 0 or less means all. */
+  readonly limit?: number;
+  /** Return only the count. */
+  readonly countOnly?: boolean;
+}
+
+export interface RangeResult {
+  readonly kvs: KeyValue[];
+  /** Keys of the span at that revision, regardless of the limit. */
+  readonly count: number;
+  /** The current revision when the read was made. */
+  readonly revision: number;
+}
+
+/** The revisions and the version of a pair. */
+export type KeyRevisions = Pick<KeyValue, "createRevision" | "modRevision" | "version">;
+
+/** Pairs in the form in which `db` stores them. */
+export interface StoredPairs {
+  /** Encoded `KeyValue`s, in the order of their keys. The views stay valid for as long as they are referenced. */
+  readonly pairs: readonly Uint8Array[];
+  /** Keys of the span, regardless of the limit. */
+  readonly count: number;
+}
+
+/** The store, or a write transaction, which also sees its own changes. */
+export interface ReadView {
+  /** The current revision; inside a write transaction the one at which it began. */
+  readonly revision: number;
+  /** The last compaction's revision; -1 when there was none. */
+  readonly compactRevision: number;
+  /** @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION` */
+  range(span: KeySpan, options?: RangeOptions): RangeResult;
+  /**
+   * Reads the pairs of a request at the revision of the first step, as encoded bytes: for spans that may have many keys. Others may write
+   * between the steps, but must not compact.
+   *
+   * @param isUncounted the response's count is not needed
+   * @throws MvccError as `range`, and `MVCC_CORRUPT`
+   */
+  read(span: KeySpan, request: RangeRequest, isUncounted?: boolean): Steps<EncodedRange>;
+}
+
+/** Limits of `pairs`, in keys and bytes: so many take a few milliseconds to encode. */
+const KEYS_AT_ONCE = 2_000;
+const BYTES_AT_ONCE = 1024 * 1024;
+/** Keys that `pairs` reads between two checks of the clock: each may be on a page that is not in memory. */
+const KEYS_PER_CLOCK_CHECK = 128;
+/** Revisions restored between two checks of the clock. */
+const REVISIONS_PER_CLOCK_CHECK = 256;
+/** Keys that a long deletion deletes in one step, at some 5 us each. */
+const DELETED_PER_STEP = 64;
+/** The revision of a new store, as in etcd. */
+const FIRST_REVISION = 1;
+
+export class Store implements ReadView {
+  /** Operations on this store. */
+  readonly counts: OperationCounts;
+  readonly #d: StoreDependencies;
+  readonly #backend: Backend;
+  readonly #leases: LeaseAttacher;
+  readonly #index: KeyIndex;
+  /** By row: where `db` has the newest pair. */
+  readonly #keyPositions = new KeyPositionCache();
+  readonly #compactor: Compactor;
+  readonly #scratch = new Uint8Array(REVISION_BYTES);
+  readonly #operations: StoreOperations = {
+    rangeAt: (span, options, current) => this.#rangeAt(span, options, current),
+    readAt: (span, request, current) => this.#readAt(span, request, current, false),
+    compactRevision: () => this.#compactor.revision,
+    put: (key, value, lease, main, sub) => this.#put(key, value, lease, main, sub),
+    deleteSpan: (span, at, main, sub) => this.#deleteSpan(span, at, main, sub),
+    deleteInSteps: (span, at, main, sub) => this.#deleteInSteps(span, at, main, sub),
+    end: (count, changes) => this.#end(count, changes),
+  };
+  #observer: Observer | undefined;
+  #revision = FIRST_REVISION;
+  #transaction: WriteTxn | undefined;
+  /** False when a pair names a lease that does not exist: only the pair itself has that lease ID then. */
+  #areLeasesComplete = false;
+
+  private constructor(d: StoreDependencies, backend: Backend, options: StoreOptions) {
+    this.#d = d;
+    this.#backend = backend;
+    this.#leases = options.leases ?? noLeases;
+    this.#observer = options.observer;
+    this.counts = options.counts ?? new OperationCounts();
+    this.#index = new KeyIndex(options.allocate, options.unsortedKeysMax);
+    this.#compactor = new Compactor({ clock: d.clock, log: d.log, backend, index: this.#index }, options);
+  }
+
+  /**
+   * Builds the index from `db`, in slices, and resumes a compaction that was not finished.
+   *
+   * @throws MvccError `MVCC_CORRUPT`
+   */
+  static async open(d: StoreDependencies, backend: Backend, options: StoreOptions = {}): Promise<Store> {
+    backend.createBucket(BUCKETS.key);
+    backend.createBucket(BUCKETS.meta);
+    await backend.commitNow();
+    const store = new Store(d, backend, options);
+    await store.#restore(options.onProgress ?? (() => undefined));
+    return store;
+  }
+
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get compactRevision(): number {
+    return this.#compactor.revision;
+  }
+
+  /** Keys that exist at the newest revision. */
+  get keyCount(): number {
+    return this.#index.liveCount;
+  }
+
+  /** An estimate that is never too low: the keys of a span, deleted ones that are not compacted included. */
+  estimateCount(span: KeySpan): number {
+    return this.#index.estimateCount(span);
+  }
+
+  hasLease(lease: bigint): boolean {
+    return this.#leases.has(lease);
+  }
+
+  setObserver(observer: Observer | undefined): void {
+    this.#observer = observer;
+  }
+
+  range(span: KeySpan, options: RangeOptions = {}): RangeResult {
+    this.counts.ranges++;
+    return this.#rangeAt(span, options, this.#revision);
+  }
+
+  /**
+   * The newest pair of the key `bytes[start, end)` as stored in `db`: an encoded `KeyValue`.
+   *
+   * @throws MvccError `MVCC_CORRUPT`
+   */
+  find(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array | undefined {
+    this.counts.ranges++;
+    const row = this.#index.find(bytes, start, end);
+    if (row === NO_ROW || !this.#index.isLive(row)) return undefined;
+    return this.#pairOf(row, this.#index.mainOf(row), this.#index.subOf(row), false);
+  }
+
+  /** The revisions and the version of an existing key, as compares need them. Read from the index, without access to `db`. */
+  keyRevisionsOf(key: Uint8Array): KeyRevisions | undefined {
+    const index = this.#index;
+    const row = index.find(key);
+    if (row === NO_ROW || !index.isLive(row)) return undefined;
+    return { createRevision: index.createdOf(row), modRevision: index.mainOf(row), version: index.versionOf(row) };
+  }
+
+  /** The revision of a key's newest change, which may be its deletion; undefined for a key without history. */
+  newestChangeOf(key: Uint8Array): number | undefined {
+    const row = this.#index.find(key);
+    return row === NO_ROW ? undefined : this.#index.mainOf(row);
+  }
+
+  /** The pair of a key at a revision. `inOrder`: it is likely to be stored next to the pair that was read before. */
+  #pairOf(row: number, main: number, sub: number, inOrder: boolean): Uint8Array {
+    const stored = this.#storedAt(main, sub, inOrder ? undefined : row);
+    // The pair is sent without being decoded, so check at least that it belongs to this key.
+    if (!isPairOf(this.#index, row, stored)) {
+      throw corruptError(this.#backend.path, main, sub, "does not belong to the key that the index has for it");
+    }
+    return stored;
+  }
+
+  /**
+   * Calls `visit` for each change from a main revision on, in order, until it returns false. The history is complete only from the compact
+   * revision on; before that some changes are deleted. The bytes stay valid for as long as they are referenced.
+   *
+   * @param fromSub the number of the first change in that revision
+   */
+  visitHistory(from: number, visit: HistoryVisitor, fromSub = 0): void {
+    const first = revisionBytes(from, fromSub);
+    this.#backend.forEachInPlace(BUCKETS.key, first, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+      const main = mainOf(key, keyStart);
+      if (main > this.#revision) return false; // the transaction has not ended
+      if (valueStart === valueEnd) return true; // a row without a key, which only raises the revision
+      const deleted = isTombstoneKey(key, keyStart, keyEnd);
+      return visit(main, deleted, value, valueStart, valueEnd, subOf(key, keyStart));
+    });
+  }
+
+  /**
+   * The pair that a key (one character per byte) had before a revision, as stored in `db`; undefined when there was none or it is
+   * compacted.
+   *
+   * @param compactRevision the compact revision when the caller's `hold` began
+   * @throws MvccError `MVCC_CORRUPT`
+   */
+  pairBefore(key: string, revision: number, compactRevision = this.#compactor.revision): Uint8Array | undefined {
+    if (revision - 1 < compactRevision) return undefined;
+    let pair: Uint8Array | undefined;
+    this.#index.visitAt({ key, end: undefined }, revision - 1, (row, main, sub) => {
+      pair = this.#pairOf(row, main, sub, true);
+      return false;
+    });
+    return pair;
+  }
+
+  /**
+   * The newest pairs of a span as stored in `db`, each an encoded `KeyValue`, in the order of their keys. Undefined for a span with
+   * too many pairs to read at once: use `readRangeInSlices` then.
+   *
+   * @param limit maximum number of pairs; 0 means all
+   * @throws MvccError `MVCC_CORRUPT`
+   */
+  pairs(span: KeySpan, limit: number): StoredPairs | undefined {
+    const count = this.#index.countAt(span, this.#revision, true);
+    const wanted = limit > 0 && limit < count ? limit : count;
+    if (wanted > KEYS_AT_ONCE) return undefined;
+    const pairs: Uint8Array[] = [];
+    let bytes = 0;
+    const until = this.#d.clock.now() + SLICE_MS_MAX / 2;
+    if (wanted > 0) {
+      this.#index.visitAt(span, this.#revision, (row, main, sub) => {
+        const pair = this.#pairOf(row, main, sub, true);
+        bytes += pair.length;
+        if (bytes > BYTES_AT_ONCE) return false;
+        return pairs.push(pair) < wanted && (pairs.length % KEYS_PER_CLOCK_CHECK !== 0 || this.#d.clock.now() < until);
+      });
+    }
+    if (pairs.length < wanted) return undefined;
+    this.counts.ranges++;
+    return { pairs, count };
+  }
+
+  read(span: KeySpan, request: RangeRequest, isUncounted = false): Steps<EncodedRange> {
+    return this.#readAt(span, request, this.#revision, isUncounted);
+  }
+
+  /**
+   * The current state of the store, for several reads in steps that see the same revision. The caller must have checked each requested
+   * revision and must hold it.
+   */
+  pinned(): Pick<ReadView, "read"> {
+    const current = this.#revision;
+    return {
+      read: (span, request) => {
+        const at = request.revision > 0 ? request.revision : current;
+        const isNewest = at === this.#revision && this.#transaction === undefined;
+        return this.#readFrom({ span, at, isNewest, current, request, isUncounted: false });
+      },
+    };
+  }
+
+  #readAt(span: KeySpan, request: RangeRequest, current: number, isUncounted: boolean): Steps<EncodedRange> {
+    const at = this.#revisionFor(request, current);
+    return this.#readFrom({ span, at, isNewest: at === current, current, request, isUncounted });
+  }
+
+  #readFrom(query: RangeQuery): Steps<EncodedRange> {
+    this.counts.ranges++;
+    const leases = this.#areLeasesComplete ? this.#leases : undefined;
+    return readRange({ index: this.#index, backend: this.#backend, clock: this.#d.clock, leases }, query);
+  }
+
+  /**
+   * Until released, keeps compactions from removing what reads in steps still need.
+   *
+   * @param revisions of the reads; 0 or less means the current one
+   */
+  hold(...revisions: readonly number[]): () => void {
+    return this.#compactor.hold(Math.min(...revisions.map((revision) => (revision > 0 ? revision : this.#revision))));
+  }
+
+  /** Begins a write transaction. `end` must be called in the same turn. */
+  write(): WriteTxn {
+    return this.#begin(false);
+  }
+
+  /** Begins a write transaction that may take many turns and change many keys. The caller prevents all other access until its end. */
+  writeLong(): WriteTxn {
+    return this.#begin(true);
+  }
+
+  #begin(isLong: boolean): WriteTxn {
+    invariant(this.#transaction === undefined, "one write transaction at a time");
+    return (this.#transaction = new WriteTxn(this.#revision, this.#operations, this.counts, isLong));
+  }
+
+  /** A write transaction with a single put, the most frequent case, without the overhead of a `WriteTxn`. The same rules apply. */
+  putSingle(key: Uint8Array, value: Uint8Array, lease: bigint): number {
+    invariant(this.#transaction === undefined, "one write transaction at a time");
+    this.counts.addPut(key, value);
+    const kv = this.#put(key, value, lease, this.#revision + 1, 0);
+    this.#revision++;
+    this.#observer?.onPut(kv);
+    return this.#revision;
+  }
+
+  /**
+   * Compacts up to a revision. Reads below it are rejected immediately; index and `db` are compacted in the background.
+   *
+   * @returns `finished` resolves when the last superseded revision is deleted (in the open batch, not yet durable)
+   * @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`
+   */
+  compact(revision: number): { readonly finished: Promise<void> } {
+    return this.#compactor.compact(revision, this.#revision);
+  }
+
+  /** The hashes of the last compactions, by ascending revision. */
+  get compactionHashes(): readonly StoredHash[] {
+    return this.#compactor.hashes;
+  }
+
+  /** The checksum of the whole `db`, as in etcd's Hash call, and its revision. */
+  async hash(): Promise<{ readonly hash: number; readonly revision: number }> {
+    let revision = 0;
+    const hash = await this.#backend.hash(() => (revision = this.#revision));
+    return { hash, revision };
+  }
+
+  /**
+   * The checksum of the history up to a revision, as in etcd's HashKV call: the same on all members.
+   *
+   * @param revision 0 means the current one
+   * @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`
+   */
+  hashKv(revision: number): Promise<KeyValueHash> {
+    return this.#compactor.hashKv(revision, () => this.#revision);
+  }
+
+  /** Stops compactions at their next step; they resume at the next start. */
+  async close(): Promise<void> {
+    await this.#compactor.close();
+  }
+
+  /** The revision at which to read. */
+  #revisionFor(options: Pick<RangeOptions, "revision">, current: number): number {
+    const asked = options.revision ?? 0;
+    if (asked > current) throw futureError(asked, current);
+    const at = asked <= 0 ? current : asked;
+    if (at < this.#compactor.revision) throw compactedError(at, this.#compactor.revision);
+    return at;
+  }
+
+  #rangeAt(span: KeySpan, options: RangeOptions, current: number): RangeResult {
+    const at = this.#revisionFor(options, current);
+    if (options.countOnly === true) {
+      return { kvs: [], count: this.#index.countAt(span, at, at === current), revision: current };
+    }
+    const limit = options.limit ?? 0;
+    const kvs: KeyValue[] = [];
+    this.#index.visitAt(span, at, (_, main, sub) => {
+      kvs.push(this.#valueAt(main, sub));
+      return kvs.length !== limit;
+    });
+    const cutOff = limit > 0 && kvs.length === limit && span.end !== undefined;
+    return { kvs, count: cutOff ? this.#index.countAt(span, at, at === current) : kvs.length, revision: current };
+  }
+
+  #valueAt(main: number, sub: number): KeyValue {
+    return decodeKeyValue(this.#storedAt(main, sub, undefined));
+  }
+
+  /** @param row the key's, when this is its newest revision; undefined when the pair is likely to be stored next to the one read before */
+  #storedAt(main: number, sub: number, row: number | undefined): Uint8Array {
+    writeRevision(this.#scratch, main, sub);
+    const value =
+      row === undefined
+        ? this.#backend.getNear(BUCKETS.key, this.#scratch)
+        : this.#backend.getUnchanging(BUCKETS.key, this.#scratch, row, this.#keyPositions);
+    if (value === undefined) throw corruptError(this.#backend.path, main, sub, "is missing");
+    return value;
+  }
+
+  #put(key: Uint8Array, value: Uint8Array, lease: bigint, main: number, sub: number): KeyValue {
+    const row = this.#index.put(key, 0, key.length, main, sub);
+    const createRevision = this.#index.createdOf(row);
+    const version = this.#index.versionOf(row);
+    const kv: KeyValue = { key, createRevision, modRevision: main, version, value, lease };
+    writeRevision(this.#scratch, main, sub);
+    this.#backend.putEncoded(BUCKETS.key, this.#scratch, kv, KEY_VALUE_CODEC);
+    if (lease !== 0n) {
+      const attached = this.#leases.attach(lease, key);
+      invariant(attached, () => `a put was accepted with the missing lease ${lease}`);
+    } else if (this.#leases.hasAttachedKeys) this.#leases.detach(key);
+    return kv;
+  }
+
+  /** Deletes the keys that exist at `at`; returns them in the order of their sub revisions. */
+  #deleteSpan(span: KeySpan, at: number, main: number, firstSub: number): Uint8Array[] {
+    const rows: number[] = [];
+    this.#index.visitAt(span, at, (row) => rows.push(row) > 0);
+    return rows.map((row, i) => this.#delete(row, main, firstSub + i));
+  }
+
+  /** The same in steps; returns the number of deleted keys. */
+  *#deleteInSteps(span: KeySpan, at: number, main: number, firstSub: number): Steps<number> {
+    if (span.end === undefined) return this.#deleteSpan(span, at, main, firstSub).length;
+    let sub = firstSub;
+    for (let low: string | undefined = span.key; low !== undefined;) {
+      const rows: number[] = [];
+      low = this.#index.visitSliceAt(low, span, at, DELETED_PER_STEP, (row) => void rows.push(row));
+      for (const row of rows) this.#delete(row, main, sub++);
+      yield;
+    }
+    return sub - firstSub;
+  }
+
+  #delete(row: number, main: number, sub: number): Uint8Array {
+    const key = this.#index.keyOf(row);
+    this.#backend.put(BUCKETS.key, tombstoneBytes(main, sub), encodeKeyValue(tombstoneOf(key, 0)));
+    this.#index.tombstone(row, main, sub, key);
+    if (this.#leases.hasAttachedKeys) this.#leases.detach(key);
+    return key;
+  }
+
+  /** @param changes undefined for a long transaction */
+  #end(count: number, changes: readonly Change[] | undefined): number {
+    this.#transaction = undefined;
+    if (count > 0) {
+      this.#revision++;
+      this.#observer?.onTransaction(this.#revision, changes);
+    }
+    return this.#revision;
+  }
+
+  async #restore(onProgress: (progress: RestoreProgress) => void): Promise<void> {
+    const marks = readMarks(this.#backend);
+    const restoring: Restoring = { pair: new StoredPair(), unattached: new Map() };
+    let from: Uint8Array | undefined = revisionBytes(FIRST_REVISION, 0);
+    let revisions = 0;
+    while (from !== undefined) {
+      const began = this.#d.clock.now();
+      const first = revisions;
+      let stoppedAt: Uint8Array | undefined;
+      this.#backend.forEachLent(BUCKETS.key, from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+        // Every slice must make progress: reading its first page alone may take longer than a slice.
+        if (
+          revisions > first &&
+          revisions % REVISIONS_PER_CLOCK_CHECK === 0 &&
+          this.#d.clock.now() - began >= SLICE_MS_MAX / 2
+        ) {
+          stoppedAt = key.slice(keyStart, keyEnd);
+          return false;
+        }
+        this.#restoreRevision(key, keyStart, keyEnd, value, valueStart, valueEnd, restoring);
+        revisions++;
+        return true;
+      });
+      onProgress({ revisions, main: this.#revision });
+      from = stoppedAt;
+      if (from !== undefined) await this.#d.clock.yield();
+    }
+    await runInSlices(this.#index.endRestore(), this.#d.clock);
+    // The newest revisions may have been deleted by a compaction, but the marks still have its revision.
+    this.#revision = Math.max(this.#revision, marks.finished ?? 0, marks.scheduled ?? 0);
+    this.#areLeasesComplete = restoring.unattached.size === 0;
+    for (const lease of restoring.unattached.values()) {
+      this.#d.log.error("failed to attach a lease", { "lease-id": lease });
+    }
+    this.#d.log.info("kvstore restored", { "current-rev": this.#revision });
+    this.#compactor.restore(marks, this.#revision);
+  }
+
+  /** The pair `value[valueStart, valueEnd)` of the revision `key[start, end)`. Passed as positions, because creating views would cost time. */
+  #restoreRevision(
+    key: Uint8Array,
+    start: number,
+    end: number,
+    value: Uint8Array,
+    valueStart: number,
+    valueEnd: number,
+    restoring: Restoring,
+  ): void {
+    const { pair } = restoring;
+    readStoredRevision(this.#backend.path, key, start, end, value, valueStart, valueEnd, pair);
+    const main = mainOf(key, start);
+    const sub = subOf(key, start);
+    const { bytes, keyStart, keyEnd } = pair;
+    this.#revision = main;
+    if (isTombstoneKey(key, start, end)) {
+      this.#index.restoreTombstone(bytes, keyStart, keyEnd, main, sub);
+    } else {
+      this.#index.restorePut(bytes, keyStart, keyEnd, main, sub, pair.createRevision, pair.version);
+    }
+    if (pair.lease !== 0n || this.#leases.hasAttachedKeys || restoring.unattached.size > 0) {
+      this.#restoreAttachment(bytes.subarray(keyStart, keyEnd), pair.lease, restoring.unattached);
+    }
+  }
+
+  /** An older revision of the key may name a lease that does not exist any more: only the newest revision counts. */
+  #restoreAttachment(key: Uint8Array, lease: bigint, unattached: Map<string, bigint>): void {
+    if (unattached.size > 0) unattached.delete(latin1FromBytes(key));
+    if (lease !== 0n && this.#leases.attach(lease, key)) return;
+    this.#leases.detach(key);
+    if (lease !== 0n) unattached.set(latin1FromBytes(key), lease);
+  }
+}
+
+/** State of the scan that builds the index. */
+interface Restoring {
+  /** The current pair. */
+  readonly pair: StoredPair;
+  /** Keys whose newest revision so far names a lease that does not exist. */
+  readonly unattached: Map<string, bigint>;
+}
+
+/** The operations of the store that a write transaction uses. */
+interface StoreOperations {
+  rangeAt(span: KeySpan, options: RangeOptions, current: number): RangeResult;
+  readAt(span: KeySpan, request: RangeRequest, current: number): Steps<EncodedRange>;
+  compactRevision(): number;
+  put(key: Uint8Array, value: Uint8Array, lease: bigint, main: number, sub: number): KeyValue;
+  deleteSpan(span: KeySpan, at: number, main: number, sub: number): Uint8Array[];
+  deleteInSteps(span: KeySpan, at: number, main: number, sub: number): Steps<number>;
+  end(count: number, changes: readonly Change[] | undefined): number;
+}
+
+/** Changes that share one main revision. It cannot be rolled back: all checks are made before the first change. */
+export class WriteTxn implements ReadView {
+  /** The revision at which the transaction began. */
+  readonly revision: number;
+  readonly #counts: OperationCounts;
+  readonly #operationsBefore: number;
+  readonly #operations: StoreOperations;
+  /** Undefined for a long transaction: hundreds of thousands of objects would cause long pauses for garbage collection. */
+  readonly #changes: Change[] | undefined;
+  #changeCount = 0;
+  #ended = false;
+
+  constructor(revision: number, operations: StoreOperations, counts: OperationCounts, isLong: boolean) {
+    this.#changes = isLong ? undefined : [];
+    this.revision = revision;
+    this.#counts = counts;
+    this.#operationsBefore = counts.operations;
+    this.#operations = operations;
+  }
+
+  get compactRevision(): number {
+    return this.#operations.compactRevision();
+  }
+
+  /** Number of changes so far. */
+  get changeCount(): number {
+    return this.#changeCount;
+  }
+
+  /** Also sees the changes of this transaction. */
+  range(span: KeySpan, options: RangeOptions = {}): RangeResult {
+    this.#counts.ranges++;
+    return this.#operations.rangeAt(span, options, this.#current);
+  }
+
+  read(span: KeySpan, request: RangeRequest): Steps<EncodedRange> {
+    return this.#operations.readAt(span, request, this.#current);
+  }
+
+  /**
+   * Puts a key; `key` and `value` must not be changed afterwards. The lease must exist, or be 0n.
+   *
+   * @returns the transaction's main revision
+   */
+  put(key: Uint8Array, value: Uint8Array, lease: bigint): number {
+    this.#assertOpen();
+    this.#counts.addPut(key, value);
+    const kv = this.#operations.put(key, value, lease, this.revision + 1, this.#changeCount++);
+    this.#changes?.push({ deleted: false, kv });
+    return this.revision + 1;
+  }
+
+  /** Deletes the keys of a span. `revision` is the transaction's main revision if it has changed anything. */
+  deleteRange(span: KeySpan): { readonly deleted: number; readonly revision: number } {
+    this.#assertOpen();
+    this.#counts.deletes++;
+    const keys = this.#operations.deleteSpan(span, this.#current, this.revision + 1, this.#changeCount);
+    this.#changeCount += keys.length;
+    if (this.#changes !== undefined) {
+      for (const key of keys) this.#changes.push({ deleted: true, kv: tombstoneOf(key, this.revision + 1) });
+    }
+    return { deleted: keys.length, revision: this.#current };
+  }
+
+  /** The same in steps, for a span of many keys in a long transaction. */
+  *deleteRangeInSteps(span: KeySpan): Steps<{ readonly deleted: number; readonly revision: number }> {
+    this.#assertOpen();
+    this.#counts.deletes++;
+    const deleted = yield* this.#operations.deleteInSteps(span, this.#current, this.revision + 1, this.#changeCount);
+    this.#changeCount += deleted;
+    return { deleted, revision: this.#current };
+  }
+
+  /** Ends the transaction; returns the store's new revision. */
+  end(): number {
+    this.#assertOpen();
+    this.#ended = true;
+    this.#counts.endGroup(this.#operationsBefore);
+    return this.#operations.end(this.#changeCount, this.#changes);
+  }
+
+  get #current(): number {
+    return this.#changeCount > 0 ? this.revision + 1 : this.revision;
+  }
+
+  #assertOpen(): void {
+    invariant(!this.#ended, "a write transaction is not used after its end");
+  }
+}
+
+function tombstoneOf(key: Uint8Array, modRevision: number): KeyValue {
+  return { key, createRevision: 0, modRevision, version: 0, value: EMPTY_BYTES, lease: 0n };
+}

@@ -1,0 +1,630 @@
+/**
+ * The watchers of a store. Each gets every change of its keys from its first revision on: in order, once, and all changes of a revision together.
+ *
+ * A watcher that has received everything is synced: it gets the changes of a transaction in the turn in which the transaction ends. Any other is
+ * unsynced: its changes are read from the history in `db`, step by step. Only its next revision is in memory.
+ *
+ *     add, from now on ─────────────▶ synced ◀───────────────────┐ has caught up
+ *     add, from a past revision ──┐      │ its receiver cannot   │
+ *                                 ▼      ▼ accept a change       │
+ *                              unsynced: in the queue ─── scan ──┘──▶ compacted: the history it needs is gone
+ *                                 ▲          │
+ *              its receiver is    │          ▼ its receiver accepts no events
+ *              ready again        └─── stalled
+ *
+ * A scan reads a bounded part of the history once for all watchers of the queue that need it. It begins at the next revision of the first
+ * watcher in the queue, so each one makes progress in its turn, however many revisions the others need.
+ *
+ * A transaction may have hundreds of thousands of changes. All synced watchers are then delayed without reading the changes. Later turns
+ * find out which of them watch a changed key; these get the changes from the history, and the others continue.
+ *
+ * Invariants:
+ * - `next` of a watcher is the first revision of which it may not have received all changes; it never decreases;
+ * - a synced watcher has received all of its changes up to the store's revision;
+ * - a watcher whose next revision is below the compact revision gets no more changes, only the notification that they are compacted;
+ * - a turn sends a bounded number of events, however much is written: watchers above the limit become unsynced, and then get many events
+ *   at once;
+ * - a call reads a bounded number of changes, however many a revision has.
+ *
+ * This module does not wait and uses no clock: the owner of the watchers calls `catchUp` repeatedly, between other work, while `hasWork`.
+ */
+import { invariant } from "../../base/errors.js";
+import { Fifo } from "../../base/fifo.js";
+import { WATCH_DELIVERIES_PER_TURN_MAX, WATCH_SCAN_BYTES_MAX, WATCH_SCAN_ROWS_MAX } from "../../base/limits.js";
+import type { Steps } from "../../base/steps.js";
+import { latin1FromBytes } from "../../base/text.js";
+import { encodeKeyValue } from "../../base/proto/fast/key-value.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+import { type History, HistoryScan, WatcherBatch, batchesOf, type WatchLimits } from "./history-scan.js";
+import type { RevisionRange, WatchEvents } from "./packed-events.js";
+import type { Change, HistoryVisitor, Observer } from "./store.js";
+import { WatchEvent, type FindPrevious } from "./watch-event.js";
+import type { Watcher, WatchReceiver } from "./watcher.js";
+import { WatcherGroups } from "./watcher-groups.js";
+
+/** The interface to the store that watchers need. */
+export interface WatchedStore extends History {
+  setObserver(observer: Observer | undefined): void;
+}
+
+const LIMITS: WatchLimits = {
+  deliveriesPerTurnMax: WATCH_DELIVERIES_PER_TURN_MAX,
+  scanRowsMax: WATCH_SCAN_ROWS_MAX,
+};
+
+/** Watchers served by one scan, and watchers of the queue examined for it. */
+const WATCHERS_PER_SCAN_MAX = 512;
+const EXAMINED_PER_SCAN_MAX = 4_096;
+
+/** Stalled watchers of one receiver that return to the queue together. */
+const REQUEUED_MAX = 32;
+
+/** Delayed watchers that are examined in one turn. */
+const WATCHERS_PER_TURN = 4_096;
+
+/** Events that a transaction may find for synced watchers, per event that a turn may send: those above the limit are discarded. */
+const FINDS_PER_DELIVERY = 10;
+
+/** For a watcher with previous pairs, up to this number of changes are sent without calculating their size. */
+const UNMEASURED_CHANGES_MAX = 8;
+
+/** A transaction with more changes than a turn can process, and the watchers that were synced when it ended. */
+interface LargeTransaction {
+  readonly revision: number;
+  readonly groups: WatcherGroups<Watcher>;
+  /** The compact revision when it ended. */
+  readonly compactRevision: number;
+  /** Lets compactions continue. */
+  readonly release: () => void;
+}
+
+/** A request for events that a watcher has received before. */
+interface Reread extends RevisionRange {
+  readonly watcher: Watcher;
+  readonly done: (events: WatchEvents | undefined) => void;
+}
+
+export class Watchers implements Observer {
+  readonly #onWork: () => void;
+  #store: WatchedStore | undefined;
+  /** The revision of the detached store: synced watchers had received everything up to it. */
+  #lastRevision = 0;
+  #synced = new WatcherGroups<Watcher>();
+  /** Number of watchers that are delayed, unsynced or stalled. */
+  #unsyncedCount = 0;
+  /** Unsynced watchers whose receivers were ready when last checked, in the order in which they are served. */
+  readonly #queue = new Set<Watcher>();
+  readonly #stalled = new Map<WatchReceiver, Set<Watcher>>();
+  /** Receivers that are ready again; their stalled watchers return to the queue, a few at a time. */
+  readonly #resuming = new Set<WatchReceiver>();
+  /** The current scan for watchers of the queue. */
+  #scan: Steps<void> | undefined;
+  /** Transactions whose events are still to be sent; the first one is being processed. */
+  readonly #large: LargeTransaction[] = [];
+  #delivery: Steps<void> | undefined;
+  #isDeliveryNext = false;
+  /** The first one is being read. */
+  readonly #rereads = new Fifo<Reread>();
+  #rereading: Steps<WatchEvents | undefined> | undefined;
+  readonly #findPrevious: FindPrevious = (key, revision) => this.#store?.pairBefore(key, revision);
+  readonly #limits: WatchLimits;
+  #deliveriesLeft: number;
+  #eventCount = 0;
+
+  /** @param onWork called when there is work for a later turn: `beginTurn`, then `catchUp` while `hasWork` */
+  constructor(onWork: () => void, limits: WatchLimits = LIMITS) {
+    this.#onWork = onWork;
+    this.#limits = limits;
+    this.#deliveriesLeft = limits.deliveriesPerTurnMax;
+  }
+
+  /** Active watchers. */
+  get size(): number {
+    return this.#synced.size + this.#unsyncedCount;
+  }
+
+  /** Active watchers that have not received everything. */
+  get unsyncedCount(): number {
+    return this.#unsyncedCount;
+  }
+
+  /** Events sent since the start, counted for each watcher. */
+  get eventCount(): number {
+    return this.#eventCount;
+  }
+
+  /** Whether `catchUp` would do something. */
+  get hasWork(): boolean {
+    if (this.#store === undefined) return false;
+    if (this.#rereads.size > 0) return true;
+    return this.#queue.size > 0 || this.#resuming.size > 0 || this.#scan !== undefined || this.#large.length > 0;
+  }
+
+  /** The revision of the store, or of the last one while there is none. */
+  get revision(): number {
+    return this.#store?.revision ?? this.#lastRevision;
+  }
+
+  /** Uses a store: the first one, or a replacement that has all history of the previous one that is not compacted. */
+  attach(store: WatchedStore): void {
+    invariant(this.#store === undefined, "watchers have one store at a time");
+    this.#store = store;
+    // A watcher whose next revision does not exist yet has received everything.
+    for (const watcher of [...this.#queue, ...[...this.#stalled.values()].flatMap((set) => [...set])]) {
+      if (watcher.next > store.revision) this.#addSynced(watcher);
+    }
+    this.#observe();
+    if (this.hasWork) this.#onWork();
+  }
+
+  /** Call it before the store is replaced: no events are sent until another one is attached. */
+  detach(): void {
+    const store = this.#store;
+    if (store === undefined) return;
+    store.setObserver(undefined);
+    this.#lastRevision = store.revision;
+    this.#store = undefined;
+    this.#scan?.return();
+    this.#scan = undefined;
+    this.#delivery?.return();
+    this.#delivery = undefined;
+    this.#rereading?.return(undefined);
+    this.#rereading = undefined;
+    for (const { groups, release } of this.#large.splice(0)) {
+      release();
+      for (const watcher of groups.all()) if (watcher.state === "delayed") this.#enqueue(watcher);
+    }
+    for (const watcher of this.#synced.all()) {
+      this.#synced.delete(watcher);
+      watcher.next = Math.max(watcher.next, this.#lastRevision + 1);
+      this.#addUnsynced(watcher);
+    }
+  }
+
+  /** Adds a new watcher. Past events are sent in later turns, never in this one. */
+  add(watcher: Watcher): void {
+    const { startRevision } = watcher.options;
+    watcher.next = startRevision > 0 ? startRevision : this.revision + 1;
+    if (this.#store !== undefined && watcher.next > this.#store.revision) {
+      watcher.state = "synced";
+      this.#synced.add(watcher);
+      this.#observe();
+    } else {
+      this.#addUnsynced(watcher);
+      if (this.hasWork) this.#onWork();
+    }
+  }
+
+  /** Ends a watcher; no effect on one that has ended. */
+  cancel(watcher: Watcher): void {
+    if (watcher.state === "synced") this.#synced.delete(watcher);
+    else this.#removeUnsynced(watcher);
+    watcher.state = "cancelled";
+    watcher.found = undefined;
+    this.#observe();
+  }
+
+  /** Call it when the receiver is ready again. */
+  resume(receiver: WatchReceiver): void {
+    if (!this.#stalled.has(receiver)) return;
+    this.#resuming.add(receiver);
+    if (this.hasWork) this.#onWork();
+  }
+
+  /**
+   * Reads events again that a watcher has received, even if it has ended since. `done` is called in a later turn, with undefined if they
+   * are compacted.
+   */
+  reread(watcher: Watcher, { from, to }: RevisionRange, done: Reread["done"]): void {
+    this.#rereads.push({ watcher, from, to, done });
+    if (this.hasWork) this.#onWork();
+  }
+
+  /** Whether a watcher has received everything up to the store's revision, and that is not before its first revision. */
+  isCurrent(watcher: Watcher): boolean {
+    return watcher.state === "synced" && this.revision >= watcher.options.startRevision;
+  }
+
+  // ---- synced watchers ---------------------------------------------------------------------------------------------
+
+  /** Called after a transaction with a single put. */
+  onPut(kv: KeyValue): void {
+    const key = latin1FromBytes(kv.key);
+    const groups = this.#synced.groupsOf(key);
+    if (groups === undefined) return;
+    const event = this.#eventOf(key, false, kv);
+    const events = [event];
+    for (const group of groups) {
+      for (const watcher of group) {
+        if (watcher.next > event.revision) continue; // it begins later
+        if (!this.#canAccept(watcher, event.revision)) continue;
+        watcher.next = event.revision + 1;
+        if (watcher.wants(event)) this.#send(watcher, events, event.revision);
+      }
+    }
+  }
+
+  /** Called after a transaction with several changes. */
+  onTransaction(revision: number, changes: readonly Change[] | undefined): void {
+    const isLarge = changes === undefined || changes.length > this.#limits.scanRowsMax;
+    const concerned = isLarge ? undefined : this.#findAll(revision, changes);
+    if (concerned === undefined) {
+      this.#delay(revision);
+      return;
+    }
+    for (const watcher of concerned) {
+      const { found } = watcher;
+      watcher.found = undefined;
+      if (watcher.state !== "synced" || !this.#canAccept(watcher, revision)) continue;
+      if (found !== undefined && this.#isTooLarge(watcher, found)) {
+        this.#makeUnsynced(watcher, revision);
+        continue;
+      }
+      watcher.next = revision + 1;
+      if (found !== undefined) this.#send(watcher, found, revision);
+    }
+  }
+
+  /** Collects the events of a transaction for each watcher; returns the watchers that get any, or undefined when they are too many for one turn. */
+  #findAll(revision: number, changes: readonly Change[]): ReadonlySet<Watcher> | undefined {
+    const concerned = new Set<Watcher>();
+    let left = this.#limits.deliveriesPerTurnMax * FINDS_PER_DELIVERY;
+    for (const { deleted, kv } of changes) {
+      const key = latin1FromBytes(kv.key);
+      const groups = this.#synced.groupsOf(key);
+      if (groups === undefined) continue;
+      const event = this.#eventOf(key, deleted, kv);
+      for (const group of groups) {
+        for (const watcher of group) {
+          if (watcher.next > revision) continue; // it begins later
+          concerned.add(watcher);
+          if (watcher.wants(event)) (watcher.found ??= []).push(event);
+        }
+        left -= group.size;
+      }
+      if (left >= 0) continue;
+      for (const watcher of concerned) watcher.found = undefined;
+      return undefined;
+    }
+    return concerned;
+  }
+
+  /** Whether the previous pairs are so large that the events should be packed in steps. */
+  #isTooLarge({ options }: Watcher, found: readonly WatchEvent[]): boolean {
+    if (!options.withPrevious || found.length <= UNMEASURED_CHANGES_MAX) return false;
+    let left = WATCH_SCAN_BYTES_MAX;
+    try {
+      return found.some((event) => (left -= event.size(true)) < 0);
+    } catch {
+      return false; // a pair cannot be read: encoding the event reports it
+    }
+  }
+
+  /**
+   * Handles a transaction with more changes than a turn can process. It does not read the changes: all synced watchers wait until later turns
+   * have found out which of them watch a changed key.
+   */
+  #delay(revision: number): void {
+    const store = this.#store!;
+    const groups = this.#synced;
+    this.#synced = new WatcherGroups();
+    for (const group of groups.groups()) {
+      for (const watcher of group) {
+        watcher.state = "delayed";
+        watcher.next = Math.max(watcher.next, revision);
+      }
+    }
+    this.#unsyncedCount += groups.size;
+    const { compactRevision } = store;
+    this.#large.push({ revision, groups, compactRevision, release: store.hold(Math.max(1, revision - 1)) });
+    this.#observe();
+    this.#onWork();
+  }
+
+  #eventOf(key: string, deleted: boolean, kv: KeyValue): WatchEvent {
+    const isCreation = !deleted && kv.createRevision === kv.modRevision;
+    return new WatchEvent(key, kv.modRevision, deleted, encodeKeyValue(kv), isCreation, this.#findPrevious);
+  }
+
+  /** Whether a synced watcher can accept events now; otherwise it is unsynced from this revision on. */
+  #canAccept(watcher: Watcher, revision: number): boolean {
+    const isReady = watcher.receiver.isReady;
+    if (isReady && this.#deliveriesLeft > 0) return true;
+    this.#makeUnsynced(watcher, revision);
+    if (!isReady) this.#stall(watcher);
+    return false;
+  }
+
+  #makeUnsynced(watcher: Watcher, revision: number): void {
+    this.#synced.delete(watcher);
+    watcher.next = revision;
+    this.#addUnsynced(watcher);
+    this.#onWork();
+  }
+
+  #send(watcher: Watcher, events: readonly WatchEvent[], revision: number): void {
+    if (this.#deliveriesLeft === this.#limits.deliveriesPerTurnMax) this.#onWork(); // so that `beginTurn` is called for the next turn
+    this.#deliveriesLeft -= events.length;
+    this.#eventCount += events.length;
+    watcher.receiver.onEvents(watcher, events, revision);
+  }
+
+  /** Call it at the beginning of a turn of the event loop: resets the number of events that may be sent. */
+  beginTurn(): void {
+    this.#deliveriesLeft = this.#limits.deliveriesPerTurnMax;
+  }
+
+  // ---- unsynced watchers -------------------------------------------------------------------------------------
+
+  /**
+   * Runs one step of the pending work: reads a part of the history, or sends events that were read. Takes a few milliseconds at most.
+   */
+  catchUp(): void {
+    const store = this.#store;
+    if (store === undefined) return;
+    for (const receiver of this.#resuming) this.#requeueStalled(receiver);
+    if (this.#rereads.size > 0) this.#continueReread(store, this.#rereads.first!);
+    // Alternate between the two, so that neither waits until the other has no work.
+    this.#isDeliveryNext = !this.#isDeliveryNext;
+    const hasQueue = this.#scan !== undefined || this.#queue.size > 0;
+    if (this.#large.length > 0 && (this.#isDeliveryNext || !hasQueue)) this.#continueDelivery(store, this.#large[0]!);
+    else if (hasQueue) this.#continueScan(store);
+  }
+
+  #continueReread(store: WatchedStore, reread: Reread): void {
+    this.#rereading ??= this.#readAgain(store, reread);
+    const step = this.#rereading.next();
+    if (step.done !== true) return;
+    this.#rereading = undefined;
+    this.#rereads.shift();
+    reread.done(step.value);
+  }
+
+  *#readAgain(store: WatchedStore, { watcher, from: first, to }: Reread): Steps<WatchEvents | undefined> {
+    const batch = new WatcherBatch(watcher, first);
+    for (let from = first; from <= to;) {
+      const { compactRevision } = store;
+      if (from < compactRevision || to > store.revision) return undefined;
+      from = yield* new HistoryScan(store, [batch], { from, to, compactRevision, limits: this.#limits }).read();
+    }
+    return batch.events.length > 0 ? batch.events : undefined;
+  }
+
+  #continueScan(store: WatchedStore): void {
+    this.#scan ??= this.#serveQueue(store);
+    if (this.#scan.next().done === true) this.#scan = undefined;
+  }
+
+  #continueDelivery(store: WatchedStore, transaction: LargeTransaction): void {
+    this.#delivery ??= this.#deliver(store, transaction);
+    if (this.#delivery.next().done !== true) return;
+    this.#delivery = undefined;
+    this.#large.shift();
+    transaction.release();
+  }
+
+  /** Lets the watchers without a changed key continue, then sends the events of a large transaction to the others. */
+  *#deliver(store: WatchedStore, transaction: LargeTransaction): Steps<void> {
+    const { revision, groups, compactRevision } = transaction;
+    const concerned = yield* this.#changedGroups(store, revision, groups);
+    const chosen: Watcher[] = [];
+    let examined = 0;
+    for (const group of groups.groups()) {
+      for (const watcher of group) {
+        if (++examined % WATCHERS_PER_TURN === 0) yield;
+        if (watcher.state !== "delayed") continue; // cancelled
+        if (concerned.has(group) && watcher.next <= revision) chosen.push(watcher);
+        else this.#advance(store, watcher, revision + 1);
+      }
+    }
+    if (chosen.length === 0) return;
+    const batches = yield* batchesOf(chosen);
+    const options = { from: revision, to: revision, compactRevision, limits: this.#limits };
+    const reached = yield* new HistoryScan(store, batches, options).read();
+    yield* this.#sendFound(store, batches, reached, revision);
+  }
+
+  /** The groups that watch a key which a revision changed. */
+  *#changedGroups(
+    store: WatchedStore,
+    revision: number,
+    groups: WatcherGroups<Watcher>,
+  ): Steps<ReadonlySet<ReadonlySet<Watcher>>> {
+    const concerned = new Set<ReadonlySet<Watcher>>();
+    const pair = new StoredPair();
+    for (let from: number | undefined = 0; from !== undefined;) {
+      let left = this.#limits.scanRowsMax;
+      let next: number | undefined;
+      const visit: HistoryVisitor = (main, _deleted, value, start, end, sub) => {
+        if (main > revision) return false;
+        if (left-- === 0) {
+          next = sub;
+          return false;
+        }
+        pair.read(value, start, end);
+        const key = latin1FromBytes(pair.bytes, pair.keyStart, pair.keyEnd);
+        for (const group of groups.groupsOf(key) ?? []) concerned.add(group);
+        return true;
+      };
+      store.visitHistory(revision, visit, from);
+      from = next;
+      yield;
+    }
+    return concerned;
+  }
+
+  /** Reads the history for some watchers of the queue. */
+  *#serveQueue(store: WatchedStore): Steps<void> {
+    const compacted: Watcher[] = [];
+    const chosen = this.#choose(store, compacted);
+    for (const watcher of compacted) {
+      // A notification of another watcher may have cancelled it.
+      if (watcher.state === "compacted") watcher.receiver.onCompacted(watcher, store.compactRevision);
+    }
+    if (chosen.length === 0) return;
+    const batches = yield* batchesOf(chosen);
+    const { compactRevision } = store;
+    const scan = new HistoryScan(store, batches, { from: chosen[0]!.next, compactRevision, limits: this.#limits });
+    yield* this.#sendFound(store, batches, yield* scan.read());
+  }
+
+  /**
+   * Returns some of a receiver's stalled watchers to the queue. Not all of them: the receiver will soon be full again, and events found for the
+   * rest would be discarded.
+   */
+  #requeueStalled(receiver: WatchReceiver): void {
+    const stalled = this.#stalled.get(receiver);
+    if (stalled === undefined || !receiver.isReady) {
+      this.#resuming.delete(receiver);
+      return;
+    }
+    let left = REQUEUED_MAX;
+    for (const watcher of stalled) {
+      if (left-- === 0) return;
+      stalled.delete(watcher);
+      watcher.state = "unsynced";
+      this.#queue.add(watcher);
+    }
+    this.#stalled.delete(receiver);
+    this.#resuming.delete(receiver);
+  }
+
+  /**
+   * @param reached the first revision that the scan did not read completely
+   * @param revision the store's revision to report to the receivers; by default the current one
+   */
+  *#sendFound(store: WatchedStore, batches: readonly WatcherBatch[], reached: number, revision?: number): Steps<void> {
+    let deliveriesLeft = this.#limits.deliveriesPerTurnMax;
+    let bytesLeft = WATCH_SCAN_BYTES_MAX;
+    for (const { watchers, events, bytes } of batches) {
+      for (const watcher of watchers) {
+        if (deliveriesLeft <= 0 || bytesLeft <= 0) {
+          yield;
+          deliveriesLeft = this.#limits.deliveriesPerTurnMax;
+          bytesLeft = WATCH_SCAN_BYTES_MAX;
+        }
+        // Events of another watcher of the same receiver may have cancelled it, or filled the receiver.
+        if (!isUnsynced(watcher) || watcher.next > reached) continue;
+        if (events.length > 0 && !watcher.receiver.isReady) {
+          this.#stall(watcher);
+          continue;
+        }
+        this.#advance(store, watcher, reached);
+        deliveriesLeft -= Math.max(1, events.length);
+        if (events.length === 0) continue;
+        bytesLeft -= bytes;
+        this.#eventCount += events.length;
+        watcher.receiver.onEvents(watcher, events, revision ?? store.revision);
+      }
+    }
+  }
+
+  /**
+   * Selects the watchers for the next scan, which begins at the next revision of the first one. Watchers whose history is compacted have ended
+   * and are added to `compacted`.
+   */
+  #choose(store: WatchedStore, compacted: Watcher[]): Watcher[] {
+    const chosen: Watcher[] = [];
+    let examined = 0;
+    for (const watcher of this.#queue) {
+      if (chosen.length >= WATCHERS_PER_SCAN_MAX || ++examined > EXAMINED_PER_SCAN_MAX) break;
+      if (!watcher.receiver.isReady) {
+        this.#stall(watcher);
+      } else if (watcher.next < store.compactRevision) {
+        this.#removeUnsynced(watcher);
+        watcher.state = "compacted";
+        compacted.push(watcher);
+      } else {
+        const from = chosen[0]?.next ?? watcher.next;
+        if (watcher.next < from || watcher.next > from + this.#limits.scanRowsMax) continue;
+        chosen.push(watcher);
+      }
+    }
+    // Move them to the end of the queue, so that the others are served next.
+    for (const watcher of chosen) {
+      this.#queue.delete(watcher);
+      this.#queue.add(watcher);
+    }
+    return chosen;
+  }
+
+  // ---- states of a watcher ------------------------------------------------------------------------------------------
+
+  /** For a watcher that is in no group. */
+  #addUnsynced(watcher: Watcher): void {
+    watcher.state = "unsynced";
+    this.#unsyncedCount++;
+    this.#queue.add(watcher);
+  }
+
+  /** Records that a delayed or unsynced watcher has received everything before a revision. */
+  #advance(store: WatchedStore, watcher: Watcher, next: number): void {
+    watcher.next = Math.max(watcher.next, next);
+    if (watcher.next > store.revision) this.#addSynced(watcher);
+    else if (watcher.state === "delayed") this.#enqueue(watcher);
+  }
+
+  /** For a delayed watcher. */
+  #enqueue(watcher: Watcher): void {
+    watcher.state = "unsynced";
+    this.#queue.add(watcher);
+  }
+
+  /** For a watcher that is delayed, in the queue or stalled. */
+  #addSynced(watcher: Watcher): void {
+    this.#removeUnsynced(watcher);
+    watcher.state = "synced";
+    this.#synced.add(watcher);
+    this.#observe();
+  }
+
+  #removeUnsynced(watcher: Watcher): void {
+    if (watcher.state === "stalled") this.#unstall(watcher);
+    else if (watcher.state === "unsynced") this.#queue.delete(watcher);
+    else if (watcher.state !== "delayed") return;
+    this.#unsyncedCount--;
+  }
+
+  /** For a watcher that is delayed or in the queue. */
+  #stall(watcher: Watcher): void {
+    this.#queue.delete(watcher);
+    watcher.state = "stalled";
+    const stalled = this.#stalled.get(watcher.receiver);
+    if (stalled === undefined) this.#stalled.set(watcher.receiver, new Set([watcher]));
+    else stalled.add(watcher);
+  }
+
+  #unstall(watcher: Watcher): void {
+    const stalled = this.#stalled.get(watcher.receiver)!;
+    stalled.delete(watcher);
+    if (stalled.size === 0) this.#stalled.delete(watcher.receiver);
+  }
+
+  /** The store reports changes only while there are synced watchers. */
+  #observe(): void {
+    this.#store?.setObserver(this.#synced.size > 0 ? this : undefined);
+  }
+
+  /** Checks the invariants of this module; for tests. */
+  check(): void {
+    this.#synced.check();
+    let stalled = 0;
+    for (const set of this.#stalled.values()) stalled += set.size;
+    const delayed = this.#large.flatMap(({ groups }) => groups.all()).filter(({ state }) => state === "delayed").length;
+    invariant(
+      this.#unsyncedCount === this.#queue.size + stalled + delayed,
+      "an unsynced watcher is in the queue, stalled or delayed",
+    );
+    const revision = this.revision;
+    for (const watcher of this.#queue) invariant(watcher.state === "unsynced", "the queue has only unsynced watchers");
+    for (const watcher of this.#synced.all()) {
+      invariant(watcher.state === "synced", "a synced watcher has this state");
+      invariant(watcher.found === undefined, () => `events are left over for a watcher at revision ${revision}`);
+    }
+  }
+}
+
+function isUnsynced({ state }: Watcher): boolean {
+  return state === "unsynced" || state === "delayed";
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { EMPTY_BYTES } from "../../base/bytes.js";
+import { EntryType } from "../../base/proto/raft.js";
+import { HistorySink } from "./history.js";
+
+function append(sink: HistorySink, term: number, low: number, high: number): void {
+  for (let index = low; index <= high; index++) sink.entry(EntryType.normal, term, index, EMPTY_BYTES, 0, 0);
+}
+
+/** Entries 1 to 5 of term 2, two of them committed, and then the record of a leader's snapshot of term 3. */
+function withSnapshotAt(index: number): HistorySink {
+  const sink = new HistorySink(0);
+  append(sink, 2, 1, 5);
+  sink.state({ term: 3, vote: 0n, commit: 2 });
+  sink.snapshot({ index, term: 3, confState: undefined });
+  return sink;
+}
+
+function describe(sink: HistorySink): string {
+  const { ranges, lastIndex, termAt } = sink.summary();
+  return `[${ranges.map(({ low, high }) => `${low}-${high}`).join()}], ends at ${lastIndex} in term ${termAt(lastIndex)}`;
+}
+
+test("after a crash before a leader's snapshot is committed, the log ends with its own entries", () => {
+  assert.equal(describe(withSnapshotAt(9)), "[1-5], ends at 5 in term 2");
+  assert.equal(describe(withSnapshotAt(4)), "[1-4], ends at 4 in term 2");
+});
+
+test("entries that the member receives instead of that snapshot continue the log", () => {
+  for (const index of [4, 9]) {
+    const sink = withSnapshotAt(index);
+    append(sink, 3, 3, 12);
+    sink.state({ term: 3, vote: 0n, commit: 12 });
+    assert.equal(describe(sink), "[1-12], ends at 12 in term 3");
+  }
+});
+
+test("a leader's snapshot takes effect with its hard state, with the entry after it, or before damage that may hide both", () => {
+  const committed = withSnapshotAt(9);
+  committed.state({ term: 3, vote: 0n, commit: 9 });
+  assert.equal(describe(committed), "[1-5], ends at 9 in term 3");
+  const continued = withSnapshotAt(4);
+  append(continued, 3, 5, 6);
+  assert.equal(describe(continued), "[5-6], ends at 6 in term 3");
+  const damaged = withSnapshotAt(9);
+  damaged.damage();
+  assert.equal(describe(damaged), "[1-5], ends at 9 in term 3");
+});

@@ -1,0 +1,561 @@
+/**
+ * Appends to a log. Saves that are requested during a write are collected, written with ONE write and sync (group commit), and
+ * acknowledged together.
+ *
+ * Invariants:
+ * - what was acknowledged is durable: `save` resolves after the sync (a change of only the commit index is not synced, as in etcd,
+ *   and waits in memory for the next save that is);
+ * - collected saves are written as one save, first all entries and then the last state: a reader distinguishes a torn write from
+ *   corruption by that order (`records-after-damage.ts`);
+ * - there is one write at a time, and its bytes do not change until it has finished; a save with `alone` may be written
+ *   immediately, on this thread, when no other is in progress or waiting;
+ * - after a failed write or sync nothing is written, synced or acknowledged any more: the operating system may report a second
+ *   sync as successful although data was lost.
+ */
+import { describeError, invariant, InvariantError } from "../../base/errors.js";
+import {
+  LOOP_WRITE_BYTES_MAX,
+  LOOP_WRITE_PAUSE_MS,
+  LOOP_WRITE_STALL_MS,
+  SEGMENT_BYTES,
+  SLOW_FSYNC_MS,
+} from "../../base/limits.js";
+import { mebibytes } from "../../base/units.js";
+import type { Clock } from "../../base/platform/clock.js";
+import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { Log } from "../../base/platform/log.js";
+import type { Entry, HardState } from "../../base/proto/raft.js";
+import type { WalSnapshot } from "../../base/proto/wal.js";
+import { ENTRY_OVERHEAD_MAX, RecordEncoder } from "./encoder.js";
+import { WalError, type WalErrorCode } from "./errors.js";
+import { segmentName, segmentsAmong, type SegmentName } from "./segment-names.js";
+import { SegmentPipeline } from "./segment-pipeline.js";
+
+/** What opening and writing a log needs. */
+export interface WalDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Options of a writer. Times are in milliseconds, sizes in bytes. */
+export interface WalOptions {
+  /** A segment that reached this size is followed by a new one; etcd's 64,000,000 when omitted. */
+  readonly segmentBytes?: number;
+  /** A sync that takes longer is logged as a warning. */
+  readonly slowSyncMs?: number;
+  /** Called with the duration of each sync, in milliseconds. */
+  readonly onSync?: (tookMs: number) => void;
+  /** Called before each write with the time it took to encode the records, in milliseconds, and their number. */
+  readonly onEncoded?: (tookMs: number, recordCount: number) => void;
+  /** Whether the next segment is prepared before it is needed; true when omitted. */
+  readonly prepareNextSegment?: boolean;
+}
+
+/** A segment that this process has open and locked. */
+export interface LockedSegment extends SegmentName {
+  readonly file: DiskFile;
+}
+
+/** State of the log at which the writer continues. */
+export interface WriterStart {
+  readonly segments: readonly LockedSegment[];
+  readonly metadata: Uint8Array;
+  readonly crc: number;
+  /** Position of the next record in the last segment, and the size of that file. */
+  readonly offset: number;
+  readonly fileSize: number;
+  readonly hardState: HardState | undefined;
+  readonly lastIndex: number;
+}
+
+/** Options of one `WalWriter.save`. */
+export interface SaveOptions {
+  /**
+   * Nothing else in the process has work until this save is durable. Then it may be written on the caller's thread, which blocks
+   * until it is on the disk; this saves about 30 µs. False when omitted.
+   */
+  readonly alone?: boolean;
+}
+
+type Operation =
+  | { readonly kind: "save"; readonly hardState: HardState | undefined; readonly entries: readonly Entry[] }
+  | { readonly kind: "snapshot"; readonly snapshot: WalSnapshot }
+  | { readonly kind: "sync" };
+
+type Save = Operation & { readonly kind: "save" };
+
+interface Waiting {
+  readonly operation: Operation;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+/** Size of the encoded bytes that are written at once; also the amount after which other work gets a turn (about 4 ms). */
+const WRITE_BYTES_MAX = mebibytes(4);
+
+/** Appends to a log. What `save` wrote is durable when it resolves; after a failed write or sync the log accepts no more. */
+export class WalWriter {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #folder: string;
+  readonly #segmentBytes: number;
+  readonly #slowSyncMs: number;
+  readonly #onSync: ((tookMs: number) => void) | undefined;
+  readonly #onEncoded: WalOptions["onEncoded"];
+  readonly #metadata: Uint8Array;
+  readonly #pipeline: SegmentPipeline;
+  readonly #encoder: RecordEncoder;
+  /** Open segments, oldest first; the last one is being written. */
+  #segments: LockedSegment[];
+  #offset: number;
+  #fileSize: number;
+  /** The newest state passed to `save`. */
+  #state: HardState | undefined;
+  /** Whether `#state` still has to be written: a change of only the commit index waits for the next save. */
+  #statePending = false;
+  #lastIndex: number;
+  #writtenBytes = 0;
+  /** Whether there are written bytes that were not synced yet. Only true during a commit. */
+  #dirty = false;
+  /** When encoding the next write began. */
+  #encodingSince = 0;
+  /** End of the last durable write that took longer than the event loop may be blocked; initially long ago. */
+  #stalledAt = Number.NEGATIVE_INFINITY;
+  #queue: Waiting[] = [];
+  #running: Promise<void> | undefined;
+  #failed: WalError | undefined;
+  #closing: Promise<void> | undefined;
+  readonly #releases = new Set<Promise<void>>();
+
+  constructor(dependencies: WalDependencies, folder: string, start: WriterStart, options: WalOptions) {
+    this.#disk = dependencies.disk;
+    this.#clock = dependencies.clock;
+    this.#log = dependencies.log;
+    this.#folder = folder;
+    this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
+    this.#slowSyncMs = options.slowSyncMs ?? SLOW_FSYNC_MS;
+    this.#onSync = options.onSync;
+    this.#onEncoded = options.onEncoded;
+    this.#metadata = start.metadata;
+    this.#encoder = new RecordEncoder(start.crc);
+    this.#segments = [...start.segments];
+    this.#offset = start.offset;
+    this.#fileSize = start.fileSize;
+    this.#state = start.hardState;
+    this.#lastIndex = start.lastIndex;
+    const ahead = options.prepareNextSegment ?? true;
+    this.#pipeline = new SegmentPipeline(this.#disk, this.#clock, folder, this.#segmentBytes, ahead);
+  }
+
+  /** Bytes that this process has written to the log. */
+  get writtenBytes(): number {
+    return this.#writtenBytes;
+  }
+
+  /** Undefined if nothing waits for the disk; otherwise a number that changes whenever a write is completed. */
+  get pendingWrite(): number | undefined {
+    return this.#running === undefined ? undefined : this.#writtenBytes;
+  }
+
+  /** The failure that poisoned this log, if there was one. */
+  get failed(): Error | undefined {
+    return this.#failed;
+  }
+
+  /** Index of the last entry or snapshot passed to this writer. */
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
+  /**
+   * Appends entries and then the state. Resolves when they are durable; there is no sync when there are no entries and neither term
+   * nor vote changed (etcd's rule). Saves resolve in the order of the calls, including one without contents: what the caller does
+   * next may depend on the earlier saves.
+   *
+   * @throws WalError `FSYNC_FAILED`, `WAL_WRITE_FAILED`, and `WAL_POISONED` from then on; `WAL_CLOSED`
+   */
+  save(hardState: HardState | undefined, entries: readonly Entry[], { alone }: SaveOptions = {}): Promise<void> {
+    const rejection = this.#rejection();
+    if (rejection !== undefined) return rejection;
+    const given = hardState !== undefined && isEmpty(hardState) ? undefined : hardState;
+    if (given === undefined && entries.length === 0 && this.#running === undefined) return Promise.resolve();
+    const save: Save = { kind: "save", hardState: given, entries };
+    return alone === true && this.#mayWriteNow(entries) ? this.#saveNow(save) : this.#push(save);
+  }
+
+  /** Appends a snapshot record; always synced, because it determines what may be deleted. */
+  saveSnapshot(snapshot: WalSnapshot): Promise<void> {
+    invariant(
+      snapshot.index === 0 || snapshot.confState !== undefined,
+      () => `the snapshot of index ${snapshot.index} is saved without its configuration`,
+    );
+    return this.#enqueue({ kind: "snapshot", snapshot });
+  }
+
+  /** Makes everything saved durable, including a change of only the commit index. */
+  sync(): Promise<void> {
+    return this.#enqueue({ kind: "sync" });
+  }
+
+  /**
+   * Releases the segments that are not needed after `index`: all before the largest one whose first index is smaller than
+   * `index`. From then on `purge` may remove them.
+   */
+  releaseTo(index: number): void {
+    let keepFrom = this.#segments.findIndex((segment) => segment.index >= index);
+    keepFrom = (keepFrom === -1 ? this.#segments.length : keepFrom) - 1;
+    if (keepFrom <= 0) return;
+    for (const { file, name } of this.#segments.splice(0, keepFrom)) {
+      file.unlock();
+      const release = file.close().catch((error: unknown) => {
+        this.#log.warn("failed to close a released WAL segment", { segment: name, error: describeError(error) });
+      });
+      this.#releases.add(release);
+      void release.then(() => this.#releases.delete(release));
+    }
+  }
+
+  /**
+   * Removes the oldest released segments while there are more than `keep`, and returns their names. Stops at a segment that is
+   * locked by another process. Call it regularly (etcd: every 30 seconds).
+   */
+  async purge(keep: number): Promise<string[]> {
+    const segments = segmentsAmong((await this.#disk.list(this.#folder)).map(({ name }) => name));
+    const oldestHeld = this.#segments[0]!.sequence;
+    const removed: string[] = [];
+    for (const { name, sequence } of segments.slice(0, Math.max(0, segments.length - keep))) {
+      if (sequence >= oldestHeld || !(await this.#removeUnlocked(name))) break;
+      removed.push(name);
+    }
+    // Names are removed in ascending order and synced together: files that reappear after a crash are before a gap, and are ignored.
+    if (removed.length > 0) {
+      await this.#disk.syncFolder(this.#folder);
+      this.#log.info("purged", { segments: removed });
+    }
+    return removed;
+  }
+
+  async #removeUnlocked(name: string): Promise<boolean> {
+    const path = joinPath(this.#folder, name);
+    const file = await this.#disk.open(path, "write");
+    try {
+      if (!file.tryLock("segment")) return false;
+      await this.#disk.removeFile(path);
+      return true;
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Writes and syncs everything pending, and closes all files. A poisoned log is closed without writing. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const last = this.#failed === undefined ? this.#push({ kind: "sync" }) : undefined;
+    let failure: Error | undefined;
+    await last?.catch((error: unknown) => {
+      failure = error instanceof Error ? error : new Error(describeError(error));
+    });
+    await this.#running;
+    await this.#pipeline.close();
+    await Promise.all(this.#releases);
+    for (const { file } of this.#segments) await file.close();
+    this.#encoder.release();
+    if (failure !== undefined) throw failure;
+  }
+
+  // ---- the queue ----
+
+  #rejection(): Promise<never> | undefined {
+    if (this.#failed !== undefined) return Promise.reject(this.#poisoned());
+    if (this.#closing !== undefined) return Promise.reject(new WalError("WAL_CLOSED", `${this.#folder} was closed`));
+    return undefined;
+  }
+
+  #poisoned(): WalError {
+    const first = this.#failed!;
+    return new WalError(
+      "WAL_POISONED",
+      `${this.#folder} accepts no more writes, because an earlier write or sync failed (${first.message}); restart this member`,
+      first.segment === undefined ? {} : { segment: first.segment },
+      { cause: first },
+    );
+  }
+
+  #enqueue(operation: Operation): Promise<void> {
+    return this.#rejection() ?? this.#push(operation);
+  }
+
+  #push(operation: Operation): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#queue.push({ operation, resolve, reject });
+      this.#running ??= this.#drain();
+    });
+  }
+
+  async #drain(): Promise<void> {
+    while (this.#queue.length > 0) {
+      const batch = this.#nextBatch();
+      try {
+        await this.#commit(batch.map(({ operation }) => operation));
+      } catch (error) {
+        const reported = this.#fail(error);
+        for (const { reject } of batch) reject(reported);
+        break;
+      }
+      for (const { resolve } of batch) resolve();
+    }
+    this.#running = undefined;
+  }
+
+  /** Returns the first operation and, when it is a save, the saves directly after it. */
+  #nextBatch(): Waiting[] {
+    let count = 1;
+    if (this.#queue[0]!.operation.kind === "save") {
+      while (count < this.#queue.length && this.#queue[count]!.operation.kind === "save") count++;
+    }
+    if (count === this.#queue.length) {
+      const all = this.#queue;
+      this.#queue = [];
+      return all;
+    }
+    return this.#queue.splice(0, count);
+  }
+
+  /** Poisons the log, rejects the waiting operations, and returns the error for those that failed. */
+  #fail(error: unknown): Error {
+    const { name } = this.#segments.at(-1)!;
+    this.#failed =
+      error instanceof WalError
+        ? error
+        : new WalError("WAL_WRITE_FAILED", describeError(error), { segment: name }, { cause: error });
+    this.#log.error("the WAL failed and accepts no more writes", { segment: name, error: this.#failed.message });
+    const queued = this.#queue;
+    this.#queue = [];
+    for (const { reject } of queued) reject(this.#poisoned());
+    return error instanceof InvariantError ? error : this.#failed;
+  }
+
+  // ---- a save on this thread ----
+
+  /** Whether nothing is in progress or waiting, no new segment can become necessary, and the disk was fast recently. */
+  #mayWriteNow(entries: readonly Entry[]): boolean {
+    if (this.#running !== undefined || this.#queue.length > 0 || this.#dirty) return false;
+    this.#encodingSince = this.#clock.now();
+    if (this.#encodingSince - this.#stalledAt < LOOP_WRITE_PAUSE_MS) return false;
+    let bytesMax = (entries.length + 1) * ENTRY_OVERHEAD_MAX; // a state is smaller than ENTRY_OVERHEAD_MAX
+    for (const { data } of entries) bytesMax += data.length;
+    if (bytesMax > LOOP_WRITE_BYTES_MAX) return false;
+    return this.#offset + bytesMax < Math.min(this.#segmentBytes, this.#fileSize);
+  }
+
+  #saveNow(save: Save): Promise<void> {
+    try {
+      for (const entry of save.entries) this.#encodeEntry(entry);
+      const mustSync = this.#recordState(save);
+      if (!mustSync) return Promise.resolve();
+      this.#encodePendingState();
+      if (this.#writeDurablyNow()) return Promise.resolve();
+    } catch (error) {
+      return Promise.reject(this.#fail(error));
+    }
+    return this.#push({ kind: "sync" }); // writes what is already encoded
+  }
+
+  /** Like `#writeDurably`, but synchronous; returns false, without effect, when the file cannot do that now. */
+  #writeDurablyNow(): boolean {
+    const bytes = this.#encoder.view();
+    const started = this.#clock.now();
+    try {
+      if (!this.#tail.file.writeDurablyNow([bytes], this.#offset)) return false;
+    } catch (error) {
+      throw this.#failure("FSYNC_FAILED", "write and sync", error);
+    }
+    this.#noteEncoded(started);
+    this.#noteSync(started);
+    this.#advance(bytes.length);
+    return true;
+  }
+
+  // ---- one commit ----
+
+  async #commit(operations: readonly Operation[]): Promise<void> {
+    this.#encodingSince = this.#clock.now();
+    const first = operations[0]!;
+    if (first.kind === "save") await this.#commitSaves(operations as readonly Save[]);
+    else if (first.kind === "snapshot") await this.#commitSnapshot(first.snapshot);
+    else await this.#commitPending();
+  }
+
+  async #commitSaves(saves: readonly Save[]): Promise<void> {
+    let mustSync = false;
+    for (const save of saves) {
+      for (const entry of save.entries) {
+        this.#encodeEntry(entry);
+        if (this.#encoder.length >= WRITE_BYTES_MAX) await this.#writeOut();
+      }
+      if (this.#recordState(save)) mustSync = true;
+    }
+    if (!mustSync) return;
+    this.#encodePendingState();
+    if (this.#offset + this.#encoder.length < this.#segmentBytes) {
+      await this.#writeDurably();
+      return;
+    }
+    await this.#writeOut();
+    await this.#cut();
+  }
+
+  async #commitSnapshot(snapshot: WalSnapshot): Promise<void> {
+    this.#encodePendingState();
+    this.#encoder.snapshot(snapshot);
+    this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
+    await this.#writeDurably();
+  }
+
+  async #commitPending(): Promise<void> {
+    this.#encodePendingState();
+    if (this.#encoder.length > 0) await this.#writeDurably();
+  }
+
+  #encodeEntry(entry: Entry): void {
+    const { index, term } = entry;
+    if (index > this.#lastIndex + 1 || index <= 0 || term <= 0) throw invalidEntry(entry, this.#lastIndex);
+    this.#encoder.entry(entry);
+    this.#lastIndex = index;
+  }
+
+  /** Records the state of a save; returns whether the save must be synced (etcd's rule: entries, or a new term or vote). */
+  #recordState({ hardState: state, entries }: Save): boolean {
+    if (state === undefined) return entries.length > 0;
+    const before = this.#state;
+    if (before !== undefined) {
+      invariant(state.term >= before.term, () => `term falls from ${before.term} to ${state.term}`);
+      invariant(state.commit >= before.commit, () => `commit falls from ${before.commit} to ${state.commit}`);
+    }
+    this.#state = state;
+    this.#statePending = true;
+    return entries.length > 0 || state.term !== (before?.term ?? 0) || state.vote !== (before?.vote ?? 0n);
+  }
+
+  #encodePendingState(): void {
+    if (this.#statePending) this.#encoder.state(this.#state!);
+    this.#statePending = false;
+  }
+
+  /** Writes the encoded bytes without a sync. */
+  async #writeOut(): Promise<void> {
+    const bytes = this.#encoder.view();
+    this.#noteEncoded(this.#clock.now());
+    await this.#try("WAL_WRITE_FAILED", "write", () => this.#tail.file.write([bytes], this.#offset));
+    this.#dirty = true;
+    this.#advance(bytes.length);
+    this.#encodingSince = this.#clock.now();
+  }
+
+  /** Writes the encoded bytes and makes them, and everything before them, durable. */
+  async #writeDurably(): Promise<void> {
+    const bytes = this.#encoder.view();
+    const { file } = this.#tail;
+    if (this.#dirty || this.#offset + bytes.length > this.#fileSize) {
+      await this.#writeOut();
+      await this.#syncTail();
+      return;
+    }
+    const started = this.#clock.now();
+    this.#noteEncoded(started);
+    await this.#try("FSYNC_FAILED", "write and sync", () => file.writeDurably([bytes], this.#offset));
+    this.#noteSync(started);
+    this.#advance(bytes.length);
+  }
+
+  #advance(count: number): void {
+    this.#writtenBytes += count;
+    this.#offset += count;
+    this.#fileSize = Math.max(this.#fileSize, this.#offset);
+    this.#encoder.reset();
+    this.#pipeline.logGrewTo(this.#offset);
+  }
+
+  async #syncTail(): Promise<void> {
+    const started = this.#clock.now();
+    await this.#try("FSYNC_FAILED", "sync", () => this.#tail.file.datasync());
+    this.#dirty = false;
+    this.#noteSync(started);
+  }
+
+  /** Ends the segment and begins the next one. Each step is durable before the next begins; nothing is acknowledged meanwhile. */
+  async #cut(): Promise<void> {
+    const old = this.#tail;
+    // The old segment first: a newer one implies that this one is complete. The zeros after its last record are removed, too.
+    await this.#try("WAL_WRITE_FAILED", "truncate", () => old.file.truncate(this.#offset));
+    await this.#syncTail();
+    const { file, path } = await this.#pipeline.take();
+    const name = segmentName(old.sequence + 1, this.#lastIndex + 1);
+    this.#segments.push({ name, sequence: old.sequence + 1, index: this.#lastIndex + 1, file });
+    this.#offset = 0;
+    this.#fileSize = this.#segmentBytes;
+    // The head makes the segment readable without the earlier ones. It is durable before the file gets its name.
+    this.#encodingSince = this.#clock.now();
+    this.#encoder.crcRecord();
+    this.#encoder.metadata(this.#metadata);
+    if (this.#state !== undefined) this.#encoder.state(this.#state);
+    await this.#writeOut();
+    await this.#syncTail();
+    // The name is durable before the next save is written to the file.
+    await this.#try("WAL_WRITE_FAILED", "rename", () => this.#disk.rename(path, joinPath(this.#folder, name)));
+    await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder));
+    this.#log.info("created a new WAL segment", { path: joinPath(this.#folder, name) });
+  }
+
+  get #tail(): LockedSegment {
+    return this.#segments.at(-1)!;
+  }
+
+  async #try(code: WalErrorCode, what: string, run: () => Promise<void>): Promise<void> {
+    try {
+      await run();
+    } catch (error) {
+      throw this.#failure(code, what, error);
+    }
+  }
+
+  #failure(code: WalErrorCode, what: string, cause: unknown): WalError {
+    const { name } = this.#tail;
+    return new WalError(
+      code,
+      `${what} of ${name} at byte ${this.#offset} failed (${describeError(cause)}); unacknowledged writes may be lost: ` +
+        "stop this member, check the disk and start again",
+      { segment: name, offset: this.#offset },
+      { cause },
+    );
+  }
+
+  #noteEncoded(now: number): void {
+    this.#onEncoded?.(now - this.#encodingSince, this.#encoder.recordCount);
+  }
+
+  #noteSync(started: number): void {
+    const now = this.#clock.now();
+    const took = now - started;
+    this.#onSync?.(took);
+    if (took > LOOP_WRITE_STALL_MS) this.#stalledAt = now;
+    if (took <= this.#slowSyncMs) return;
+    this.#log.warn("slow fdatasync", { took: `${took}ms`, "expected-duration": `${this.#slowSyncMs}ms` });
+  }
+}
+
+/** Describes an invalid entry after `lastIndex`. A separate function, so that valid entries allocate nothing in the loop. */
+function invalidEntry({ index, term }: Entry, lastIndex: number): InvariantError {
+  if (index > lastIndex + 1) return new InvariantError(`entry ${index} after ${lastIndex}: a gap in the log`);
+  return new InvariantError(index > 0 ? `entry ${index} of term ${term}` : `entry of index ${index}`);
+}
+
+function isEmpty(state: HardState): boolean {
+  return state.term === 0 && state.vote === 0n && state.commit === 0;
+}

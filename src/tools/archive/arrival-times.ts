@@ -1,0 +1,178 @@
+/**
+ * When the entries of a log arrived. etcd's entries have no date, so the archiver notes one each time it finds new ones. For each segment there
+ * is a text file with a line for each range of entries:
+ *
+ *     FIRST LAST TIME WITHIN
+ *
+ * The entries FIRST to LAST arrived at TIME, in milliseconds since 1970, or at most WITHIN milliseconds earlier. A later line replaces earlier
+ * ones for the same entries: a change of leaders can replace entries that were not committed. A last line without a line break is incomplete.
+ */
+import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import type { SegmentName } from "../../storage/wal/index.js";
+import { ArchiveError } from "./errors.js";
+import { listTimes, TIMES_FOLDER, timesName } from "./layout.js";
+
+/** The entries `first` to `last`, and the time span in which they arrived, in milliseconds since 1970. */
+export interface Arrival {
+  readonly first: number;
+  readonly last: number;
+  readonly after: number;
+  readonly before: number;
+}
+
+/** A line of the file. */
+export function formatArrival({ first, last, after, before }: Arrival): string {
+  return `${first} ${last} ${before} ${before - after}\n`;
+}
+
+/** Parses a file. Lines that are not valid are ignored: a power failure can damage the last ones. */
+export function parseArrivals(text: string): Arrival[] {
+  const found: Arrival[] = [];
+  for (const [, first, last, before, within] of text.matchAll(/^(\d+) (\d+) (\d+) (\d+)\n/gm)) {
+    found.push({
+      first: Number(first),
+      last: Number(last),
+      after: Number(before) - Number(within),
+      before: Number(before),
+    });
+  }
+  return found;
+}
+
+/** When an entry arrived; undefined where the archive does not know it. */
+export function arrivalOf(arrivals: readonly Arrival[], index: number): Arrival | undefined {
+  return arrivals.findLast(({ first, last }) => first <= index && index <= last);
+}
+
+/** The last entry that had certainly arrived by a time; undefined when there is none. */
+export function lastArrivedBy(arrivals: readonly Arrival[], time: number): number | undefined {
+  return arrivals.findLast(({ before }) => before <= time)?.last;
+}
+
+/** Reads the arrival times of one segment; empty when there are none. @param bytesMax reads only so much of the file's end */
+export async function readArrivals(
+  disk: Disk,
+  archive: string,
+  segment: Pick<SegmentName, "name">,
+  bytesMax = Number.POSITIVE_INFINITY,
+): Promise<Arrival[]> {
+  const path = joinPath(archive, TIMES_FOLDER, timesName(segment));
+  if ((await disk.stat(path)) === undefined) return [];
+  const file = await disk.open(path, "read");
+  try {
+    const size = await file.size();
+    const bytes = new Uint8Array(Math.min(size, bytesMax));
+    const count = await file.read(bytes, size - bytes.length);
+    return parseArrivals(textFromUtf8(bytes.subarray(0, count)));
+  } finally {
+    await file.close();
+  }
+}
+
+/** The last entry in the archive that had certainly arrived by a time; undefined when there is none. Reads few files, whatever their number. */
+export async function lastEntryBy(disk: Disk, archive: string, time: number): Promise<number | undefined> {
+  const segments = await listTimes(disk, archive);
+  let low = 0;
+  let found: number | undefined;
+  for (let high = segments.length; low < high;) {
+    const middle = (low + high) >> 1;
+    const last = lastArrivedBy(await readArrivals(disk, archive, segments[middle]!), time);
+    if (last === undefined) high = middle;
+    else {
+      found = last;
+      low = middle + 1;
+    }
+  }
+  return found;
+}
+
+/**
+ * The last entry that had certainly arrived by a time, for a recovery.
+ *
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND` where the folder has no entry from before
+ */
+export async function entryAt(disk: Disk, folder: string, time: number): Promise<number> {
+  const index = await lastEntryBy(disk, folder, time);
+  if (index !== undefined) return index;
+  const isArchive = (await listTimes(disk, folder)).length > 0;
+  throw new ArchiveError(
+    "ARCHIVE_NOT_FOUND",
+    isArchive
+      ? `${folder} has no entries from before that time: \`walnut archive verify\` shows which moments can be recovered`
+      : `${folder} is not an archive: only \`walnut archive\` notes when entries arrive. Give an index or a revision instead of a time`,
+  );
+}
+
+/** When an entry in the archive arrived; undefined where it is not known. */
+export async function timeOfEntry(disk: Disk, archive: string, index: number): Promise<Arrival | undefined> {
+  const segment = (await listTimes(disk, archive)).findLast((each) => each.index <= index);
+  return segment === undefined ? undefined : arrivalOf(await readArrivals(disk, archive, segment), index);
+}
+
+/** Notes arrivals, in the file of one segment after the other. */
+export class ArrivalNotes {
+  readonly #disk: Disk;
+  readonly #archive: string;
+  #open: { readonly segment: string; readonly file: DiskFile; size: number } | undefined;
+
+  constructor(disk: Disk, archive: string) {
+    this.#disk = disk;
+    this.#archive = archive;
+  }
+
+  /** The last line of a segment, or of the newest one that has any. */
+  async last(segment?: SegmentName): Promise<Arrival | undefined> {
+    const segments = segment === undefined ? await listTimes(this.#disk, this.#archive) : [segment];
+    for (const each of segments.reverse()) {
+      const found = (await readArrivals(this.#disk, this.#archive, each, 2 * LINE_BYTES_MAX)).at(-1);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /** Adds a line. It is durable when the segment is finished: without it, the entries get a wider span. */
+  async note(segment: SegmentName, arrival: Arrival): Promise<void> {
+    const open = await this.#fileOf(segment);
+    const line = utf8FromText(formatArrival(arrival));
+    await open.file.write([line], open.size);
+    open.size += line.length;
+  }
+
+  /** Syncs and closes the file of the current segment. */
+  async close(): Promise<void> {
+    const open = this.#open;
+    this.#open = undefined;
+    if (open === undefined) return;
+    try {
+      await open.file.sync();
+    } finally {
+      await open.file.close();
+    }
+  }
+
+  async #fileOf(segment: SegmentName): Promise<{ readonly file: DiskFile; size: number }> {
+    if (this.#open?.segment === segment.name) return this.#open;
+    await this.close();
+    const folder = joinPath(this.#archive, TIMES_FOLDER);
+    const path = joinPath(folder, timesName(segment));
+    const exists = (await this.#disk.stat(path)) !== undefined;
+    const file = await this.#disk.open(path, exists ? "write" : "create");
+    this.#open = { segment: segment.name, file, size: await endOfLines(file) };
+    if (!exists) await this.#disk.syncFolder(folder);
+    return this.#open;
+  }
+}
+
+const LINE_BYTES_MAX = 100;
+
+/** The position after the last complete line: a torn one is overwritten. */
+async function endOfLines(file: DiskFile): Promise<number> {
+  const size = await file.size();
+  const from = Math.max(0, size - LINE_BYTES_MAX);
+  const tail = new Uint8Array(size - from);
+  await file.read(tail, from);
+  const end = from + tail.lastIndexOf(0x0a) + 1;
+  if (end < size) await file.truncate(end);
+  return end;
+}

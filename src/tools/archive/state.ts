@@ -1,0 +1,64 @@
+/** The archive's own small file: what cannot be read from the archived files themselves. */
+import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { joinPath, type Disk } from "../../base/platform/disk.js";
+import { publishFile } from "../../base/platform/publish.js";
+import { ArchiveError } from "./errors.js";
+import { STATE_FILE, UNFINISHED } from "./layout.js";
+
+/** Entries `[low, high)` that are in no segment of the archive. Only a snapshot from after them leads past them. */
+export interface Gap {
+  readonly low: number;
+  readonly high: number;
+  /** When the archiver found it, in milliseconds since 1970. */
+  readonly foundAt: number;
+}
+
+/** The content of `archive.json`. */
+export interface ArchiveState {
+  readonly format: 1;
+  /** IDs in hexadecimal, as in `walnut member list`. */
+  readonly memberId: string;
+  readonly clusterId: string;
+  /** Time of the last snapshot in milliseconds since 1970; 0 when there is none. */
+  readonly snapshotAt: number;
+  readonly gaps: readonly Gap[];
+}
+
+/** Reads the state; undefined when the folder has no archive yet. @throws ArchiveError when the file is damaged */
+export async function readState(disk: Disk, archive: string): Promise<ArchiveState | undefined> {
+  const path = joinPath(archive, STATE_FILE);
+  if ((await disk.stat(path)) === undefined) return undefined;
+  const file = await disk.open(path, "read");
+  try {
+    const bytes = new Uint8Array(await file.size());
+    await file.read(bytes, 0);
+    const state = JSON.parse(textFromUtf8(bytes)) as ArchiveState;
+    if (state.format === 1 && Array.isArray(state.gaps)) return state;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  } finally {
+    await file.close();
+  }
+  throw new ArchiveError("ARCHIVE_NOT_FOUND", `${path} is not the state of an archive: choose another folder`);
+}
+
+/** Replaces the state durably. */
+export async function writeState(disk: Disk, archive: string, state: ArchiveState): Promise<void> {
+  const path = joinPath(archive, STATE_FILE);
+  const text = `${JSON.stringify(state, undefined, 2)}\n`;
+  await publishFile(disk, path + UNFINISHED, path, (file) => file.write([utf8FromText(text)], 0));
+}
+
+/** Whether the entries after the last gap can only be reached with a snapshot that does not exist yet. */
+export function needsSnapshot(state: ArchiveState, newestSnapshotIndex: number | undefined): boolean {
+  const gap = state.gaps.at(-1);
+  return newestSnapshotIndex === undefined || (gap !== undefined && newestSnapshotIndex + 1 < gap.high);
+}
+
+/** Whether entries precede everything in the archive: the log begins after them, and no snapshot needs them. They are not a gap. */
+export function precedesArchive(
+  { low, high }: Pick<Gap, "low" | "high">,
+  oldestSnapshotIndex: number | undefined,
+): boolean {
+  return low === 1 && (oldestSnapshotIndex === undefined || oldestSnapshotIndex + 1 >= high);
+}

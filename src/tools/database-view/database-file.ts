@@ -1,0 +1,314 @@
+/**
+ * A database file, read only: its versions in the order of their revisions, as they are stored, and its keys in the order of the keys.
+ *
+ * Memory is bounded whatever the size of the file. Everything comes in batches of at most 1,000 versions and about 1 MiB (at least one
+ * version); a batch remains valid after the next one was read.
+ */
+import { mebibytes } from "../../base/units.js";
+import { bytesFromLatin1 } from "../../base/text.js";
+import { ELEMENT_BYTES } from "../../storage/bolt/format.js";
+import {
+  type BoltDatabase,
+  type BoltFileReport,
+  boltStats,
+  type OnProgress,
+  openBolt,
+  type ReadTransaction,
+} from "../../storage/bolt/index.js";
+import { databasePoint } from "../../storage/data-directory/index.js";
+import { compactedError, futureError, MvccError } from "../../storage/mvcc/errors.js";
+import { isRevisionKey, isTombstoneKey, mainOf, revisionBytes, subOf } from "../../storage/mvcc/revision.js";
+import type { Clock, Disk, DiskFile, Log } from "../../base/platform/index.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { bytesFieldSize, varint64Size, varintSize } from "../../base/proto/fast/varint.js";
+import { AlarmMember, AlarmType, decodeKeyValue, type KeyValue } from "../../base/proto/index.js";
+import { BufferCollector } from "./buffer-collector.js";
+import { type KeyHistory, KeySorter, type SorterLimits } from "./key-sorter.js";
+import { oneFileDisk } from "./one-file-disk.js";
+import { hasPrefix, type PairOptions, type PairSource } from "./pair-source.js";
+import { type LocatedRow, maybeOffsetOf, readRows } from "./row-reader.js";
+import type { StableFile } from "./stable-file.js";
+
+/** When a key was changed. */
+interface VersionRevision {
+  /** The transaction that made the change, and the position of the change in it, from 0. */
+  readonly modRevision: number;
+  readonly sub: number;
+  readonly isDeletion: boolean;
+}
+
+/** One change of a key, as it is stored: an encoded `KeyValue`. */
+export interface VersionRow extends VersionRevision {
+  readonly stored: Uint8Array;
+}
+
+/** One change of a key. Of a deletion only key and revision are known. */
+export interface Version extends VersionRevision {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly createRevision: number;
+  /** Number of changes since the key was created; 0 for a deletion. */
+  readonly version: number;
+  /** 0 for none. */
+  readonly lease: bigint;
+}
+
+export interface VersionOptions extends PairOptions {
+  /** The first revision to read. */
+  readonly from?: number;
+}
+
+/** Everything that an open file needs. */
+export interface DatabaseFileDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly temporaryFolder: string;
+  /** See `KeySorter`. */
+  readonly sorterLimits?: SorterLimits;
+}
+
+const BATCH_VERSIONS = 1_000;
+/** Fewer, because formatting pairs causes many garbage collections, and each copies the batch. */
+const BATCH_PAIRS = 128;
+const BATCH_BYTES = mebibytes(1);
+const CACHE_BYTES = mebibytes(16);
+/** Revisions, and their bytes, that are scanned between two calls of `onProgress`. */
+const SCAN_ROWS = 20_000;
+const SCAN_BYTES = mebibytes(16);
+/** A value that is read out of the order of the file takes a page of its own, of this size or a larger one. */
+const PAGE_BYTES = 4096;
+
+const KEY_BUCKET = bytesFromLatin1("key");
+const ALARM_BUCKET = bytesFromLatin1("alarm");
+
+export class DatabaseFile implements PairSource {
+  readonly name: string;
+  readonly revision: number;
+  /** Versions that a read at this revision does not see may be missing; 0 without a compaction. */
+  readonly compactRevision: number;
+  /** Whether this is a copy of a database that a running server has open. */
+  readonly isInUse: boolean;
+  readonly #d: DatabaseFileDependencies;
+  readonly #file: DiskFile;
+  readonly #database: BoltDatabase;
+  readonly #read: ReadTransaction;
+  readonly #sorters = new Set<KeySorter>();
+  readonly #collector = new BufferCollector();
+
+  private constructor(
+    d: DatabaseFileDependencies,
+    name: string,
+    { file, isInUse }: StableFile,
+    database: BoltDatabase,
+    read: ReadTransaction,
+  ) {
+    this.#d = d;
+    this.name = name;
+    this.#file = file;
+    this.isInUse = isInUse;
+    this.#database = database;
+    this.#read = read;
+    const point = databasePoint(read);
+    this.compactRevision = point.compactRevision;
+    this.revision = point.revision;
+  }
+
+  /**
+   * Takes over an open file: it is closed with the view, or when this fails.
+   *
+   * @param name of the file, for messages
+   * @throws BoltError for a file that is not a database, or damaged
+   */
+  static async open(d: DatabaseFileDependencies, name: string, stable: StableFile): Promise<DatabaseFile> {
+    const { file } = stable;
+    try {
+      const options = { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES };
+      const database = await openBolt({ ...d, disk: oneFileDisk(file) }, name, options);
+      return new DatabaseFile(d, name, stable, database, database.beginRead());
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  /** All stored versions from a revision on, in the order of the revisions. */
+  async *versions({ from = 0, prefix }: VersionOptions = {}): AsyncGenerator<readonly Version[]> {
+    for await (const rows of this.rows(from)) {
+      const versions = rows.map((row) => this.decode(row)).filter(({ key }) => hasPrefix(key, 0, key.length, prefix));
+      if (versions.length > 0) yield versions;
+    }
+  }
+
+  /** The same, without decoding what is stored. */
+  async *rows(from = 0): AsyncGenerator<readonly VersionRow[]> {
+    const bucket = this.#read.bucket(KEY_BUCKET);
+    if (bucket === undefined) return;
+    let next: Uint8Array | undefined = revisionBytes(from, 0);
+    while (next !== undefined) {
+      const start: Uint8Array = next;
+      const batch: VersionRow[] = [];
+      let bytes = 0;
+      next = undefined;
+      bucket.forEach(start, undefined, (key, stored) => {
+        if (batch.length === BATCH_VERSIONS || (batch.length > 0 && bytes + stored.length > BATCH_BYTES)) {
+          next = key.slice();
+          return false;
+        }
+        bytes += stored.length;
+        if (!isRevisionKey(key)) throw this.#corrupt("a key that is not a revision");
+        // A restore that raised the revision has left an empty row.
+        if (stored.length > 0) {
+          batch.push({ modRevision: mainOf(key), sub: subOf(key), isDeletion: isTombstoneKey(key), stored });
+        }
+        return true;
+      });
+      if (batch.length > 0) yield batch;
+      this.#collector.note(bytes);
+    }
+  }
+
+  /** @throws WireError for a damaged row */
+  decode({ stored, ...revision }: VersionRow): Version {
+    const { key, value, createRevision, version, lease } = decodeKeyValue(stored);
+    return { key, value, ...revision, createRevision, version, lease };
+  }
+
+  /** The number and size of the stored versions of each key, deleted ones included, in the order of the keys. */
+  async *histories(
+    options: PairOptions = {},
+    onProgress: (revision: number, last: number) => void = () => undefined,
+  ): AsyncGenerator<readonly KeyHistory[]> {
+    const { revision = this.revision } = options;
+    if (revision > this.revision) throw futureError(revision, this.revision);
+    if (revision < this.compactRevision) throw compactedError(revision, this.compactRevision);
+    const sorter = new KeySorter(this.#d.disk, this.#d.temporaryFolder, this.#d.sorterLimits);
+    this.#sorters.add(sorter);
+    try {
+      let next: Uint8Array | undefined = revisionBytes(0, 0);
+      while (next !== undefined) {
+        next = this.#collect(sorter, next, options);
+        await sorter.relieve();
+        if (next !== undefined) onProgress(mainOf(next), revision);
+        await this.#d.clock.yield();
+      }
+      yield* sorter.sorted();
+    } finally {
+      this.#sorters.delete(sorter);
+      await sorter.close();
+    }
+  }
+
+  async *pairs(options: PairOptions = {}, onProgress?: OnProgress): AsyncGenerator<readonly KeyValue[]> {
+    let batch: KeyHistory[] = [];
+    let bytes = 0;
+    for await (const histories of this.histories(options, onProgress)) {
+      for (const history of histories) {
+        if (history.isDeletion) continue;
+        if (batch.length === BATCH_PAIRS || (batch.length > 0 && bytes + history.newestBytes > BATCH_BYTES)) {
+          yield this.#newestOf(batch);
+          this.#collector.note(bytes);
+          batch = [];
+          bytes = 0;
+        }
+        batch.push(history);
+        bytes += history.newestBytes;
+      }
+    }
+    if (batch.length > 0) yield this.#newestOf(batch);
+  }
+
+  /** The newest version of a key that `histories` has returned; undefined for a deletion. */
+  newest(history: Pick<KeyHistory, "main" | "sub" | "isDeletion">): KeyValue | undefined {
+    if (history.isDeletion) return undefined;
+    const row = this.#read.bucket(KEY_BUCKET)?.getNear(revisionBytes(history.main, history.sub));
+    this.#collector.note(PAGE_BYTES + (row?.length ?? 0));
+    return row === undefined ? undefined : decodeKeyValue(row);
+  }
+
+  /** Whether a member has rejected writes because its quota was reached, and the alarm is still active. */
+  get hasSpaceAlarm(): boolean {
+    let isActive = false;
+    this.#read.bucket(ALARM_BUCKET)?.forEach(undefined, undefined, (key) => {
+      isActive ||= AlarmMember.decode(key).alarm === AlarmType.NOSPACE;
+    });
+    return isActive;
+  }
+
+  /** Size of the file, of its buckets and of its free pages, and the damage found. Reads the whole file. */
+  pages(onProgress?: OnProgress): Promise<BoltFileReport> {
+    return boltStats({ disk: oneFileDisk(this.#file), clock: this.#d.clock }, this.name, onProgress);
+  }
+
+  async close(): Promise<void> {
+    this.#read.end();
+    for (const sorter of this.#sorters) await sorter.close();
+    await this.#database.close();
+    await this.#file.close();
+  }
+
+  /** Adds versions to the sorter; returns the key of the first one that is left. */
+  #collect(sorter: KeySorter, from: Uint8Array, { prefix, revision }: PairOptions): Uint8Array | undefined {
+    const pair = new StoredPair();
+    let [rows, scanned] = [0, 0];
+    let next: Uint8Array | undefined;
+    this.#read.bucket(KEY_BUCKET)?.forEachLent(from, (bytes, start, end, value, valueStart, valueEnd) => {
+      if (rows++ === SCAN_ROWS || scanned >= SCAN_BYTES) {
+        next = bytes.slice(start, end);
+        return false;
+      }
+      scanned += valueEnd - valueStart;
+      if (valueStart === valueEnd) return true; // left by a restore that raised the revision
+      if (!isRevisionKey(bytes, start, end)) throw this.#corrupt("a key that is not a revision");
+      if (revision !== undefined && mainOf(bytes, start) > revision) return false;
+      pair.read(value, valueStart, valueEnd);
+      if (!hasPrefix(pair.bytes, pair.keyStart, pair.keyEnd, prefix)) return true;
+      const isDeletion = isTombstoneKey(bytes, start, end);
+      const stored = ELEMENT_BYTES + end - start + valueEnd - valueStart;
+      const valueBytes = isDeletion ? 0 : valueBytesOf(pair, valueEnd - valueStart);
+      sorter.add(
+        pair.bytes,
+        pair.keyStart,
+        pair.keyEnd,
+        mainOf(bytes, start),
+        subOf(bytes, start),
+        isDeletion,
+        stored,
+        valueBytes,
+        maybeOffsetOf(bytes, start, this.#database.pageSize),
+      );
+      return true;
+    });
+    this.#collector.note(scanned);
+    return next;
+  }
+
+  /** Reads the newest versions of keys that are not deleted. */
+  #newestOf(histories: readonly KeyHistory[]): readonly KeyValue[] {
+    const rows = histories.every((history): history is KeyHistory & LocatedRow => history.offset !== undefined)
+      ? readRows(this.#file, histories)
+      : histories.map(({ main, sub }) => this.#read.bucket(KEY_BUCKET)!.get(revisionBytes(main, sub)));
+    return rows.map((row) => {
+      if (row === undefined) throw this.#corrupt("a revision that was there before is missing");
+      return decodeKeyValue(row);
+    });
+  }
+
+  #corrupt(what: string): MvccError {
+    return new MvccError("MVCC_CORRUPT", `${this.name}: the bucket key has ${what}; run 'walnut db check' on the file`);
+  }
+}
+
+/** Size of the value in an encoded pair of `size` bytes. */
+function valueBytesOf(pair: StoredPair, size: number): number {
+  const integer = (value: number): number => (value === 0 ? 0 : 1 + varintSize(value));
+  const others =
+    bytesFieldSize(pair.keyEnd - pair.keyStart) +
+    integer(pair.createRevision) +
+    integer(pair.modRevision) +
+    integer(pair.version) +
+    (pair.lease === 0n ? 0 : 1 + varint64Size(pair.lease));
+  const field = size - others;
+  if (field <= 0) return 0;
+  for (let prefix = 1; ; prefix++) if (varintSize(field - 1 - prefix) <= prefix) return field - 1 - prefix;
+}

@@ -1,0 +1,64 @@
+/** Opens a view of a database: of a data directory, a `db` file, a saved snapshot, or a running server. */
+import { tmpdir } from "node:os";
+import type { Client } from "../../client/index.js";
+import type { OnCopy } from "../../storage/data-directory/index.js";
+import { databaseOf } from "../inspect/source-parts.js";
+import { findSource } from "../inspect/source.js";
+import type { Clock, Disk, Log } from "../../base/platform/index.js";
+import { DatabaseFile } from "./database-file.js";
+import type { SorterLimits } from "./key-sorter.js";
+import { type PairOptions, type PairSource } from "./pair-source.js";
+import { ServerPairs } from "./server-pairs.js";
+import { fetchSnapshot } from "./server-snapshot.js";
+import { type CloneFile, cloneFile, openStable } from "./stable-file.js";
+
+/** What a view needs. */
+export interface ViewDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Folder for temporary files, which have no name and vanish with the process; that of the system when omitted. */
+  readonly temporaryFolder?: string;
+  /** Makes a copy-on-write clone. */
+  readonly clone?: CloneFile;
+  /** Limits of memory, for tests. */
+  readonly sorterLimits?: SorterLimits;
+}
+
+/** Where a database is. A path may be that of any source with a database (`tools/inspect/source.ts`). */
+export type DatabasePlace =
+  | { readonly path: string }
+  /** The client stays open: it belongs to the caller. */
+  | { readonly client: Client; readonly endpoint: string };
+
+/**
+ * Opens the whole database, with all versions. That of a running server is copied to a temporary file first; of a server with
+ * authentication, only `root` may do that.
+ *
+ * @throws SourceError where there is no database; ViewError; BoltError for damage; RpcError
+ */
+export async function openDatabase(d: ViewDependencies, place: DatabasePlace, onCopy?: OnCopy): Promise<DatabaseFile> {
+  const dependencies = { ...d, temporaryFolder: d.temporaryFolder ?? tmpdir(), clone: d.clone ?? cloneFile };
+  if ("client" in place) {
+    const file = await fetchSnapshot(place.client, place.endpoint, dependencies, onCopy);
+    return DatabaseFile.open(dependencies, place.endpoint, { file, isInUse: true });
+  }
+  const { path } = await databaseOf(d.disk, await findSource(d.disk, place.path));
+  const stable = await openStable(path, { ...dependencies, ...(onCopy === undefined ? {} : { onProgress: onCopy }) });
+  return DatabaseFile.open(dependencies, path, stable);
+}
+
+/**
+ * Opens only the newest versions. Those of a running server are read key by key, without a copy of its database.
+ *
+ * @param options the keys that will be read; see `ServerPairs.open`
+ * @throws as `openDatabase`
+ */
+export function openPairs(
+  d: ViewDependencies,
+  place: DatabasePlace,
+  options?: PairOptions,
+  onCopy?: OnCopy,
+): Promise<PairSource> {
+  return "client" in place ? ServerPairs.open(place.client, place.endpoint, options) : openDatabase(d, place, onCopy);
+}

@@ -1,0 +1,290 @@
+/**
+ * The verdict on a data directory: whether a start succeeds, what is lost, and the ways out. Pure: it decides with the facts only.
+ *
+ * Whether a start succeeds is the decision of `planStart`, which the server calls, too. What can be saved follows from one rule: a state with
+ * the effects of all entries up to some index, and all entries after it, give the state at the end of these entries. `db` is such a state; so is
+ * a database that a leader sent, and the empty state at the beginning of a complete log.
+ */
+import { memberIdText, type Member } from "../../storage/membership/member.js";
+import { decodeWalMetadata } from "../../base/proto/wal.js";
+import { reachFrom, type LogHistory } from "../../storage/wal/history.js";
+import type { IndexRange } from "../../storage/wal/index.js";
+import { memberIds } from "../../server/member/start/force-new-cluster.js";
+import {
+  checkUnused,
+  isDatabaseOfAnother,
+  isLogOfAnother,
+  memberCountOf,
+  planStart,
+  type StartPlan,
+} from "../../server/member/start/start-plan.js";
+import type { DatabaseContent, Refusal } from "./read-database.js";
+import { refusalOf, type DirectoryFacts } from "./read-directory.js";
+
+/**
+ * - `healthy` a start finds nothing to repair
+ * - `repairable` it succeeds, and repairs the directory without a loss
+ * - `rebuildable` it fails, but nothing is lost
+ * - `lossy` entries are lost, or may be
+ */
+export type VerdictKind = "healthy" | "repairable" | "rebuildable" | "lossy";
+
+/** What is lost. `entries` is null when their indexes are not known. */
+export interface Loss {
+  readonly entries: IndexRange | null;
+  readonly reason: string;
+}
+
+/** How `--fix` repairs a directory. */
+export interface Recovery {
+  /**
+   * The state to begin with: `db`, a database that a leader sent (`received`), or the empty state (`log`). `without-db`: `db` is moved
+   * aside, and the next start makes it from the log.
+   */
+  readonly from: "db" | "received" | "log" | "without-db";
+  /** Last entry whose effects are in that state. */
+  readonly index: number;
+  /** Last entry that can be kept. */
+  readonly reach: number;
+  /** Index that the log must reach before the member may vote, because entries or a vote may be missing; undefined if nothing is. */
+  readonly healedAt: number | undefined;
+}
+
+/** The verdict on one directory. */
+export interface Verdict {
+  readonly starts: boolean;
+  /** Why it does not start. */
+  readonly refusal: Refusal | undefined;
+  readonly plan: StartPlan | undefined;
+  readonly kind: VerdictKind;
+  readonly lost: Loss | null;
+  /** Number of members in the cluster; 0 when unknown. */
+  readonly memberCount: number;
+  /** Undefined when a start succeeds, or nothing can be saved. */
+  readonly recovery: Recovery | undefined;
+}
+
+/** Refusals for which the data are intact. */
+const IS_INTACT = /^(DATA_DIR_LOCKED|DATA_DIR_UNUSABLE|DATA_DIR_NEWER|CLUSTER_DOWNGRADING)$/;
+
+export function judge(facts: DirectoryFacts): Verdict {
+  const { plan, refusal } = attempt(facts);
+  const memberCount = countMembers(facts);
+  const common = { starts: refusal === undefined, refusal, plan, memberCount, recovery: undefined };
+  const unnoticed = refusal === undefined ? findUnnoticedLoss(facts, memberCount) : null;
+  if (unnoticed !== null) return { ...common, kind: "lossy", lost: unnoticed };
+  if (refusal === undefined && plan !== undefined) {
+    const isWhole = plan.end === "whole" && !plan.rebuilds && plan.database !== "received";
+    return { ...common, kind: isWhole ? "healthy" : "repairable", lost: null };
+  }
+  if (refusal === undefined) {
+    const reason =
+      "there is neither a log nor a db: a start creates a new member without data. If it was part of a cluster, replace it there " +
+      "(member remove, member add)";
+    return { ...common, kind: "lossy", lost: { entries: null, reason } };
+  }
+  if (IS_INTACT.test(refusal.code)) {
+    return { ...common, kind: refusal.code === "DATA_DIR_LOCKED" ? "healthy" : "rebuildable", lost: null };
+  }
+  const recovery = findRecovery(facts, refusal, memberCount);
+  const lost = findLoss(facts, recovery, memberCount);
+  return { ...common, recovery, lost, kind: lost === null ? "rebuildable" : "lossy" };
+}
+
+/** What a start does, in the order in which it reads the files. */
+function attempt(facts: DirectoryFacts): { readonly plan?: StartPlan; readonly refusal?: Refusal } {
+  const { db, log, layout, start, marker, snapshots } = facts;
+  if (db.state === "locked") {
+    return { refusal: { code: "DATA_DIR_LOCKED", detail: `${layout.dbPath} is locked: a server uses the directory` } };
+  }
+  const unreadable = db.state === "damaged" && db.content === undefined ? db.refusal : undefined;
+  try {
+    if (start === undefined) {
+      const indexes = snapshots.map(({ index }) => index);
+      checkUnused(layout, 0, indexes);
+      if (unreadable !== undefined) return { refusal: unreadable };
+      checkUnused(layout, contentOf(facts)?.facts.consistentIndex ?? 0, indexes);
+      return db.state === "damaged" ? { refusal: db.refusal } : {};
+    }
+    if (unreadable !== undefined) return { refusal: unreadable };
+    if (log.state === "damaged") return { refusal: log.refusal };
+    const plan = planStart(start);
+    if (marker !== undefined) return { refusal: marker };
+    if (db.state === "damaged" && plan.database !== "received") return { refusal: db.refusal };
+    return { plan };
+  } catch (error) {
+    return { refusal: refusalOf(error) };
+  }
+}
+
+/** What is in `db`, even if a part of it is damaged. */
+export function contentOf({ db }: DirectoryFacts): DatabaseContent | undefined {
+  return db.state === "ok" || db.state === "damaged" ? db.content : undefined;
+}
+
+/** The same, if it does not belong to another cluster than the log and the snapshots. */
+export function ownContentOf(facts: DirectoryFacts): DatabaseContent | undefined {
+  const content = contentOf(facts);
+  if (content === undefined) return undefined;
+  const history = historyOf(facts);
+  const known = [...content.facts.members, ...content.facts.removedMembers];
+  const expected = [
+    ...facts.snapshots.flatMap(({ members }) => members),
+    ...(history?.snapshots ?? []).flatMap(({ confState }) => memberIds(confState, []).map(memberIdText)),
+  ];
+  if (known.length > 0 && expected.length > 0 && !expected.some((id) => known.includes(id))) return undefined;
+  if (history === undefined || history.metadata.length === 0) return content;
+  const before = facts.start?.snapshots.find(({ index }) => index <= content.facts.consistentIndex);
+  return isDatabaseOfAnother(history, content.facts, before) ? undefined : content;
+}
+
+/** Everything that can be read in the log; undefined when there is none, or when it belongs to another member. */
+export function historyOf({ log, start }: DirectoryFacts): LogHistory | undefined {
+  if (log.state === "missing") return undefined;
+  if (start !== undefined && log.history.metadata.length > 0 && isLogOfAnother(start)) return undefined;
+  return log.state === "ok" ? log.salvage : log.history;
+}
+
+function countMembers(facts: DirectoryFacts): number {
+  const known = storedMembersOf(facts).length;
+  if (known > 0) return known;
+  const history = historyOf(facts);
+  return history === undefined ? 0 : memberCountOf(history);
+}
+
+/** The members of the cluster according to `db`, or else to the newest snapshot, or else to the log. */
+export function membersOf(facts: DirectoryFacts): readonly Member[] {
+  const stored = storedMembersOf(facts);
+  return stored.length > 0 ? stored : facts.loggedMembers;
+}
+
+function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
+  const inDb = ownContentOf(facts)?.members ?? [];
+  if (inDb.length > 0) return inDb;
+  const { snapshots = [], unrecorded = [] } = facts.start ?? {};
+  return [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0]?.members ?? [];
+}
+
+function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: number): Recovery | undefined {
+  const { db, start } = facts;
+  const history = historyOf(facts);
+  const end = lastKnownIndex(facts);
+  const isForeign = isDatabaseForeign(facts, refusal);
+  const healedAt = memberCount > 1 ? end + 1 : undefined;
+  if (start !== undefined && facts.log.state === "ok" && (isForeign || db.state === "damaged")) {
+    // No other member can replace an entry that was cut off: a new log records that the loss was accepted.
+    if (startsWithoutDb(facts) && (memberCount > 1 || !isCutOff(facts)))
+      return { from: "without-db", index: 0, reach: start.log.lastIndex, healedAt: undefined };
+  }
+  const states: { readonly from: Recovery["from"]; readonly index: number }[] = [];
+  const own = isForeign || db.state !== "ok" ? undefined : db.content.facts;
+  if (own !== undefined && own.consistentIndex > 0) states.push({ from: "db", index: own.consistentIndex });
+  if (start?.received !== undefined) states.push({ from: "received", index: start.received.consistentIndex });
+  if (history !== undefined && history.restoredAt === 0 && history.ranges[0]?.low === 1) {
+    states.push({ from: "log", index: 0 });
+  }
+  // Without a log the ID of the cluster is unknown. Only a cluster of one can do without it.
+  if (identityOf(facts).cluster === null && memberCount !== 1) return undefined;
+  let best: Recovery | undefined;
+  for (const state of states) {
+    const reach = reachFrom(history?.ranges ?? [], state.index);
+    if (best !== undefined && reach <= best.reach) continue;
+    best = { ...state, reach, healedAt };
+  }
+  return best;
+}
+
+/** Whether `db` was replaced by that of another cluster. Where the log was replaced, `db` is the member's own. */
+export function isDatabaseForeign(facts: DirectoryFacts, refusal: Refusal | undefined): boolean {
+  if (contentOf(facts) !== ownContentOf(facts)) return true;
+  return refusal?.code === "CLUSTER_MISMATCH" && historyOf(facts) !== undefined;
+}
+
+/** Whether the log alone is enough, so that `db` only has to be out of the way. */
+function startsWithoutDb({ start }: DirectoryFacts): boolean {
+  try {
+    planStart({ ...start!, db: undefined });
+    return true;
+  } catch (error) {
+    refusalOf(error);
+    return false;
+  }
+}
+
+/** The highest index that is known to have existed. */
+export function lastKnownIndex(facts: DirectoryFacts): number {
+  const history = historyOf(facts);
+  const { lastIndex = 0, hardState } = history ?? {};
+  const missing = facts.log.state === "ok" ? (facts.log.history.damagedTail?.highestIndexSeen ?? 0) : 0;
+  const snapshots = ownSnapshots(facts);
+  const inDb = ownContentOf(facts)?.facts.consistentIndex ?? 0;
+  return Math.max(lastIndex, hardState?.commit ?? 0, missing, inDb, ...snapshots);
+}
+
+/** The indexes of the snapshots that this member made: the log had these entries. */
+function ownSnapshots(facts: DirectoryFacts): number[] {
+  return facts.snapshots
+    .filter(({ state, isReceived }) => state !== "damaged" && !isReceived)
+    .map(({ index }) => index);
+}
+
+/** What a start loses without noticing it; null for nothing. */
+function findUnnoticedLoss(facts: DirectoryFacts, memberCount: number): Loss | null {
+  if (facts.start === undefined || memberCount > 1) return null;
+  const { lastIndex, damagedTail } = facts.start.log;
+  if (!isCutOff(facts) || hasCompleteDatabase(facts)) return null;
+  return { entries: null, reason: `${damagedTail!.segment} was cut off in the middle of the entry after ${lastIndex}` };
+}
+
+/** Whether the log's file ends within a record. A crash leaves the zeros that were written in advance, so the file was truncated later. */
+function isCutOff({ start }: DirectoryFacts): boolean {
+  return start?.log.damagedTail?.kind === "cut-record";
+}
+
+function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberCount: number): Loss | null {
+  if (memberCount > 1) return null; // a majority of the members has every entry that was acknowledged
+  const end = lastKnownIndex(facts);
+  if (recovery === undefined) {
+    return { entries: { low: 1, high: end }, reason: "neither db nor the log has the keys from before" };
+  }
+  const { reach } = recovery;
+  if (reach < end) {
+    const later = isEndKnown(facts) ? "" : ", and later ones are lost, too, if there were any";
+    const reason = `neither db nor the log has ${reach + 1 === end ? `entry ${end}` : "all of these entries"}${later}`;
+    return { entries: { low: reach + 1, high: end }, reason };
+  }
+  if (isEndKnown(facts)) return null;
+  const reason = `the end of the log is lost: entries after ${end} are lost, if there were any. After an orderly stop there are none`;
+  return { entries: null, reason };
+}
+
+/** Whether the directory shows that there were no later entries. */
+function isEndKnown(facts: DirectoryFacts): boolean {
+  if (hasCompleteDatabase(facts)) return true;
+  const history = historyOf(facts);
+  if (history === undefined || history.endsInDamage || isCutOff(facts)) return false;
+  return (ownContentOf(facts)?.facts.consistentIndex ?? 0) <= history.lastIndex;
+}
+
+/** Whether `db` is that of the last orderly stop. One from a backup was closed in order too, but other files show later entries. */
+function hasCompleteDatabase(facts: DirectoryFacts): boolean {
+  const content = ownContentOf(facts);
+  return content?.isComplete === true && content.facts.consistentIndex >= lastKnownIndex(facts);
+}
+
+/** The member and the cluster, in hexadecimal: from the log, or else from the `db` of a cluster of one. */
+export function identityOf(facts: DirectoryFacts): { readonly member: string | null; readonly cluster: string | null } {
+  const metadata = historyOf(facts)?.metadata ?? new Uint8Array(0);
+  if (metadata.length > 0) {
+    const { nodeId, clusterId } = decodeWalMetadata(metadata);
+    return { member: memberIdText(nodeId), cluster: memberIdText(clusterId) };
+  }
+  const members = membersOf(facts);
+  return { member: members.length === 1 ? memberIdText(members[0]!.id) : null, cluster: null };
+}
+
+/** The member to which the directory belongs, as far as it is known from the log and `db`. */
+export function ownerOf(facts: DirectoryFacts): Member | undefined {
+  const { member } = identityOf(facts);
+  return membersOf(facts).find(({ id }) => memberIdText(id) === member);
+}

@@ -1,0 +1,156 @@
+/** Reads the `db` of a stopped member as completely as a start does, and changes nothing. */
+import { Alarms } from "../../server/alarm/alarms.js";
+import { CodedError } from "../../base/errors.js";
+import { SLICE_MS_MAX } from "../../base/limits.js";
+import { utf8FromText } from "../../base/text.js";
+import { openBolt, type ReadTransaction } from "../../storage/bolt/index.js";
+import {
+  databaseFacts,
+  loadProgress,
+  tableOf,
+  type DatabaseFacts,
+  type ReadableTable,
+} from "../../storage/data-directory/index.js";
+import { decodeMember, type Member } from "../../storage/membership/member.js";
+import { readClusterVersion } from "../../storage/membership/storage-version.js";
+import { BUCKETS, mainOf, readMarks, readStoredRevision, revisionBytes } from "../../storage/mvcc/index.js";
+import { DiskError, type Platform } from "../../base/platform/index.js";
+import { StoredPair } from "../../base/proto/fast/stored-pair.js";
+import { Lease } from "../../base/proto/generated/leasepb/lease.js";
+import type { ConfState } from "../../base/proto/raft.js";
+
+/** The first error of a start, with its stable code. */
+export interface Refusal {
+  readonly code: string;
+  /** One sentence with the place. */
+  readonly detail: string;
+}
+
+/** A readable database. */
+export interface DatabaseContent {
+  readonly facts: DatabaseFacts;
+  readonly members: readonly Member[];
+  readonly confState: ConfState | undefined;
+  readonly clusterVersion: string | undefined;
+  /** The newest revision of the keys. */
+  readonly revision: number;
+  /**
+   * Whether its server has ended in an orderly way, so that `db` has everything that was acknowledged. Only Walnut's files show it: their last
+   * commit has a list of the free pages. False when unknown.
+   */
+  readonly isComplete: boolean;
+}
+
+/** The state of the file `db`. `bytes` is its size. */
+export type DatabaseReading =
+  | { readonly state: "missing" | "empty" | "locked"; readonly bytes: number }
+  /** `content` is set when the file can be opened, and a start notices the damage later. */
+  | {
+      readonly state: "damaged";
+      readonly bytes: number;
+      readonly refusal: Refusal;
+      readonly content: DatabaseContent | undefined;
+    }
+  | { readonly state: "ok"; readonly bytes: number; readonly content: DatabaseContent };
+
+const CACHE_BYTES = 32 * 1024 * 1024;
+const ROWS_PER_CLOCK_CHECK = 256;
+
+/** @param onProgress called with the number of keys read */
+export async function readDatabase(
+  platform: Pick<Platform, "disk" | "clock" | "log">,
+  path: string,
+  onProgress?: (revisions: number) => void,
+): Promise<DatabaseReading> {
+  const found = await platform.disk.stat(path);
+  if (found === undefined) return { state: "missing", bytes: 0 };
+  const bytes = found.size;
+  if (bytes === 0) return { state: "empty", bytes };
+  let content: DatabaseContent | undefined;
+  try {
+    await (await platform.disk.open(path, "write")).close();
+    const database = await openBolt(platform, path, { readOnly: true, cacheBytes: CACHE_BYTES });
+    const read = database.beginRead();
+    try {
+      const table = tableOf(read);
+      content = describe(table, read);
+      const revision = await checkTables(platform, path, table, read, onProgress);
+      return { state: "ok", bytes, content: { ...content, revision } };
+    } finally {
+      read.end();
+      await database.close();
+    }
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    if (error instanceof DiskError) {
+      // A start opens the file for writing, so it fails for a file that may only be read, too.
+      const refusal = { code: "DATA_DIR_UNUSABLE", detail: `cannot open ${path}: ${error.message}` };
+      return { state: "damaged", bytes, refusal, content: undefined };
+    }
+    if (error.code === "BOLT_LOCKED") return { state: "locked", bytes };
+    const refusal = { code: String(error.code), detail: error.detail };
+    return { state: "damaged", bytes, refusal, content };
+  }
+}
+
+function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent {
+  const facts = databaseFacts(table); // as in a start: only these can make it fail before it reads the log
+  return {
+    facts,
+    members: table
+      .keys(BUCKETS.members)
+      .flatMap((key) => orNothing(() => decodeMember(table.get(BUCKETS.members, key)!))),
+    confState: loadProgress(table).confState,
+    clusterVersion: readClusterVersion(table),
+    revision: 0,
+    isComplete: read.state.meta.freeList !== undefined,
+  };
+}
+
+/** A start does not read the members in `db`, so a malformed one is no reason to refuse. */
+function orNothing<Value>(decode: () => Value): Value[] {
+  try {
+    return [decode()];
+  } catch (error) {
+    if (error instanceof CodedError) return [];
+    throw error;
+  }
+}
+
+/** Reads all tables in the order of a start, and returns the newest revision. */
+async function checkTables(
+  { clock }: Pick<Platform, "clock">,
+  path: string,
+  table: ReadableTable,
+  read: ReadTransaction,
+  onProgress: ((revisions: number) => void) | undefined,
+): Promise<number> {
+  table.forEach(BUCKETS.lease, undefined, undefined, (_, stored) => void Lease.decode(stored));
+  const marks = readMarks({ get: (bucket, key) => table.get(bucket, key), path });
+  const pair = new StoredPair();
+  const rows = read.bucket(utf8FromText(BUCKETS.key));
+  let revision = 1;
+  let count = 0;
+  let from = rows === undefined ? undefined : revisionBytes(1, 0);
+  while (from !== undefined) {
+    const began = clock.now();
+    const first = count;
+    let stoppedAt: Uint8Array | undefined;
+    rows!.forEachInPlace(from, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+      // Every slice must make progress: reading its first page alone may take longer than a slice.
+      if (count > first && count % ROWS_PER_CLOCK_CHECK === 0 && clock.now() - began >= SLICE_MS_MAX) {
+        stoppedAt = key.slice(keyStart, keyEnd);
+        return false;
+      }
+      readStoredRevision(path, key, keyStart, keyEnd, value, valueStart, valueEnd, pair);
+      revision = mainOf(key, keyStart);
+      count++;
+      return true;
+    });
+    onProgress?.(count);
+    from = stoppedAt;
+    if (from !== undefined) await clock.yield();
+  }
+  new Alarms({ ...table, put: () => undefined, delete: () => undefined }).list();
+  return Math.max(revision, marks.finished ?? 0, marks.scheduled ?? 0);
+}

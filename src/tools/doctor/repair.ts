@@ -1,0 +1,261 @@
+/**
+ * Carries out the way out that `judge` found. The member keeps its ID, its name and its place in the cluster: it gets a new log, which begins
+ * with a snapshot of the state that can be kept, followed by the readable entries after it.
+ *
+ * Invariants: nothing is deleted, and files that are replaced are renamed to `NAME.broken`; the new log is complete and durable before the old
+ * one is renamed; an interrupted repair is completed by the next one.
+ */
+import { equalBytes } from "../../base/bytes.js";
+import { invariant } from "../../base/errors.js";
+import { computeClusterId, parseMemberId } from "../../storage/membership/member.js";
+import { confStateOfMembers } from "../../storage/membership/stored-members.js";
+import { joinPath, parentPath, silentLog, type Disk, type DiskFile, type Platform } from "../../base/platform/index.js";
+import type { ConfState, Entry, HardState, Snapshot } from "../../base/proto/raft.js";
+import { encodeWalMetadata } from "../../base/proto/wal.js";
+import { snapshotName } from "../../storage/snap/format.js";
+import { SnapshotStore } from "../../storage/snap/index.js";
+import { createWal, listSegments, scanWal, walExists, type WalWriter } from "../../storage/wal/index.js";
+import { MemberError } from "../../server/member/errors.js";
+import { SnapshotData } from "../../server/member/snapshots/snapshot-data.js";
+import { writeDamagedEnd } from "../../server/member/start/damaged-end.js";
+import { memberIds } from "../../server/member/start/force-new-cluster.js";
+import type { Layout } from "../../storage/data-directory/index.js";
+import { historyOf, ownContentOf, type Recovery } from "./judge.js";
+import { readDatabase, type DatabaseContent } from "./read-database.js";
+import type { DirectoryFacts } from "./read-directory.js";
+
+type RepairPlatform = Pick<Platform, "disk" | "clock">;
+
+/** Suffixes of the new log: while it is written, and when it is complete. */
+const UNFINISHED = ".repairing";
+const FINISHED = ".repaired";
+/** Suffix of files that were replaced. etcd and Walnut ignore them. */
+const ASIDE = ".broken";
+
+/** Size of the entries that are written at once. */
+const BATCH_BYTES = 1024 * 1024;
+
+/** Options of `repairDirectory`. */
+export interface RepairOptions {
+  /** Size of the new log's segments; by default that of a member. */
+  readonly segmentBytes?: number;
+}
+
+/**
+ * Repairs a directory that no server uses.
+ *
+ * @returns what was done, as sentences
+ * @throws MemberError `DATA_DIR_LOCKED`; the error of the module that failed, after which the old log is still in place, or the next repair
+ *   completes this one
+ */
+export async function repairDirectory(
+  { disk, clock }: RepairPlatform,
+  facts: DirectoryFacts,
+  recovery: Recovery,
+  options: RepairOptions = {},
+): Promise<string[]> {
+  const platform = { disk, clock, log: silentLog };
+  const { layout } = facts;
+  const locked = await lockFiles(disk, layout);
+  try {
+    const done: string[] = [];
+    if (recovery.from === "without-db") return [await moveAside(disk, layout.dbPath)];
+    const received = joinPath(layout.snapDir, receivedName(facts));
+    const content =
+      recovery.from === "received" ? contentIn(await readDatabase(platform, received)) : ownContentOf(facts);
+    await writeLog(platform, facts, recovery, content, options);
+    const snapshot = recovery.index === 0 ? undefined : await makeSnapshot(platform, facts, recovery, content!);
+    if (snapshot !== undefined) {
+      const { index, term } = snapshot.metadata;
+      const path = joinPath(layout.snapDir, snapshotName(term, index));
+      if ((await disk.stat(path)) !== undefined) done.push(await moveAside(disk, path));
+      await new SnapshotStore(platform, layout.snapDir).save(snapshot);
+      done.push(`Wrote a snapshot of entry ${index}.`);
+    }
+    // A snapshot from after the end of the new log would mean that entries are missing.
+    for (const { name, index } of facts.snapshots) {
+      if (index > recovery.reach) done.push(await moveAside(disk, joinPath(layout.snapDir, name)));
+    }
+    if (recovery.healedAt !== undefined) {
+      const summary = "walnut doctor repaired the directory";
+      await writeDamagedEnd(disk, layout, { healedAt: recovery.healedAt, summary });
+    }
+    if (recovery.from !== "db" && facts.db.state !== "missing") done.push(await moveAside(disk, layout.dbPath));
+    if (recovery.from === "received") {
+      await disk.rename(received, layout.dbPath);
+      await disk.syncFolder(layout.snapDir);
+      done.push("Installed the database that the leader had sent.");
+    }
+    if (await exists(disk, layout.walDir)) done.push(await moveAside(disk, layout.walDir));
+    await completeRepair(disk, layout);
+    done.push(describeLog(recovery));
+    return done;
+  } finally {
+    for (const file of locked) await file.close();
+  }
+}
+
+function describeLog({ index, reach }: Recovery): string {
+  const entries = reach === index ? "without entries" : `with entries ${index + 1} to ${reach}`;
+  return index === 0 ? `Wrote a new log ${entries}.` : `Wrote a new log that begins at entry ${index}, ${entries}.`;
+}
+
+/** Completes a repair that was interrupted between its last two steps. Returns whether there was one. */
+export async function completeRepair(disk: Disk, { walDir }: Layout): Promise<boolean> {
+  if ((await exists(disk, walDir)) || !(await walExists(disk, walDir + FINISHED))) return false;
+  await disk.rename(walDir + FINISHED, walDir);
+  await disk.syncFolder(parentPath(walDir));
+  return true;
+}
+
+/** Keeps servers out of the directory. */
+async function lockFiles(disk: Disk, { dbPath, walDir, dataDir }: Layout): Promise<DiskFile[]> {
+  const locked: DiskFile[] = [];
+  const lock = async (path: string, kind: "database" | "segment"): Promise<void> => {
+    const file = await disk.open(path, "write");
+    locked.push(file);
+    if (file.tryLock(kind)) return;
+    throw new MemberError("DATA_DIR_LOCKED", `${path} is locked: stop the server that uses ${dataDir}`);
+  };
+  try {
+    if (await exists(disk, dbPath)) await lock(dbPath, "database");
+    for (const { name } of await listSegments(disk, walDir)) await lock(joinPath(walDir, name), "segment");
+    return locked;
+  } catch (error) {
+    for (const file of locked) await file.close();
+    throw error;
+  }
+}
+
+async function exists(disk: Disk, path: string): Promise<boolean> {
+  return (await disk.stat(path)) !== undefined;
+}
+
+/** Renames a file or a folder to an unused name. */
+async function moveAside(disk: Disk, path: string): Promise<string> {
+  let aside = path + ASIDE;
+  for (let i = 2; await exists(disk, aside); i++) aside = `${path}.${i}${ASIDE}`;
+  await disk.rename(path, aside);
+  await disk.syncFolder(parentPath(path));
+  return `Moved ${path} to ${aside}.`;
+}
+
+function receivedName(facts: DirectoryFacts): string {
+  const newest = facts.start?.received?.snapshotIndex ?? 0;
+  return `${newest.toString(16).padStart(16, "0")}.snap.db`;
+}
+
+function contentIn(reading: Awaited<ReturnType<typeof readDatabase>>): DatabaseContent {
+  if (reading.state === "ok") return reading.content;
+  const reason = reading.state === "damaged" ? reading.refusal.detail : `it is ${reading.state}`;
+  throw new MemberError("SNAPSHOT_DAMAGED", `the database that the leader sent cannot be used: ${reason}`);
+}
+
+// ---- the new log ----------------------------------------------------------------------------------------------------
+
+async function writeLog(
+  platform: RepairPlatform & { readonly log: Platform["log"] },
+  facts: DirectoryFacts,
+  recovery: Recovery,
+  content: DatabaseContent | undefined,
+  { segmentBytes }: RepairOptions,
+): Promise<void> {
+  const { disk } = platform;
+  const { walDir } = facts.layout;
+  for (const suffix of [UNFINISHED, FINISHED]) await disk.removeTree(walDir + suffix); // left by an earlier repair
+  const wal = await createWal(platform, walDir + UNFINISHED, metadataOf(facts), {
+    prepareNextSegment: false,
+    ...(segmentBytes === undefined ? {} : { segmentBytes }),
+  });
+  try {
+    const { index, reach } = recovery;
+    const state = hardStateOf(facts, content);
+    if (index > 0) {
+      await wal.saveSnapshot({ index, term: termOf(facts, index, content), confState: confStateOf(content!) });
+    }
+    await wal.save({ ...state, commit: index }, []); // before the entries, whose terms it covers
+    if (reach > index) await copyEntries(platform, facts, wal, index, reach);
+    await wal.save({ ...state, commit: Math.max(index, Math.min(state.commit, reach)) }, []);
+    await wal.sync();
+  } finally {
+    await wal.close();
+  }
+  await disk.rename(walDir + UNFINISHED, walDir + FINISHED);
+  await disk.syncFolder(parentPath(walDir));
+}
+
+function metadataOf(facts: DirectoryFacts): Uint8Array {
+  const metadata = historyOf(facts)?.metadata ?? new Uint8Array(0);
+  if (metadata.length > 0) return metadata;
+  const members = ownContentOf(facts)?.members ?? [];
+  invariant(members.length === 1, "only a cluster of one can be repaired without a log");
+  const nodeId = members[0]!.id;
+  return encodeWalMetadata({ nodeId, clusterId: computeClusterId([nodeId]) });
+}
+
+/** The last known term and vote. A cluster of one can vote again; in a larger one the member abstains until it has caught up. */
+function hardStateOf(facts: DirectoryFacts, content: DatabaseContent | undefined): HardState {
+  const history = historyOf(facts);
+  const { term, vote, commit } = history?.hardState ?? { term: 0, vote: 0n, commit: 0 };
+  const newest = Math.max(1, term, content?.facts.term ?? 0, history?.termAt(history.lastIndex) ?? 0);
+  return { term: newest, vote: newest === term ? vote : 0n, commit };
+}
+
+function termOf(facts: DirectoryFacts, index: number, content: DatabaseContent | undefined): number {
+  const inLog = historyOf(facts)?.termAt(index);
+  return content?.facts.term || inLog || hardStateOf(facts, content).term;
+}
+
+/** In the order of the log, so that an entry that was overwritten is overwritten again. Ignores misplaced segments, and those of another member or cluster. */
+async function copyEntries(
+  platform: RepairPlatform,
+  facts: DirectoryFacts,
+  wal: WalWriter,
+  after: number,
+  last: number,
+): Promise<void> {
+  let batch: Entry[] = [];
+  let bytes = 0;
+  const own = metadataOf(facts);
+  const read = new Set(historyOf(facts)?.segments.map(({ name }) => name));
+  let isOwn = true;
+  for await (const record of scanWal(platform, facts.layout.walDir, { fromIndex: after })) {
+    if (record.kind === "metadata") isOwn = equalBytes(record.metadata, own);
+    if (!isOwn || !read.has(record.segment)) continue;
+    if (record.kind !== "entry" || record.entry.index <= after || record.entry.index > last) continue;
+    const { type, term, index, data } = record.entry;
+    batch.push({ type, term, index, data: data.slice() });
+    bytes += data.length;
+    if (bytes < BATCH_BYTES) continue;
+    await wal.save(undefined, batch);
+    batch = [];
+    bytes = 0;
+  }
+  await wal.save(undefined, batch);
+}
+
+// ---- the snapshot at which it begins --------------------------------------------------------------------------------
+
+async function makeSnapshot(
+  platform: RepairPlatform & { readonly log: Platform["log"] },
+  facts: DirectoryFacts,
+  { index }: Recovery,
+  content: DatabaseContent,
+): Promise<Snapshot> {
+  const { members, clusterVersion } = content;
+  const removed = content.facts.removedMembers.map(parseMemberId);
+  // The store may have keys of the v2 API, which are kept.
+  const usable = facts.snapshots.findLast((each) => each.state === "usable" && each.index <= index);
+  const store = new SnapshotStore(platform, facts.layout.snapDir, { readOnly: true });
+  const before = usable === undefined ? undefined : await store.read(usable.name);
+  const data = new SnapshotData(before?.data).encode({ members, removed, clusterVersion });
+  return { metadata: { index, term: termOf(facts, index, content), confState: confStateOf(content) }, data };
+}
+
+/** A restored `db` has the configuration of the old cluster until the members change. */
+function confStateOf({ confState, members }: DatabaseContent): ConfState {
+  const ofMembers = confStateOfMembers(members);
+  if (confState === undefined || confState.voters.length === 0) return ofMembers;
+  const ids = memberIds(confState, []);
+  return members.length === 0 || members.some(({ id }) => ids.includes(id)) ? confState : ofMembers;
+}

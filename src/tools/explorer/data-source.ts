@@ -1,0 +1,120 @@
+/**
+ * The files of what was opened, in a form that does not change while a view is made, and that never keeps a server from starting.
+ *
+ * The database of a stopped member is opened for each view and closed again, because its server could not start meanwhile. That of a running
+ * member is locked: it is copied once.
+ */
+import { rm } from "node:fs/promises";
+import { copyDatabaseFile, isInUse } from "../../storage/data-directory/index.js";
+import { type DatabaseFile, openDatabase } from "../database-view/index.js";
+import { changedTooFast, cloneFile } from "../database-view/stable-file.js";
+import { logSourceOf, type LogSource } from "../history/index.js";
+import { databaseOf, maybeDatabaseFile, maybeDatabaseOf, maybeLogOf, type FoundLog } from "../inspect/source-parts.js";
+import { findSource, type Source } from "../inspect/source.js";
+import { joinPath, type Disk } from "../../base/platform/index.js";
+import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
+import type { SourceView } from "./views.js";
+
+/** Paths that can be read now. For a running member, `db` is a copy, also in `log`. */
+export interface SourceFiles {
+  readonly log: LogSource | undefined;
+  readonly db: string | undefined;
+}
+
+export class DataSource {
+  readonly view: SourceView;
+  readonly place: ExplorerPlace;
+  readonly #d: ExplorerDependencies;
+  /** An existing folder of our own, for temporary files. */
+  readonly folder: string;
+  #isInUse = false;
+  /** The files with the copy of a running member's database. */
+  #copied: SourceFiles | undefined;
+  /** The copy of a running server's database. */
+  #snapshot: DatabaseFile | undefined;
+
+  private constructor(d: ExplorerDependencies, place: ExplorerPlace, view: SourceView, scratch: string) {
+    this.#d = d;
+    this.place = place;
+    this.view = view;
+    this.folder = scratch;
+  }
+
+  /** @throws SourceError if a path has neither a log nor a database */
+  static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<DataSource> {
+    if ("client" in place) return new DataSource(d, place, { name: place.endpoint, kind: "server" }, scratch);
+    const { source, log } = await find(d.disk, place);
+    if (log === undefined) await databaseOf(d.disk, source);
+    const kind = maybeDatabaseFile(source) !== undefined ? "file" : source.kind === "archive" ? "archive" : "directory";
+    return new DataSource(d, place, { name: place.path, kind }, scratch);
+  }
+
+  /** Whether a server had the database open when it was last read. */
+  get isInUse(): boolean {
+    return this.#isInUse;
+  }
+
+  /** A path for a temporary file. */
+  get scratchFile(): string {
+    return joinPath(this.folder, "replayed");
+  }
+
+  get #copyPath(): string {
+    return joinPath(this.folder, "copy.db");
+  }
+
+  /** Where the log and the database can be read. Copies the database of a running member. */
+  async files(onProgress: OnProgress): Promise<SourceFiles> {
+    if (this.#copied !== undefined) return this.#copied;
+    if ("client" in this.place) return { log: undefined, db: undefined };
+    const { disk } = this.#d;
+    const found = await find(disk, this.place);
+    const log = found.log && (await logSourceOf(disk, found.log));
+    const db = (await maybeDatabaseOf(disk, found.source))?.path;
+    this.#isInUse = db !== undefined && (await isInUse(disk, db));
+    if (db === undefined || !this.#isInUse) return { log, db };
+    const copy = this.#copyPath;
+    await cloneFile(db, copy).catch(async () => {
+      const onCopy = (done: number, total: number): void => onProgress("Copying the database", done, total);
+      if (!(await copyDatabaseFile(disk, db, copy, onCopy))) throw changedTooFast(db);
+    });
+    this.#copied = { log: log && { ...log, db: copy }, db: copy };
+    return this.#copied;
+  }
+
+  /** Runs `work` with the database. @throws SourceError if there is none */
+  async withDatabase<Value>(onProgress: OnProgress, work: (database: DatabaseFile) => Promise<Value>): Promise<Value> {
+    const onCopy = (done: number, total: number): void => onProgress("Copying the database", done, total);
+    const d = { ...this.#d, temporaryFolder: this.folder };
+    if ("client" in this.place) {
+      this.#snapshot ??= await openDatabase(d, this.place, onCopy);
+      return work(this.#snapshot);
+    }
+    const { db } = await this.files(onProgress);
+    const database = await openDatabase(d, { path: db ?? this.place.path }, onCopy);
+    try {
+      return await work(database);
+    } finally {
+      await database.close();
+    }
+  }
+
+  /** Removes copies, so that the next view shows the present state. */
+  async forget(): Promise<void> {
+    this.#copied = undefined;
+    await rm(this.#copyPath, { force: true });
+    const snapshot = this.#snapshot;
+    this.#snapshot = undefined;
+    await snapshot?.close();
+  }
+}
+
+async function find(
+  disk: Disk,
+  { path, walDir }: Extract<ExplorerPlace, { path: string }>,
+): Promise<{ readonly source: Source; readonly log: FoundLog | undefined }> {
+  const source = await findSource(disk, path);
+  if (maybeDatabaseFile(source) !== undefined) return { source, log: undefined };
+  const separate = walDir === undefined ? undefined : await findSource(disk, walDir);
+  return { source, log: await maybeLogOf(disk, source, separate) };
+}

@@ -1,0 +1,30 @@
+/** What the explorer needs from the program that starts it. */
+import type { Client } from "../../client/index.js";
+import type { TimeText } from "../history/index.js";
+import type { Clock, Disk, Log } from "../../base/platform/index.js";
+import type { Verdict } from "../doctor/judge.js";
+import type { DirectoryFacts } from "../doctor/read-directory.js";
+import type { VerdictView } from "./views.js";
+
+/** The texts of the commands, so that the page says the same. */
+export interface Wording {
+  readonly time: TimeText;
+  /** A key as text without invisible characters. */
+  readonly key: (key: Uint8Array) => string;
+  readonly verdict: (facts: DirectoryFacts, verdict: Verdict) => Pick<VerdictView, "owner" | "facts" | "summary">;
+}
+
+export interface ExplorerDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly wording: Wording;
+}
+
+/** What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */
+export type ExplorerPlace =
+  | { readonly path: string; readonly walDir?: string | undefined }
+  | { readonly client: Client; readonly endpoint: string };
+
+/** Reports the progress of a read. It throws to end a read that nobody waits for any more. */
+export type OnProgress = (step: string, done: number, total: number) => void;

@@ -1,0 +1,229 @@
+/**
+ * The views of one source. Reads run one after another, so that memory stays bounded however many pages are open; what was read is kept until
+ * `forget`.
+ */
+import { CodedError, describeError } from "../../base/errors.js";
+import { shellWord } from "../../base/shell-word.js";
+import { BufferCollector } from "../database-view/buffer-collector.js";
+import { RpcError } from "../../client/index.js";
+import { SourceError } from "../inspect/source-parts.js";
+import { DataSource } from "./data-source.js";
+import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
+import { KeyCatalog } from "./key-catalog.js";
+import { type KeysMode, readFileSizes, readKeys } from "./keys-view.js";
+import { readMoment } from "./moment-view.js";
+import { bytesOfId } from "./name.js";
+import { readTimeline } from "./timeline-view.js";
+import { type Examined, examine, verdictView } from "./verdict-view.js";
+import { readVersions } from "./versions-view.js";
+
+/** Characters of JSON that are kept. */
+const KEPT_MAX = 16 * 1024 * 1024;
+
+/** A view with its parameters, as in its address: `keys?prefix=…`. */
+export interface ViewRequest {
+  readonly view: string;
+  readonly parameters: URLSearchParams;
+}
+
+type Read = (onProgress: OnProgress) => Promise<unknown>;
+
+export class Explorer {
+  readonly #d: ExplorerDependencies;
+  readonly #source: DataSource;
+  /** The JSON of views, the latest use last. */
+  readonly #kept = new Map<string, string>();
+  #keptLength = 0;
+  #examined: Examined | undefined;
+  #catalog: KeyCatalog | undefined;
+  readonly #collector = new BufferCollector();
+  readonly #closing = new AbortController();
+  /** Ends when all reads so far have ended. */
+  #turn: Promise<unknown> = Promise.resolve();
+
+  private constructor(d: ExplorerDependencies, source: DataSource) {
+    this.#d = d;
+    this.#source = source;
+  }
+
+  /**
+   * @param scratch an existing folder for temporary files. The caller removes it
+   * @throws SourceError if there is nothing to open
+   */
+  static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<Explorer> {
+    return new Explorer(d, await DataSource.open(d, place, scratch));
+  }
+
+  /**
+   * Returns the JSON of a view; undefined if there is no such view, or a parameter is invalid.
+   *
+   * @param signal ends the read when nobody waits for it any more
+   * @throws CodedError if the source cannot be read
+   */
+  async read(request: ViewRequest, signal: AbortSignal, onProgress: OnProgress): Promise<string | undefined> {
+    const name = `${request.view}?${request.parameters.toString()}`;
+    const work = this.#readOf(request);
+    if (work === undefined) return undefined;
+    return this.#inTurn(async () => {
+      const known = this.#kept.get(name);
+      if (known !== undefined) {
+        this.#kept.delete(name);
+        this.#kept.set(name, known);
+        return known;
+      }
+      signal.throwIfAborted();
+      // The first read is worth finishing: every view of the log needs it.
+      const isNeeded = request.view === "verdict" || request.view === "timeline";
+      const json = JSON.stringify(
+        await work((step, done, total) => {
+          this.#closing.signal.throwIfAborted();
+          if (!isNeeded) signal.throwIfAborted();
+          onProgress(step, done, total);
+        }),
+      );
+      this.#keep(name, json);
+      this.#collector.note(Number.MAX_SAFE_INTEGER);
+      return json;
+    });
+  }
+
+  /** The next views show the present state of the files. */
+  forget(): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#kept.clear();
+      this.#keptLength = 0;
+      this.#examined = undefined;
+      await this.#catalog?.close();
+      this.#catalog = undefined;
+      await this.#source.forget();
+    });
+  }
+
+  /** Ends all reads, and closes all files. */
+  close(): Promise<void> {
+    this.#closing.abort();
+    return this.forget();
+  }
+
+  #readOf({ view, parameters }: ViewRequest): Read | undefined {
+    const key = bytesOfId(parameters.get("key") ?? "");
+    const number = (name: string): number | undefined => {
+      const text = parameters.get(name) ?? "";
+      return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
+    };
+    switch (view) {
+      case "source":
+        return () => Promise.resolve(this.#source.view);
+      case "verdict":
+        return async (onProgress) => verdictView(this.#d, await this.#examine(onProgress));
+      case "timeline":
+        return (onProgress) => this.#timeline(onProgress);
+      case "moment": {
+        const [index, time] = [number("index"), number("time")];
+        if (index === undefined && time === undefined) return undefined;
+        return (onProgress) => this.#moment(index === undefined ? { time: time! } : { index }, onProgress);
+      }
+      case "keys": {
+        const mode = MODES.find((each) => each === (parameters.get("mode") ?? "largest"));
+        if (key === undefined || mode === undefined) return undefined;
+        return async (onProgress) => readKeys(this.#d.wording, await this.#readCatalog(onProgress), key, mode);
+      }
+      case "file":
+        return (onProgress) => this.#file(onProgress);
+      case "versions": {
+        if (key === undefined || key.length === 0) return undefined;
+        const options = { skip: number("skip") ?? 0, replays: parameters.get("replay") === "1" };
+        return (onProgress) => readVersions(this.#d, this.#source, key, options, onProgress);
+      }
+      default:
+        return undefined;
+    }
+  }
+
+  async #examine(onProgress: OnProgress): Promise<Examined> {
+    const { path, walDir } = this.#directory();
+    this.#examined ??= await examine(this.#d, path, walDir, onProgress);
+    return this.#examined;
+  }
+
+  async #timeline(onProgress: OnProgress): Promise<unknown> {
+    const { facts } = await this.#examine(onProgress);
+    if (facts.log.state === "missing") throw new NoLogError(facts.layout.walDir);
+    return readTimeline(this.#d, facts.layout.walDir, facts, onProgress);
+  }
+
+  async #moment(at: { readonly index: number } | { readonly time: number }, onProgress: OnProgress): Promise<unknown> {
+    const { facts } = await this.#examine(onProgress);
+    const { log, db } = await this.#source.files(onProgress);
+    if (log === undefined) throw new NoLogError(facts.layout.walDir);
+    return readMoment(this.#d, { ...this.#directory(), log, db, facts }, at, onProgress);
+  }
+
+  async #readCatalog(onProgress: OnProgress): Promise<KeyCatalog> {
+    this.#catalog ??= await this.#source.withDatabase(onProgress, (database) =>
+      KeyCatalog.read(this.#d.disk, this.#source.folder, database, (done, total) =>
+        onProgress("Reading the keys", done, total),
+      ),
+    );
+    return this.#catalog;
+  }
+
+  async #file(onProgress: OnProgress): Promise<unknown> {
+    const { place, view } = this.#source;
+    const catalog = await this.#readCatalog(onProgress);
+    return this.#source.withDatabase(onProgress, (database) => {
+      const isStopped = view.kind === "directory" && !this.#source.isInUse;
+      const target = {
+        endpointFlag: "client" in place ? `--endpoints=${shellWord(place.endpoint)}` : "",
+        stoppedPath: isStopped ? view.name : undefined,
+      };
+      return readFileSizes(database, catalog, target, onProgress);
+    });
+  }
+
+  #directory(): { readonly path: string; readonly walDir: string | undefined } {
+    const { place, view } = this.#source;
+    if (view.kind === "archive")
+      throw new SourceError("DIRECTORY_NOT_FOUND", `${view.name} is an archive: only a data directory has this view`);
+    if ("client" in place || view.kind !== "directory") throw new NoLogError(view.name);
+    return { path: place.path, walDir: place.walDir };
+  }
+
+  async #inTurn<Value>(work: () => Promise<Value>): Promise<Value> {
+    const before = this.#turn;
+    let end = (): void => undefined;
+    this.#turn = new Promise<void>((resolve) => (end = resolve));
+    await before;
+    try {
+      return await work();
+    } finally {
+      end();
+    }
+  }
+
+  #keep(name: string, json: string): void {
+    this.#kept.set(name, json);
+    this.#keptLength += json.length;
+    for (const [oldest, text] of this.#kept) {
+      if (this.#keptLength <= KEPT_MAX) return;
+      this.#kept.delete(oldest);
+      this.#keptLength -= text.length;
+    }
+  }
+}
+
+const MODES: readonly KeysMode[] = ["largest", "directly", "each"];
+
+/** The source has no log. */
+class NoLogError extends Error {
+  constructor(place: string) {
+    super(`${place} has no log: open a data directory to see what happened`);
+  }
+}
+
+/** The message of an error that the files, the system or a server caused; undefined for a bug. */
+export function messageOf(error: unknown): string | undefined {
+  const isExpected = [CodedError, NoLogError, RpcError].some((kind) => error instanceof kind);
+  const isOfSystem = error instanceof Error && "syscall" in error;
+  return isExpected || isOfSystem ? describeError(error) : undefined;
+}

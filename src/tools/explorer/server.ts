@@ -1,0 +1,153 @@
+/**
+ * Serves the page and its views to the browser of this user. An answer to `api/VIEW` has a line of JSON for each step of the progress, and one for the
+ * result, so that a long read needs neither polling nor a state.
+ */
+import { randomBytes } from "node:crypto";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { readOwnFile } from "../../base/platform/node/own-files.js";
+import { monotonicNow } from "../../base/platform/node/real-time.js";
+import { type Explorer, messageOf } from "./explorer.js";
+import { admit } from "./guard.js";
+import { PAGE_FOLDER } from "./page-folder.js";
+import type { AnswerLine } from "./views.js";
+
+const SECRET_BYTES = 24;
+const PROGRESS_INTERVAL_MS = 100;
+
+const FILES: Readonly<Record<string, { readonly file: string; readonly type: string }>> = {
+  "": { file: "index.html", type: "text/html; charset=utf-8" },
+  "style.css": { file: "style.css", type: "text/css; charset=utf-8" },
+  "page.js": { file: "page.js", type: "text/javascript; charset=utf-8" },
+};
+
+/** Nothing from elsewhere, no scripts in the page's text, and no way to make text into HTML. */
+const CONTENT_SECURITY_POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "connect-src 'self'",
+  "img-src data:",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  "require-trusted-types-for 'script'",
+  "trusted-types 'none'",
+].join("; ");
+
+const HEADERS = {
+  "content-security-policy": CONTENT_SECURITY_POLICY,
+  "cache-control": "no-store",
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "no-referrer",
+  "x-content-type-options": "nosniff",
+  "x-frame-options": "DENY",
+};
+
+export interface ExplorerServer {
+  /** The address with the secret. */
+  readonly url: string;
+  /** Ends all connections. */
+  close(): Promise<void>;
+}
+
+/**
+ * Listens on 127.0.0.1 only.
+ *
+ * @param port 0 for any free port
+ * @param onBug receives errors that no source causes
+ */
+export async function serveExplorer(
+  explorer: Explorer,
+  port: number,
+  onBug: (error: unknown) => void,
+): Promise<ExplorerServer> {
+  const secret = randomBytes(SECRET_BYTES).toString("base64url");
+  const server = createServer((request, response) => {
+    answer(explorer, addressOf(server).port, secret, request, response).catch((error: unknown) => {
+      onBug(error);
+      response.destroy();
+    });
+  });
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", reject);
+    server.listen({ port, host: "127.0.0.1" }, resolve);
+  });
+  return {
+    url: `http://127.0.0.1:${addressOf(server).port}/${secret}/`,
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
+  };
+}
+
+const addressOf = (server: Server): AddressInfo => server.address() as AddressInfo;
+
+async function answer(
+  explorer: Explorer,
+  port: number,
+  secret: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
+  const admission = admit(request, port, secret);
+  if (admission.kind === "refused") return end(response, admission.status, admission.why);
+  const { path, parameters } = admission;
+  const page = Object.hasOwn(FILES, path) ? FILES[path] : undefined;
+  if (page !== undefined) {
+    response.setHeader("content-type", page.type);
+    response.end(readOwnFile(join(PAGE_FOLDER, page.file)));
+    return;
+  }
+  if (path === "api/forget") {
+    await explorer.forget();
+    return end(response, 204, "");
+  }
+  const view = /^api\/([a-z]+)$/.exec(path)?.[1];
+  if (view === undefined) return end(response, 404, "Not found");
+  await answerView(explorer, { view, parameters }, response);
+}
+
+function end(response: ServerResponse, status: number, text: string): void {
+  response.writeHead(status, { "content-type": "text/plain; charset=utf-8" });
+  response.end(text);
+}
+
+async function answerView(
+  explorer: Explorer,
+  request: Parameters<Explorer["read"]>[0],
+  response: ServerResponse,
+): Promise<void> {
+  const controller = new AbortController();
+  response.once("close", () => controller.abort());
+  let reported = monotonicNow();
+  const begin = (): void => {
+    if (!response.headersSent) response.writeHead(200, { "content-type": "application/x-ndjson; charset=utf-8" });
+  };
+  const write = (line: AnswerLine<never>): void => {
+    begin();
+    response.write(`${JSON.stringify(line)}\n`);
+  };
+  try {
+    const json = await explorer.read(request, controller.signal, (step, done, total) => {
+      const now = monotonicNow();
+      if (now - reported < PROGRESS_INTERVAL_MS) return;
+      reported = now;
+      write({ kind: "progress", step, done, total });
+    });
+    if (json === undefined) return end(response, 400, "No such view, or an invalid parameter");
+    begin();
+    response.end(`{"kind":"result","result":${json}}\n`);
+  } catch (error) {
+    if (controller.signal.aborted) return; // nobody waits for the answer
+    const message = messageOf(error);
+    if (message === undefined) throw error;
+    write({ kind: "error", message });
+    response.end();
+  }
+}

@@ -1,0 +1,104 @@
+/** The versions of a key with their differences: who made them, and when. */
+import { type KeyVersion, readKeyHistory, whatHappened } from "../history/index.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
+import { listSegments } from "../../storage/wal/index.js";
+import type { DataSource } from "./data-source.js";
+import type { ExplorerDependencies, OnProgress, Wording } from "./dependencies.js";
+import { nameOf, namesAbove } from "./name.js";
+import { requestView } from "./request-view.js";
+import { managerLines, valueChanges, valueText } from "./shown-value.js";
+import { readStoredVersions } from "./stored-versions.js";
+import type { VersionsView, VersionView } from "./views.js";
+
+/** Versions on a page. */
+const VERSIONS_MAX = 25;
+
+export interface VersionsOptions {
+  /** Newer versions to leave out. */
+  readonly skip: number;
+  /** Replays the log where the versions do not follow from the requests alone. */
+  readonly replays: boolean;
+}
+
+export async function readVersions(
+  d: ExplorerDependencies,
+  source: DataSource,
+  key: Uint8Array,
+  { skip, replays }: VersionsOptions,
+  onProgress: OnProgress,
+): Promise<VersionsView> {
+  const { versions, notes, canReplay } = await readAll(d, source, key, replays, onProgress);
+  const end = Math.max(0, versions.length - skip);
+  const start = Math.max(0, end - VERSIONS_MAX);
+  const shown: VersionView[] = [];
+  for (let i = end - 1; i >= start; i--) shown.push(versionView(d.wording, key, versions[i]!, versions[i - 1]));
+  return {
+    key: nameOf(d.wording, key),
+    above: namesAbove(d.wording, key),
+    versions: shown,
+    skipped: versions.length - end,
+    total: versions.length,
+    notes,
+    canReplay: canReplay && versions.some(isUnclear),
+  };
+}
+
+const isUnclear = ({ revision, entry, isCertain }: KeyVersion): boolean =>
+  revision === undefined || entry === undefined || !isCertain;
+
+async function readAll(
+  d: ExplorerDependencies,
+  source: DataSource,
+  key: Uint8Array,
+  replays: boolean,
+  onProgress: OnProgress,
+): Promise<{ versions: readonly KeyVersion[]; notes: readonly string[]; canReplay: boolean }> {
+  const { log } = await source.files(onProgress);
+  if (log === undefined) {
+    const { versions, isCut } = await source.withDatabase(onProgress, (database) =>
+      readStoredVersions(database, key, onProgress),
+    );
+    const cut = isCut ? ["Older versions were left out."] : [];
+    return {
+      versions,
+      notes: ["Who made a version is only in the log of a data directory.", ...cut],
+      canReplay: false,
+    };
+  }
+  const { scratchFile } = source;
+  try {
+    const { versions, notes } = await readKeyHistory({ ...d, timesOf: fileTimes }, log, key, {
+      ...(replays ? { scratch: scratchFile } : {}),
+      onProgress: (step, done, total) => onProgress(STEPS[step], done, total),
+    });
+    const [first] = await listSegments(d.disk, log.walFolder);
+    return { versions, notes, canReplay: !replays && (first?.index ?? 0) <= 1 };
+  } finally {
+    if (replays) await d.disk.removeFile(scratchFile).catch(() => undefined); // it exists only if the log was replayed
+  }
+}
+
+const STEPS = { database: "Reading the keys", log: "Reading the log", replay: "Replaying the log" } as const;
+
+function versionView(
+  wording: Wording,
+  key: Uint8Array,
+  version: KeyVersion,
+  before: KeyVersion | undefined,
+): VersionView {
+  const { revision, value, entry, isCertain } = version;
+  const name = Buffer.from(key).toString();
+  const shown = value === undefined ? undefined : valueText(name, value);
+  const old = before?.deleted === true ? undefined : before?.value;
+  return {
+    revision: revision ?? null,
+    what: whatHappened(version),
+    isCertain,
+    request: entry === undefined ? null : requestView(wording, entry),
+    changes: value === undefined || old === undefined ? [] : valueChanges(name, old, value),
+    value: shown?.text ?? null,
+    valueBytes: value?.length ?? 0,
+    isCut: shown?.isCut ?? false,
+    managers: value === undefined ? [] : managerLines(name, value),
+  };
+}

@@ -1,0 +1,74 @@
+/** Finds the entry of a log that belongs to a time. */
+import { EntryParts } from "../../base/proto/entry-parts.js";
+import { EntryType } from "../../base/proto/raft.js";
+import { IgnoringReceiver, LogReader, type ReadPosition } from "../../storage/wal/follow/log-reader.js";
+import type { SegmentName } from "../../storage/wal/index.js";
+import type { EntryFields } from "../../storage/wal/log-rules.js";
+import { EntryTimes } from "./entry-times.js";
+import { FileDates } from "./file-dates.js";
+import type { TouchingDependencies } from "./touching-entries.js";
+
+/** The last entry up to a time is one of `low` to `high`. Both are equal if it is known exactly, as in a log of Walnut; 0 if there is none. */
+export interface IndexAtTime {
+  readonly low: number;
+  readonly high: number;
+}
+
+/**
+ * @param ms milliseconds since 1970
+ * @throws WalError `WAL_NOT_FOUND`
+ */
+export async function indexAtTime(
+  d: Pick<TouchingDependencies, "disk" | "clock" | "timesOf">,
+  walFolder: string,
+  ms: number,
+  onProgress: (bytesRead: number, bytesTotal: number) => void = () => undefined,
+): Promise<IndexAtTime> {
+  const files = await FileDates.read(d.disk, walFolder, d.timesOf);
+  const fromIndex = files.firstIndexSince(ms);
+  const search = new Search(await EntryTimes.read(d, walFolder, files, fromIndex), ms, onProgress);
+  await new LogReader(d, walFolder, search).read({ fromIndex });
+  // Segments that were not read are older than the time. What came before the first segment may be.
+  const before = Math.max(0, search.first - 1);
+  return { low: Math.max(search.low, fromIndex > files.firstIndex ? before : 0), high: Math.max(search.high, before) };
+}
+
+class Search extends IgnoringReceiver {
+  first = 0;
+  low = 0;
+  high = 0;
+  readonly #times: EntryTimes;
+  readonly #ms: number;
+  readonly #onProgress: (bytesRead: number, bytesTotal: number) => void;
+  readonly #parts = new EntryParts();
+
+  constructor(times: EntryTimes, ms: number, onProgress: (bytesRead: number, bytesTotal: number) => void) {
+    super();
+    this.#times = times;
+    this.#ms = ms;
+    this.#onProgress = onProgress;
+  }
+
+  override onSegment({ sequence }: SegmentName): void {
+    this.#times.onSegment(sequence);
+  }
+
+  override onSnapshot(index: number): void {
+    this.#times.onSnapshot(index);
+  }
+
+  override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
+    if (this.first === 0) this.first = index;
+    if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
+    this.#times.onEntry(this.#parts, bytes, index);
+    if (this.#times.member < 0) return;
+    const { after, before } = this.#times.bounds();
+    if (before <= this.#ms) this.low = index;
+    if (after <= this.#ms) this.high = index;
+  }
+
+  override onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
+    this.#onProgress(bytesRead, bytesTotal);
+    return Promise.resolve(true);
+  }
+}

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../sim/index.js";
+import { textFromUtf8 } from "../../base/text.js";
+import {
+  bytesOf,
+  DATA_DIR,
+  deleteRequest,
+  putRequest,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  machineOf,
+} from "../../server/member/testing/fixture.js";
+import { historyLines, readKeyHistory, type KeyVersion } from "./index.js";
+import { UTC } from "./testing/read-log.js";
+import { describeChanges } from "./value-changes.js";
+
+const WAL = `${DATA_DIR}/member/wal`;
+
+test("when the member has deleted old segments, versions since then have their requests, and older ones have none", async () => {
+  const machine = machineOf(new SimDisk());
+  const running = await startMember(machine);
+  const expected: (string | undefined)[] = [];
+  for (let i = 0; i < 70; i++) {
+    const value = i % 7 === 6 ? undefined : `${i % 3}`.repeat(100); // only a few different values
+    await timePassesUntil<unknown>(
+      machine,
+      value === undefined
+        ? running.member.writes.deleteRange(deleteRequest("k"))
+        : running.member.writes.put(putRequest("k", value)),
+    );
+    await timePassesUntil(machine, running.member.writes.put(putRequest(`other ${i}`, "x".repeat(100))));
+    expected.push(value);
+  }
+  machine.clock.advance(31_000); // old segments are deleted every 30 seconds
+  await stopMember(running);
+
+  const d = { ...machine, timesOf: () => Promise.resolve(undefined) };
+  const { versions, notes } = await readKeyHistory(d, WAL, bytesOf("k"), {
+    onProgress: () => undefined,
+    scratch: "/data/scratch",
+  });
+  const valueOf = ({ value }: KeyVersion): string | undefined =>
+    value === undefined ? undefined : textFromUtf8(value);
+  assert.deepEqual(versions.map(valueOf), expected);
+  // If the log begins with a delete, an older one can have deleted the key already.
+  assert.match(notes[0] ?? "", /^The log begins at entry \d+: older requests are not known\.$/);
+  const known = versions.flatMap(({ entry }, i) => (entry === undefined ? [] : [{ i, index: entry.index }]));
+  assert.ok(known.length > 5 && known.length < 65, `${known.length} versions have a request`);
+  assert.deepEqual(
+    known.map(({ i }) => i),
+    Array.from({ length: known.length }, (_, i) => 70 - known.length + i),
+    "those of the newest versions, without a gap",
+  );
+  const [first] = known;
+  for (const { i, index } of known) assert.equal(index - first!.index, 2 * (i - first!.i), `entry of version ${i}`);
+});
+
+test("the changes between two values are shown by path, by line or in bytes", () => {
+  const changes = (before: string, after: string): string[] => describeChanges(bytesOf(before), bytesOf(after));
+  assert.deepEqual(changes('{"a":{"b":[1,2]},"c":1}', '{"a":{"b":[1,3]},"d":"x"}'), [
+    "a.b[1]: 2 → 3",
+    "c: 1 removed",
+    'd: "x" added',
+  ]);
+  assert.deepEqual(changes("a\nb\nc\n", "a\nB\nc\n"), ["- b", "+ B"]);
+  assert.deepEqual(changes("1", "2"), []);
+  assert.deepEqual(changes("1", "1"), ["the same value"]);
+  assert.deepEqual(changes('{"n":12345678901234567890}', '{"n":12345678901234567891}'), [], "no rounded numbers");
+  assert.deepEqual(describeChanges(Uint8Array.of(0, 1), Uint8Array.of(0, 2, 3)), [
+    "2 bytes became 3; they differ from byte 1 on",
+  ]);
+});
+
+test("keys and values cannot disturb the terminal", () => {
+  const value = bytesOf("\u001b[2J\u202ehidden");
+  const version = { revision: 2, version: 1, deleted: false, value, lease: 0n, entry: undefined, isCertain: true };
+  const text = [...historyLines([version], UTC, { json: false, showSecrets: false })].join("\n");
+  assert.doesNotMatch(text, /[^\P{C}\n]/u);
+});

@@ -1,0 +1,190 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { SimDisk } from "../../../sim/index.js";
+import { encodePutEntry } from "../../base/proto/fast/put.js";
+import { EntryType, type Entry } from "../../base/proto/raft.js";
+import { requestIdOf } from "../../base/proto/request-id.js";
+import {
+  bytesOf,
+  DATA_DIR,
+  deleteRequest,
+  putRequest,
+  startMember,
+  stopMember,
+  timePassesUntil,
+  txnRequest,
+  machineOf,
+} from "../../server/member/testing/fixture.js";
+import { parseSegmentName } from "../../storage/wal/segment-names.js";
+import { FOLDER, WalFixture } from "../../storage/wal/testing/fixture.js";
+import { indexAtTime } from "./index.js";
+import { readLog, UTC } from "./testing/read-log.js";
+
+const WAL = `${DATA_DIR}/member/wal`;
+
+test("entries of Walnut have the time of their request, also after a restart", async () => {
+  const machine = machineOf(new SimDisk());
+  const expected: string[] = [];
+  for (const round of [1, 2]) {
+    const running = await startMember(machine);
+    for (let i = 0; i < 12; i++) {
+      machine.clock.advance(2_000);
+      expected.push(`${UTC.local(machine.clock.wallNow())}  put "a/${i % 3}" "${round}-${i}"`);
+      await timePassesUntil(machine, running.member.writes.put(putRequest(`a/${i % 3}`, `${round}-${i}`)));
+    }
+    await stopMember(running);
+  }
+  const { lines, notes, damaged } = await readLog(machine, WAL);
+  const puts = lines.filter((line) => line.includes("put "));
+  assert.deepEqual(
+    puts.map((line) => line.replace(/^\d+  (.*?)  \S+  -  /, "$1  ")),
+    expected.slice(-puts.length),
+  );
+  assert.ok(puts.length > 12, `${puts.length} puts are left in the log`);
+  assert.deepEqual([notes, damaged], [[], false]);
+
+  const timesOf = (): Promise<undefined> => Promise.resolve(undefined);
+  const json = (await readLog(machine, WAL, { json: true })).lines.map((line) => JSON.parse(line) as Dated);
+  for (const { index, time } of json.slice(-5)) {
+    assert.deepEqual(await indexAtTime({ ...machine, timesOf }, WAL, Date.parse(time) + 1), {
+      low: index,
+      high: index,
+    });
+  }
+});
+
+interface Dated {
+  readonly index: number;
+  readonly time: string;
+}
+
+test("filters show each request that can change a key, in transactions and ranges, too", async () => {
+  const machine = machineOf(new SimDisk());
+  const running = await startMember(machine, { snapshotCount: 1000, segmentBytes: 1_000_000 });
+  const { member } = running;
+  const run = async <Value>(promise: Promise<Value>): Promise<Value> => {
+    const value = await timePassesUntil(machine, promise);
+    machine.clock.advance(1_500);
+    return value;
+  };
+  const put = (key: string): ReturnType<typeof txnRequest>["success"][number] => ({
+    request: { $case: "requestPut", value: putRequest(key, "1") },
+  });
+  const { ID } = await run(member.leases.leaseGrant({ ID: 0n, TTL: 100 }));
+  await run(member.writes.put(putRequest("app/a", "1", { lease: ID })));
+  await run(member.writes.put(putRequest("app/b", "1")));
+  const inner = txnRequest({ success: [put("app/a")], failure: [put("app/c")] });
+  await run(member.writes.txn(txnRequest({ success: [{ request: { $case: "requestTxn", value: inner } }] })));
+  await run(member.writes.deleteRange(deleteRequest("app/", { rangeEnd: bytesOf("app0") })));
+  await run(member.writes.deleteRange(deleteRequest("app/b", { rangeEnd: bytesOf("app/z") })));
+  await run(member.leases.leaseRevoke({ ID }));
+  await stopMember(running);
+
+  const kinds = async (options: Parameters<typeof readLog>[2]): Promise<string[]> =>
+    (await readLog(machine, WAL, options)).lines.map((line) => line.replace(/^.*?  -  /, ""));
+  const lease = ID.toString(16).padStart(16, "0");
+  const ofA = [
+    `put "app/a" "1" lease=${lease}`,
+    'txn if true then [txn if true then [put "app/a" "1"] else [put "app/c" "1"]] else []',
+    'delete ["app/", "app0")',
+    `revoke lease ${lease} and delete its keys`,
+  ];
+  assert.deepEqual(await kinds({ key: "app/a" }), ofA);
+  assert.deepEqual(await kinds({ key: "app/c" }), [ofA[1], ofA[2], 'delete ["app/b", "app/z")']);
+  assert.deepEqual(await kinds({ lease: ID }), [`grant lease ${lease} for 100 s`, ofA[0], ofA[3]]);
+  assert.deepEqual(await kinds({ user: bytesOf("ann") }), []);
+  const all = await readLog(machine, WAL, { json: true });
+  const json = all.lines.map((text) => JSON.parse(text) as Dated);
+  const at = json.find(({ index }) => index === 6)!;
+  const window = await readLog(machine, WAL, { json: true, fromMs: Date.parse(at.time), toMs: Date.parse(at.time) });
+  assert.deepEqual(
+    window.lines,
+    all.lines.filter((text) => text.includes(at.time)),
+  );
+  const part = await readLog(machine, WAL, { json: true, fromIndex: 6, toIndex: 8 });
+  assert.deepEqual(part.lines, all.lines.slice(json.indexOf(at), json.indexOf(at) + 3));
+});
+
+const put = (index: number, key: string, term = 1): Entry => ({
+  type: EntryType.normal,
+  term,
+  index,
+  data: encodePutEntry(requestIdOf(0x694d_0000_0000_0100n + BigInt(index)), putRequest(key, "x")),
+});
+
+/** Lets the simulated clock run while the test does. */
+function runClock(t: TestContext, { clock }: WalFixture): void {
+  const running = setInterval(() => clock.advance(100), 1);
+  t.after(() => clearInterval(running));
+}
+
+test("an entry that a new leader replaces did not happen; a followed log says so", async (t) => {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const wal = await fixture.create({ segmentBytes: 600 });
+  await wal.save({ term: 1, vote: 1n, commit: 1 }, [put(1, "a"), put(2, "b"), put(3, "lost")]);
+  const keys = (lines: readonly string[]): string[] => lines.map((line) => /put "(.*?)"/.exec(line)?.[1] ?? line);
+
+  const seen: string[][] = [];
+  const following = readLog(fixture, FOLDER, { follow: true }, (lines) => {
+    seen.push(keys(lines));
+    return !lines.at(-1)!.includes('"last"');
+  });
+  while (seen.at(-1)?.at(-1) !== "lost") await new Promise((resolve) => setImmediate(resolve));
+  await wal.save({ term: 2, vote: 1n, commit: 2 }, [put(3, "kept", 2), put(4, "d", 2)]);
+  for (let i = 5; i < 40; i++) await wal.save({ term: 2, vote: 1n, commit: i - 1 }, [put(i, `k${i}`, 2)]);
+  await wal.save({ term: 2, vote: 1n, commit: 40 }, [put(40, "last", 2)]);
+  const followed = await following;
+  const later = Array.from({ length: 35 }, (_, i) => `k${i + 5}`);
+  assert.deepEqual(keys(followed.lines), ["a", "b", "lost", "kept", "d", ...later, "last"]);
+  assert.deepEqual(followed.notes, ["entries 3 to 3 were not committed and had no effect: a new leader replaced them"]);
+  await wal.close();
+  assert.ok((await fixture.names()).length > 2, "the log was followed across segments");
+  const { lines, notes } = await readLog(fixture, FOLDER);
+  assert.deepEqual(keys(lines), ["a", "b", "kept", "d", ...later, "last"]);
+  assert.deepEqual(notes, []);
+  fixture.assertClean();
+});
+
+test("an older segment under the name of a later one is damage, and its requests are printed once", async (t) => {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const wal = await fixture.create({ segmentBytes: 1024 });
+  for (let i = 1; i <= 60; i++) await wal.save({ term: 1, vote: 1n, commit: i }, [put(i, `k${i}`)]);
+  await wal.close();
+  const names = await fixture.names();
+  const { lines: all } = await readLog(fixture, FOLDER);
+  const [from, to] = [names[2]!, names[3]!].map((name) => parseSegmentName(name)!.index);
+  fixture.disk.writeAll(`${FOLDER}/${names[2]}`, fixture.disk.readAll(`${FOLDER}/${names[1]}`));
+  const { lines, notes, damaged } = await readLog(fixture, FOLDER);
+  assert.deepEqual(lines, [...all.slice(0, from! - 1), ...all.slice(to! - 1)]);
+  assert.equal(damaged, true);
+  assert.equal(notes.at(-1), `entries ${from} to ${to! - 1} are missing`);
+});
+
+test("a torn end is not damage, a damaged record is", async (t) => {
+  const fixture = new WalFixture();
+  runClock(t, fixture);
+  const wal = await fixture.create({ segmentBytes: 100_000 });
+  for (let i = 1; i < 20; i++) await wal.save({ term: 1, vote: 1n, commit: i }, [put(i, `k${i}`)]);
+  await wal.save({ term: 1, vote: 1n, commit: 20 }, [put(20, "k20".padEnd(3000, "-"))]);
+  await wal.close();
+  const file = await fixture.disk.open(`${FOLDER}/${(await fixture.names())[0]}`, "write");
+  const bytes = new Uint8Array(await file.size());
+  await file.read(bytes, 0);
+  const offsetOf = (text: string): number => new TextDecoder("latin1").decode(bytes).indexOf(text);
+  const middle = offsetOf("k20") + 1000;
+  await file.write([new Uint8Array(bytes.length - middle)], middle);
+  const torn = await readLog(fixture, FOLDER);
+  assert.deepEqual([torn.lines.length, torn.damaged, torn.notes], [19, false, []]);
+
+  await file.write([bytes.subarray(middle)], middle);
+  await file.write([Uint8Array.of(1, 2, 3)], offsetOf("k10"));
+  const damaged = await readLog(fixture, FOLDER);
+  assert.equal(damaged.damaged, true);
+  assert.match(damaged.notes.join("\n"), /bytes are damaged, entries are missing here/);
+  assert.deepEqual(damaged.notes.slice(1), ["entries 10 to 10 are missing"], "no snapshot is blamed for the gap");
+  assert.deepEqual([damaged.lines.length, damaged.lines.at(-1)?.includes("k20")], [19, true]);
+  await file.close();
+  fixture.assertClean();
+});

@@ -1,0 +1,138 @@
+/** Requests that do not concern keys, in words: who reads a log for the first time does not know etcd's messages. */
+import { unicodeEscape } from "../../base/control-characters.js";
+import { CodedError } from "../../base/errors.js";
+import { quoteBytes } from "../../base/go-quote.js";
+import { leaseText } from "../../base/lease-text.js";
+import { describeEntryRequest, describeRequest, type ValueText } from "../inspect/describe-request.js";
+import { isKubernetesObject } from "../inspect/kubernetes-secrets.js";
+import { decodeAttributes, decodeChangeContext, memberIdText } from "../../storage/membership/member.js";
+import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { ConfChangeType, decodeConfChange, EntryType, type Entry } from "../../base/proto/raft.js";
+import type { V2Request } from "../../base/proto/v2-request.js";
+import type { ObjectReader } from "./object-reader.js";
+
+const ALARMS = ["", "NOSPACE", "CORRUPT"];
+const RIGHTS = ["read", "write", "read and write"];
+
+/**
+ * Any request as one line.
+ *
+ * @param showSecrets whether the request has its secrets, which are then part of the text
+ * @param objects describes the objects of Kubernetes that are written
+ */
+export function requestText(request: InternalRaftRequest, showSecrets: boolean, objects?: ObjectReader): string {
+  const { authenticate, authUserAdd, authUserChangePassword } = request;
+  const hasSecrets = (authenticate ?? authUserAdd ?? authUserChangePassword) !== undefined;
+  return (
+    (showSecrets && hasSecrets ? undefined : plainRequest(request)) ??
+    describeRequest(request, objects && summarize(objects))
+  );
+}
+
+function summarize(objects: ObjectReader): ValueText {
+  return (key, value) => {
+    const summary = isKubernetesObject(value) ? objects(key, value)?.summary : undefined;
+    return summary === undefined ? undefined : `${summary} (${value.length} bytes)`;
+  };
+}
+
+/** A configuration change as one line. */
+export function confChangeText(entry: Entry): string {
+  try {
+    if (entry.type === EntryType.confChange) return plainConfChange(entry.data);
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+  }
+  return describeEntryRequest(entry);
+}
+
+/** Undefined for a request on keys, and for kinds that are not known here. */
+function plainRequest(request: InternalRaftRequest): string | undefined {
+  return plainLeaseRequest(request) ?? plainClusterRequest(request) ?? plainAuthRequest(request);
+}
+
+function plainLeaseRequest({ leaseGrant, leaseRevoke, compaction }: InternalRaftRequest): string | undefined {
+  if (leaseGrant !== undefined) return `grant lease ${leaseText(leaseGrant.ID)} for ${leaseGrant.TTL} s`;
+  if (leaseRevoke !== undefined) return `revoke lease ${leaseText(leaseRevoke.ID)} and delete its keys`;
+  return compaction === undefined ? undefined : `compact the history up to revision ${compaction.revision}`;
+}
+
+function plainClusterRequest(request: InternalRaftRequest): string | undefined {
+  const { alarm, clusterVersionSet, clusterMemberAttrSet } = request;
+  if (alarm !== undefined) {
+    const action = alarm.action === 1 ? "raise" : "clear";
+    return `${action} the alarm ${ALARMS[alarm.alarm] ?? alarm.alarm} of member ${memberIdText(alarm.memberID)}`;
+  }
+  if (clusterVersionSet !== undefined) return versionText(clusterVersionSet.ver);
+  if (clusterMemberAttrSet === undefined) return undefined;
+  const { name = "", clientUrls = [] } = clusterMemberAttrSet.memberAttributes ?? {};
+  return attributesText(name, clientUrls);
+}
+
+function plainAuthRequest(request: InternalRaftRequest): string | undefined {
+  const { authUserAdd, authUserDelete, authUserGrantRole, authUserRevokeRole, authUserChangePassword } = request;
+  const { authRoleAdd, authRoleDelete, authRoleGrantPermission, authRoleRevokePermission } = request;
+  if (request.authEnable !== undefined) return "enable authentication";
+  if (request.authDisable !== undefined) return "disable authentication";
+  if (request.authenticate !== undefined) return `log in as user ${quote(request.authenticate.name)}`;
+  if (authUserAdd !== undefined) return `add user ${quote(authUserAdd.name)}`;
+  if (authUserDelete !== undefined) return `delete user ${quote(authUserDelete.name)}`;
+  if (authUserChangePassword !== undefined) return `change the password of user ${quote(authUserChangePassword.name)}`;
+  if (authUserGrantRole !== undefined) {
+    return `grant role ${quote(authUserGrantRole.role)} to user ${quote(authUserGrantRole.user)}`;
+  }
+  if (authUserRevokeRole !== undefined) {
+    return `revoke role ${quote(authUserRevokeRole.role)} from user ${quote(authUserRevokeRole.name)}`;
+  }
+  if (authRoleAdd !== undefined) return `add role ${quote(authRoleAdd.name)}`;
+  if (authRoleDelete !== undefined) return `delete role ${quote(authRoleDelete.role)}`;
+  if (authRoleGrantPermission?.perm !== undefined) {
+    const { permType, key, rangeEnd } = authRoleGrantPermission.perm;
+    return `let role ${quote(authRoleGrantPermission.name)} ${RIGHTS[permType] ?? permType} ${spanText(key, rangeEnd)}`;
+  }
+  if (authRoleRevokePermission === undefined) return undefined;
+  const { role, key, rangeEnd } = authRoleRevokePermission;
+  return `revoke the permission of role ${quote(role)} for ${spanText(key, rangeEnd)}`;
+}
+
+/** The v2 requests that etcd up to 3.5 makes itself. */
+export function plainV2Request({ method, path, val }: V2Request): string | undefined {
+  if (method !== "PUT") return undefined;
+  if (path === "/0/version") return versionText(val);
+  if (!/^\/0\/members\/[0-9a-f]+\/attributes$/.test(path)) return undefined;
+  try {
+    const { name, clientUrls } = decodeAttributes(val);
+    return attributesText(name, clientUrls);
+  } catch (error) {
+    if (error instanceof CodedError) return undefined;
+    throw error;
+  }
+}
+
+function plainConfChange(data: Uint8Array): string {
+  const { type, nodeId, context } = decodeConfChange(data);
+  const id = memberIdText(nodeId);
+  if (type === ConfChangeType.removeNode) return `remove member ${id}`;
+  const { member, isPromote } = decodeChangeContext(context);
+  if (isPromote) return `promote learner ${id}`;
+  const peers = member.peerUrls.map((url) => quote(url)).join(", ");
+  if (type === ConfChangeType.updateNode) return `change the peer URLs of member ${id} to ${peers}`;
+  const name = member.name === "" ? "" : ` ${quote(member.name)}`;
+  return `add ${member.isLearner ? "learner" : "member"} ${id}${name}, peer URLs ${peers}`;
+}
+
+const versionText = (version: string): string => `set the cluster version to ${quote(version)}`;
+
+function attributesText(name: string, clientUrls: readonly string[]): string {
+  return `member ${quote(name)} has started, client URLs ${clientUrls.map((url) => quote(url)).join(", ")}`;
+}
+
+function spanText(key: Uint8Array, end: Uint8Array): string {
+  if (end.length === 0) return quoteBytes(key);
+  return `[${quoteBytes(key)}, ${end.length === 1 && end[0] === 0 ? "end" : quoteBytes(end)})`;
+}
+
+/** Names and URLs can contain anything. */
+function quote(text: string): string {
+  return JSON.stringify(text).replaceAll(/[\p{C}\p{Zl}\p{Zp}]/gu, unicodeEscape);
+}

@@ -1,0 +1,46 @@
+/** Reads logs into strings, for tests. */
+import { latin1FromBytes } from "../../../base/text.js";
+import { spanOfKey, writeLog, type LogDependencies, type LogOptions, type TimeText } from "../index.js";
+
+/** Universal time. */
+export const UTC: TimeText = {
+  local: (ms) => new Date(ms).toISOString().slice(0, 19).replace("T", " "),
+  iso: (ms) => new Date(ms).toISOString(),
+};
+
+export interface ReadLog {
+  readonly lines: readonly string[];
+  readonly notes: readonly string[];
+  readonly damaged: boolean;
+}
+
+/** The lines of a log without the spaces that align them. */
+export async function readLog(
+  d: Omit<LogDependencies, "timeText" | "timesOf"> & Partial<LogDependencies>,
+  walFolder: string,
+  options: LogOptions & { readonly key?: string } = {},
+  onLines: (lines: readonly string[]) => boolean = () => true,
+): Promise<ReadLog> {
+  const lines: string[] = [];
+  const notes: string[] = [];
+  const { damaged } = await writeLog(
+    { timesOf: () => Promise.resolve(undefined), timeText: UTC, ...d },
+    walFolder,
+    { ...options, ...(options.key === undefined ? {} : { keys: spanOfKey(new TextEncoder().encode(options.key)) }) },
+    {
+      write: (bytes) => {
+        const text = latin1FromBytes(bytes);
+        lines.push(
+          ...text
+            .trimEnd()
+            .split("\n")
+            .map((line) => line.trim().replaceAll(/  +/g, "  ")),
+        );
+        return Promise.resolve(onLines(lines));
+      },
+      note: (text) => notes.push(text),
+      progress: () => undefined,
+    },
+  );
+  return { lines, notes, damaged };
+}

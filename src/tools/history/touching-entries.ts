@@ -1,0 +1,194 @@
+/** Collects from a log the requests that may have changed one key, with their dates and who made them. */
+import { textFromUtf8 } from "../../base/text.js";
+import type { Log } from "../../base/platform/index.js";
+import type { ReplayDependencies } from "../replay/index.js";
+import { EntryParts, RequestField } from "../../base/proto/entry-parts.js";
+import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { EntryType } from "../../base/proto/raft.js";
+import { decodeRaftRequest } from "../../base/proto/raft-request.js";
+import { IgnoringReceiver, LogReader, type ReadPosition } from "../../storage/wal/follow/log-reader.js";
+import type { SegmentName } from "../../storage/wal/index.js";
+import type { EntryFields } from "../../storage/wal/log-rules.js";
+import { EntryFilter } from "./entry-filter.js";
+import { EntryTimes } from "./entry-times.js";
+import { FileDates, type ReadFileTimes } from "./file-dates.js";
+import { forEachPut, spanOfKey } from "./key-span.js";
+import type { LogSource } from "./log-source.js";
+import { MemberNames } from "./member-names.js";
+import type { TimeBounds } from "./time-text.js";
+
+export interface TouchingEntry {
+  readonly index: number;
+  readonly time: TimeBounds;
+  /** The member that received the request: its name or ID, and its ID if it is known. */
+  readonly member: string;
+  readonly memberId: string | undefined;
+  /** Empty without authentication. */
+  readonly user: string;
+  readonly request: InternalRaftRequest;
+  /** Size of the data, in bytes. */
+  readonly size: number;
+  /** Whether the server may have rejected it when it was applied. */
+  readonly mayBeRejected: boolean;
+}
+
+export interface TouchingEntries {
+  readonly entries: readonly TouchingEntry[];
+  /** The first and the last entry of the log; 0 if it has none. */
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** Older entries were left out, to save memory. */
+  readonly isCut: boolean;
+  readonly isDamaged: boolean;
+}
+
+const BYTES_MAX = 48 * 1024 * 1024;
+const ENTRIES_MAX = 50_000;
+/** `AlarmRequest.action`: a member without space rejects puts. */
+const ACTIVATE = 1;
+
+export interface TouchingDependencies extends ReplayDependencies {
+  readonly log: Log;
+  readonly timesOf: ReadFileTimes;
+}
+
+/** @param committedTo an index up to which entries are known to be committed */
+export async function readTouching(
+  d: TouchingDependencies,
+  source: LogSource,
+  key: Uint8Array,
+  committedTo: number,
+  onProgress: (bytesRead: number, bytesTotal: number) => void,
+): Promise<TouchingEntries> {
+  const files = await FileDates.read(d.disk, source, d.timesOf);
+  const times = await EntryTimes.read(d, source, files, 0);
+  const collector = new Collector(key, times, await MemberNames.read(d, source.snapFolder), committedTo, onProgress);
+  await new LogReader(d, source.walFolder, collector).read();
+  return collector.result();
+}
+
+class Collector extends IgnoringReceiver {
+  readonly #times: EntryTimes;
+  readonly #names: MemberNames;
+  readonly #filter: EntryFilter;
+  readonly #onProgress: (bytesRead: number, bytesTotal: number) => void;
+  readonly #parts = new EntryParts();
+  #entries: TouchingEntry[] = [];
+  #bytes = 0;
+  #commit: number;
+  #first = 0;
+  #last = 0;
+  #isCut = false;
+  #isDamaged = false;
+  #hadAlarm = false;
+
+  constructor(
+    key: Uint8Array,
+    times: EntryTimes,
+    names: MemberNames,
+    committedTo: number,
+    onProgress: (bytesRead: number, bytesTotal: number) => void,
+  ) {
+    super();
+    this.#times = times;
+    this.#names = names;
+    this.#filter = new EntryFilter({ keys: spanOfKey(key) });
+    this.#commit = committedTo;
+    this.#onProgress = onProgress;
+  }
+
+  result(): TouchingEntries {
+    const limit = this.#names.isSingle ? this.#last : this.#commit;
+    return {
+      entries: this.#entries.filter(({ index }) => index <= limit),
+      firstIndex: this.#first,
+      lastIndex: this.#last,
+      isCut: this.#isCut,
+      isDamaged: this.#isDamaged,
+    };
+  }
+
+  beforeSegment(segment: SegmentName): Promise<void> {
+    return this.#times.beforeSegment(segment);
+  }
+
+  override onSegment({ sequence }: SegmentName): void {
+    this.#times.onSegment(sequence);
+  }
+
+  override onSnapshot(index: number): void {
+    this.#times.onSnapshot(index);
+  }
+
+  override onCommit(index: number): void {
+    if (index > this.#commit) this.#commit = index;
+  }
+
+  override onDamage(): void {
+    this.#isDamaged = true;
+  }
+
+  override onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
+    this.#onProgress(bytesRead, bytesTotal);
+    return Promise.resolve(true);
+  }
+
+  override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
+    if (index <= this.#last) {
+      if (index <= this.#commit) return;
+      while (this.#entries.length > 0 && this.#entries.at(-1)!.index >= index) this.#bytes -= this.#entries.pop()!.size;
+    }
+    if (this.#first === 0) this.#first = index;
+    this.#last = index;
+    if (type !== EntryType.normal) this.#names.onConfChange(bytes.subarray(dataStart, dataEnd));
+    if (type !== EntryType.normal || !this.#parts.read(bytes, dataStart, dataEnd)) return;
+    this.#names.onRequest(this.#parts, bytes, dataStart, dataEnd);
+    this.#times.onEntry(this.#parts, bytes, index);
+    if (this.#parts.kind === RequestField.alarm) this.#onAlarm(bytes.subarray(dataStart, dataEnd));
+    else if (this.#filter.mayMatch(this.#parts, bytes)) {
+      this.#addMatching(index, bytes.slice(dataStart, dataEnd), bytes);
+    }
+  }
+
+  #onAlarm(data: Uint8Array): void {
+    const decoded = decode(data);
+    if (decoded?.kind === "v3" && decoded.request.alarm?.action === ACTIVATE) this.#hadAlarm = true;
+  }
+
+  #addMatching(index: number, data: Uint8Array, bytes: Uint8Array): void {
+    const decoded = decode(data);
+    if (decoded?.kind !== "v3" || !this.#filter.matches(decoded.request)) return;
+    const { userStart, userEnd } = this.#parts;
+    const user = textFromUtf8(bytes.subarray(userStart, userEnd));
+    const { member } = this.#times;
+    let mayBeRejected = user !== "" || this.#hadAlarm;
+    forEachPut(decoded.request, ({ lease }) => (mayBeRejected ||= lease !== 0n));
+    this.#entries.push({
+      index,
+      time: this.#times.bounds(),
+      member: this.#names.textOf(member),
+      memberId: this.#names.idOf(member),
+      user,
+      request: decoded.request,
+      size: data.length,
+      mayBeRejected,
+    });
+    this.#bytes += data.length;
+    if (this.#entries.length > ENTRIES_MAX || (this.#bytes > BYTES_MAX && this.#entries.length > 1)) this.#dropOldest();
+  }
+
+  /** Drops a tenth at a time: dropping one by one would move all others each time. */
+  #dropOldest(): void {
+    const dropped = this.#entries.splice(0, Math.ceil(this.#entries.length / 10));
+    for (const { size } of dropped) this.#bytes -= size;
+    this.#isCut = true;
+  }
+}
+
+function decode(data: Uint8Array): ReturnType<typeof decodeRaftRequest> | undefined {
+  try {
+    return decodeRaftRequest(data);
+  } catch {
+    return undefined; // `walnut log` shows entries that cannot be decoded
+  }
+}

@@ -1,0 +1,93 @@
+/** What changed between two values: by path for JSON, by line for other texts, in bytes otherwise. */
+import { equalBytes } from "../../base/bytes.js";
+import { textFromUtf8, utf8FromText } from "../../base/text.js";
+
+const CHANGES_MAX = 20;
+const SHOWN_MAX = 200;
+
+/** Lines for people; none if the values are equal, or are short texts that can be compared at a glance. */
+export function describeChanges(before: Uint8Array, after: Uint8Array): string[] {
+  if (equalBytes(before, after)) return ["the same value"];
+  const [old, now] = [textOf(before), textOf(after)];
+  if (old === undefined || now === undefined) {
+    return [
+      `${before.length} bytes became ${after.length}; they differ from byte ${firstDifference(before, after)} on`,
+    ];
+  }
+  const documents = [jsonOf(old), jsonOf(now)] as const;
+  if (isDocument(documents[0]) && isDocument(documents[1])) {
+    return shorten([...changesIn(documents[0], documents[1], "")]);
+  }
+  return old.includes("\n") || now.includes("\n") ? shorten(changedLines(old.split("\n"), now.split("\n"))) : [];
+}
+
+/** The bytes as text if they are printable UTF-8; line breaks and tabs are allowed. */
+export function textOf(bytes: Uint8Array): string | undefined {
+  const text = textFromUtf8(bytes);
+  if (/[^\P{C}\n\t\r]/u.test(text)) return undefined;
+  return equalBytes(utf8FromText(text), bytes) ? text : undefined;
+}
+
+function firstDifference(a: Uint8Array, b: Uint8Array): number {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  return at;
+}
+
+function shorten(changes: readonly string[]): string[] {
+  const shown = changes.slice(0, CHANGES_MAX).map((change) => cut(change));
+  return changes.length > CHANGES_MAX ? [...shown, `… and ${changes.length - CHANGES_MAX} more`] : shown;
+}
+
+function cut(text: string): string {
+  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}… (${text.length} characters)` : text;
+}
+
+// ---- JSON -----------------------------------------------------------------------------------------------------------
+
+/** Undefined for other texts, and for numbers that a JavaScript number cannot hold exactly. */
+function jsonOf(text: string): unknown {
+  if (!/^\s*[[{]/.test(text) || /\d{16}/.test(text)) return undefined;
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    return undefined;
+  }
+}
+
+function isDocument(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
+}
+
+function* changesIn(before: unknown, after: unknown, path: string): Generator<string> {
+  if (isDocument(before) && isDocument(after) && Array.isArray(before) === Array.isArray(after)) {
+    for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
+      const inner = Array.isArray(after) ? `${path}[${name}]` : path === "" ? name : `${path}.${name}`;
+      if (!Object.hasOwn(after, name)) yield `${inner}: ${JSON.stringify(before[name])} removed`;
+      else if (!Object.hasOwn(before, name)) yield `${inner}: ${JSON.stringify(after[name])} added`;
+      else yield* changesIn(before[name], after[name], inner);
+    }
+  } else if (JSON.stringify(before) !== JSON.stringify(after)) {
+    yield `${path}: ${JSON.stringify(before)} → ${JSON.stringify(after)}`;
+  }
+}
+
+// ---- lines ----------------------------------------------------------------------------------------------------------
+
+/** The lines between the common beginning and the common end. */
+function changedLines(before: readonly string[], after: readonly string[]): string[] {
+  let start = 0;
+  while (start < before.length && start < after.length && before[start] === after[start]) start++;
+  let end = 0;
+  while (
+    end < before.length - start &&
+    end < after.length - start &&
+    before[before.length - 1 - end] === after[after.length - 1 - end]
+  ) {
+    end++;
+  }
+  return [
+    ...before.slice(start, before.length - end).map((line) => `- ${line}`),
+    ...after.slice(start, after.length - end).map((line) => `+ ${line}`),
+  ];
+}

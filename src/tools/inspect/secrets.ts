@@ -1,0 +1,49 @@
+/**
+ * Masks the passwords, password hashes and session tokens of requests in the log, and the values of Kubernetes Secrets. A dump is often shown to others, so secrets are
+ * shown only on request.
+ */
+import { MASK } from "../../base/mask.js";
+import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { latin1FromBytes } from "../../base/text.js";
+import { EntryType, type Entry } from "../../base/proto/raft.js";
+import { decodeRaftRequest } from "../../base/proto/raft-request.js";
+import { withoutKubernetesSecrets } from "./kubernetes-secrets.js";
+
+const SECRETS = ["password", "hashedPassword", "simpleToken"] as const;
+const KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] as const;
+
+/** Returns the entry with its secrets masked, in its bytes too; the same entry when it has none or cannot be decoded. */
+export function withoutSecrets(entry: Entry): Entry {
+  if (entry.type !== EntryType.normal || !mayHaveSecrets(entry.data)) return entry;
+  let decoded: ReturnType<typeof decodeRaftRequest>;
+  try {
+    decoded = decodeRaftRequest(entry.data);
+  } catch {
+    return entry; // the caller reports the error when it shows the entry
+  }
+  if (decoded.kind !== "v3") return entry;
+  const { request } = decoded;
+  const kind = KINDS.find((name) => request[name] !== undefined);
+  const masked =
+    kind === undefined ? withoutKubernetesSecrets(request) : { ...request, [kind]: maskFields(request[kind]!) };
+  if (masked === request) return entry;
+  return { ...entry, data: InternalRaftRequest.encode(masked).finish() };
+}
+
+/** Whether the bytes contain the tag of one of these requests, or a Secret's kind: avoids decoding most entries of a log. */
+function mayHaveSecrets(data: Uint8Array): boolean {
+  for (let at = 1; at < data.length; at++) {
+    const byte = data[at];
+    if (byte === 0x3f && data[at - 1] === 0xa2) return true; //                               authenticate, field 1012
+    if (byte === 0x44 && (data[at - 1] === 0xe2 || data[at - 1] === 0xfa)) return true; //    auth_user_add 1100, its password 1103
+  }
+  return latin1FromBytes(data).includes("Secret");
+}
+
+function maskFields(message: object): object {
+  const isSecret = (name: string, value: unknown): boolean =>
+    value !== "" && (SECRETS as readonly string[]).includes(name);
+  return Object.fromEntries(
+    Object.entries(message).map(([name, value]) => [name, isSecret(name, value) ? MASK : (value as unknown)]),
+  );
+}

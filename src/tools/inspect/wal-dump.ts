@@ -1,0 +1,133 @@
+/** Prints one line for each record of a log, as text or as JSON. Memory use does not grow with the log. */
+import { describeError } from "../../base/errors.js";
+import { base64FromBytes } from "../../base/proto/base64.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import { EntryType } from "../../base/proto/raft.js";
+import { decodeWalMetadata, type WalMetadata } from "../../base/proto/wal.js";
+import { scanWal, type ReadDependencies, type ScannedRecord } from "../../storage/wal/index.js";
+import { describeEntryRequest, entryRequestJson, undecodable } from "./describe-request.js";
+import { withoutSecrets } from "./secrets.js";
+
+export interface DumpOptions {
+  /** Shows entries with an index in `[from, to]`, and the other records between them. */
+  readonly from?: number;
+  readonly to?: number;
+  readonly json?: boolean;
+  /** Shows passwords, their hashes, session tokens and the values of Kubernetes Secrets, which are masked otherwise. */
+  readonly showSecrets?: boolean;
+  readonly onProgress?: (progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void;
+  /** Called for each damaged place: `torn` for an end that the next start truncates, `corrupt` for damage that makes it fail. */
+  readonly onDamage?: (verdict: "torn" | "corrupt") => void;
+}
+
+const TYPE_NAMES: Readonly<Record<EntryType, string>> = {
+  [EntryType.normal]: "normal",
+  [EntryType.confChange]: "confchange",
+  [EntryType.confChangeV2]: "confchange2",
+};
+
+/** One line of the text format. */
+function columns(segment: string, offset: string | number, ...rest: (string | number)[]): string {
+  const [kind, term, index, request] = rest.map(String);
+  const place = `${segment.padEnd(SEGMENT_WIDTH)} ${String(offset).padStart(9)}`;
+  return `${place} ${kind!.padEnd(11)} ${term!.padStart(4)} ${index!.padStart(11)} ${request!}`.trimEnd();
+}
+
+const SEGMENT_WIDTH = "0000000000000000-0000000000000000.wal".length;
+
+/** The first line of the text format. */
+export const DUMP_HEADING = columns("segment", "offset", "kind", "term", "index", "request");
+
+/** @throws WalError `WAL_NOT_FOUND` */
+export async function* dumpWal(
+  dependencies: ReadDependencies,
+  folder: string,
+  options: DumpOptions = {},
+): AsyncGenerator<string> {
+  const from = options.from ?? 0;
+  const to = options.to ?? Number.MAX_SAFE_INTEGER;
+  /** Whether the last entry was in the range: the records after it are shown, too. */
+  let inside = from === 0;
+  const scan = { fromIndex: from, ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }) };
+  for await (const record of scanWal(dependencies, folder, scan)) {
+    if (record.kind === "entry") inside = record.entry.index >= from && record.entry.index <= to;
+    if (record.kind === "damage") options.onDamage?.(record.verdict);
+    else if (!inside) continue;
+    const shown =
+      record.kind === "entry" && options.showSecrets !== true
+        ? { ...record, entry: withoutSecrets(record.entry) }
+        : record;
+    yield options.json === true ? JSON.stringify(jsonOf(shown)) : listOf(shown);
+  }
+}
+
+function listOf(record: ScannedRecord): string {
+  const { segment, offset } = record;
+  switch (record.kind) {
+    case "crc":
+      return columns(segment, offset, "crc", "", "", record.crc.toString(16).padStart(8, "0"));
+    case "metadata":
+      return columns(segment, offset, "metadata", "", "", metadataText(record.metadata));
+    case "entry": {
+      const { entry } = record;
+      return columns(segment, offset, TYPE_NAMES[entry.type], entry.term, entry.index, describeEntryRequest(entry));
+    }
+    case "state": {
+      const { term, vote, commit } = record.hardState;
+      return columns(segment, offset, "state", term, "", `vote=${memberIdText(vote)} commit=${commit}`);
+    }
+    case "snapshot": {
+      const { term, index, confState } = record.snapshot;
+      const voters = confState === undefined ? "" : `voters=${confState.voters.map(memberIdText).join(",")}`;
+      return columns(segment, offset, "snapshot", term, index, voters);
+    }
+    case "damage":
+      return columns(segment, offset, "DAMAGE", "", "", `${record.verdict}, ${record.size} bytes: ${record.why}`);
+  }
+}
+
+function metadataText(metadata: Uint8Array): string {
+  let decoded: WalMetadata;
+  try {
+    decoded = decodeWalMetadata(metadata);
+  } catch (error) {
+    return undecodable(metadata, error);
+  }
+  const { nodeId, clusterId } = decoded;
+  return `member=${memberIdText(nodeId)} cluster=${memberIdText(clusterId)}`;
+}
+
+function jsonOf(record: ScannedRecord): unknown {
+  const { segment, offset, size, kind } = record;
+  const place = { segment, offset, size, kind };
+  switch (record.kind) {
+    case "crc":
+      return { ...place, crc: record.crc };
+    case "metadata":
+      return { ...place, ...metadataJson(record.metadata) };
+    case "entry": {
+      const { type, term, index, data } = record.entry;
+      const request = entryRequestJson(record.entry);
+      return { ...place, type: TYPE_NAMES[type], term, index, data: base64FromBytes(data), request };
+    }
+    case "state": {
+      const { term, vote, commit } = record.hardState;
+      return { ...place, term, vote: memberIdText(vote), commit };
+    }
+    case "snapshot": {
+      const { term, index, confState } = record.snapshot;
+      return { ...place, term, index, voters: confState?.voters.map(memberIdText) };
+    }
+    case "damage":
+      return { ...place, verdict: record.verdict, why: record.why };
+  }
+}
+
+function metadataJson(metadata: Uint8Array): object {
+  try {
+    const { nodeId, clusterId } = decodeWalMetadata(metadata);
+    return { memberId: memberIdText(nodeId), clusterId: memberIdText(clusterId) };
+  } catch (error) {
+    return { undecodable: base64FromBytes(metadata), why: describeError(error) };
+  }
+}

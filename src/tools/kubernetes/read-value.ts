@@ -1,0 +1,55 @@
+/** Finds out what a value in etcd is: an object of Kubernetes, JSON, text or other bytes. */
+import { latin1FromBytes } from "../../base/text.js";
+import { decodeProtobufObject, isProtobufObject } from "./decode-object.js";
+import { KubernetesError } from "./errors.js";
+import { isJsonObject, parseJson, type Json, type JsonObject } from "./json.js";
+import { decodeText } from "./simple-values.js";
+import { isPrintable } from "./unknown-fields.js";
+
+export type StoredValue =
+  /** An object of Kubernetes, stored as protobuf or, for custom resources, as JSON. */
+  | { readonly kind: "object"; readonly object: JsonObject }
+  /** An object that the API server encrypted; `why` names the method and the key. */
+  | { readonly kind: "encrypted"; readonly why: string }
+  /** An object of Kubernetes that cannot be decoded; `why` has the error. */
+  | { readonly kind: "damaged"; readonly why: string }
+  | { readonly kind: "json"; readonly json: Json }
+  | { readonly kind: "text"; readonly text: string }
+  | { readonly kind: "bytes" };
+
+/** `k8s:enc:aescbc:v1:key1:`, then the encrypted bytes. */
+const ENCRYPTED = /^k8s:enc:(\w+):v\d+:([^:]*):/;
+const ENCRYPTED_HEAD_BYTES = 300;
+const PRINTABLE_ASCII = /^[ -~\t\n\r]*$/;
+
+/** Turns each byte into the character with the same code. */
+export type DecodeLatin1 = (bytes: Uint8Array) => string;
+
+export function readValue(value: Uint8Array, decodeLatin1: DecodeLatin1 = latin1FromBytes): StoredValue {
+  if (isProtobufObject(value)) return readProtobufObject(value);
+  const encrypted = value[0] === 0x6b ? ENCRYPTED.exec(decodeText(value.subarray(0, ENCRYPTED_HEAD_BYTES))) : null;
+  if (encrypted !== null) {
+    return {
+      kind: "encrypted",
+      why: `encrypted by Kubernetes with ${encrypted[1]}, key ${JSON.stringify(encrypted[2])}`,
+    };
+  }
+  let text = decodeLatin1(value);
+  if (!PRINTABLE_ASCII.test(text)) {
+    if (!isPrintable(value)) return { kind: "bytes" };
+    text = decodeText(value);
+  }
+  const json = /^\s*[{[]/.test(text) ? parseJson(text) : undefined;
+  if (json === undefined) return { kind: "text", text };
+  const isObject = isJsonObject(json) && typeof json["kind"] === "string" && typeof json["apiVersion"] === "string";
+  return isObject ? { kind: "object", object: json } : { kind: "json", json };
+}
+
+function readProtobufObject(value: Uint8Array): StoredValue {
+  try {
+    return { kind: "object", object: decodeProtobufObject(value) };
+  } catch (error) {
+    if (error instanceof KubernetesError) return { kind: "damaged", why: error.message };
+    throw error;
+  }
+}

@@ -1,0 +1,22 @@
+/**
+ * The keys as of an earlier revision, from the history that a database has since its last compaction: all later changes are removed. Everything
+ * else in the file stays as it is now.
+ */
+import { META_KEYS } from "../../storage/data-directory/index.js";
+import { BUCKETS, revisionBytes, type Backend } from "../../storage/mvcc/index.js";
+
+const ROWS_AT_ONCE = 5_000;
+/** Greater than every revision. */
+const END = Uint8Array.of(0xff);
+
+/** Removes the changes after `revision`, which must not be below the compact revision. */
+export async function cutHistory(backend: Backend, revision: number): Promise<void> {
+  let from: Uint8Array | undefined = revisionBytes(revision + 1, 0);
+  while (from !== undefined) {
+    let seen = 0;
+    from = backend.prune(BUCKETS.key, from, END, () => (seen++ < ROWS_AT_ONCE ? "delete" : "stop"));
+    await backend.whenWritable();
+  }
+  // The file no longer has the effects of all entries up to its index, so no replay may start from it.
+  for (const key of [META_KEYS.consistentIndex, META_KEYS.term]) backend.delete(BUCKETS.meta, key);
+}

@@ -1,0 +1,57 @@
+/** What an entry changed: read from the history of the store, only when somebody asks. */
+import { latin1FromBytes } from "../../base/text.js";
+import type { Store } from "../../storage/mvcc/index.js";
+import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
+import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
+
+/** A key that an entry really changed. */
+export interface KeyChange {
+  readonly key: Uint8Array;
+  /** The revision of the change. */
+  readonly revision: number;
+  /** The pair since then; undefined if the key was deleted. */
+  readonly after: KeyValue | undefined;
+  /** The pair until then, with its mod revision; undefined if the key did not exist. */
+  readonly before: KeyValue | undefined;
+  /** The revision of the key's newest change; greater than `revision` if it was changed or deleted again later. */
+  readonly newestRevision: number;
+}
+
+/** Changes that are read from the history at a time: one entry may have millions. */
+const CHANGES_AT_ONCE = 256;
+
+/**
+ * The changes of a revision, in the order in which they were made.
+ *
+ * @param compactRevision the compact revision when the history since `revision` was complete and held, if a compaction was requested later
+ */
+export function* changesAt(
+  store: Store,
+  revision: number,
+  compactRevision = store.compactRevision,
+): Generator<KeyChange> {
+  for (let from = 0; ;) {
+    const rows: { readonly deleted: boolean; readonly kv: KeyValue }[] = [];
+    store.visitHistory(
+      revision,
+      (main, deleted, value, start, end, sub) => {
+        if (main !== revision) return false;
+        rows.push({ deleted, kv: decodeKeyValue(value.subarray(start, end)) });
+        from = sub + 1;
+        return rows.length < CHANGES_AT_ONCE;
+      },
+      from,
+    );
+    for (const { deleted, kv } of rows) {
+      const before = store.pairBefore(latin1FromBytes(kv.key), revision, compactRevision);
+      yield {
+        key: kv.key,
+        revision,
+        after: deleted ? undefined : kv,
+        before: before === undefined ? undefined : decodeKeyValue(before),
+        newestRevision: store.newestChangeOf(kv.key) ?? revision,
+      };
+    }
+    if (rows.length < CHANGES_AT_ONCE) return;
+  }
+}

@@ -1,0 +1,189 @@
+/** Finds a database from which a replay reaches a point, and replays from there. */
+import { describeError } from "../../base/errors.js";
+import { BoltError } from "../../storage/bolt/index.js";
+import { PART_NAMES, readDatabasePoint, type DatabasePoint } from "../../storage/data-directory/index.js";
+import { joinPath, type Disk } from "../../base/platform/index.js";
+import { copyBase } from "./base.js";
+import { describeGap } from "./committed-entries.js";
+import { ReplayError } from "./errors.js";
+import {
+  replay,
+  type Replayed,
+  type ReplayDependencies,
+  type ReplayOptions,
+  type ReplayProgress,
+  type ReplayTarget,
+} from "./replay.js";
+
+export interface Sources {
+  /** Undefined without a log: then only the history of a database can be used. */
+  readonly walFolder: string | undefined;
+  /** The folder with `db` and the databases that a leader sent; undefined if there is none. */
+  readonly snapFolder: string | undefined;
+  /** A database to start from, instead of those in `snapFolder`. */
+  readonly base?: string;
+  readonly onProgress?: (progress: ReplayProgress) => void;
+}
+
+/** A database from which a replay may start. */
+export interface BaseFile extends DatabasePoint {
+  readonly path: string;
+  /** The path to show: that of the original, if `path` is a copy of it. */
+  readonly name: string;
+}
+
+/** The databases that were found, and why others cannot be used. */
+export interface Databases {
+  readonly found: readonly BaseFile[];
+  readonly unusable: readonly string[];
+}
+
+/** @param liveCopy where to copy the `db` of a running server. The caller removes the file */
+export async function findDatabases(
+  d: ReplayDependencies,
+  { base, snapFolder }: Sources,
+  liveCopy: string,
+): Promise<Databases> {
+  if (base !== undefined) return { found: [await readBase(d, base)], unusable: [] };
+  const found: BaseFile[] = [];
+  const unusable: string[] = [];
+  for (const path of snapFolder === undefined ? [] : await databasesIn(d.disk, snapFolder)) {
+    try {
+      found.push(await readOrCopy(d, path, liveCopy));
+    } catch (error) {
+      unusable.push(`${path} cannot be used: ${describeError(error)}`);
+    }
+  }
+  return { found, unusable };
+}
+
+async function readBase({ disk, clock }: ReplayDependencies, path: string, name = path): Promise<BaseFile> {
+  return { ...(await readDatabasePoint({ disk, clock }, path)), path, name };
+}
+
+async function readOrCopy(d: ReplayDependencies, path: string, liveCopy: string): Promise<BaseFile> {
+  try {
+    return await readBase(d, path);
+  } catch (error) {
+    if (!(error instanceof BoltError) || error.code !== "BOLT_LOCKED") throw error;
+    await copyBase(d.disk, path, liveCopy);
+    return readBase(d, liveCopy, path);
+  }
+}
+
+/** The copy of the `db` of a running server, beside a scratch database. */
+export function liveCopyOf(scratch: string): string {
+  return `${scratch}.live`;
+}
+
+/** `db`, and the databases that a leader sent; in an archive, its snapshots. */
+async function databasesIn(disk: Disk, folder: string): Promise<string[]> {
+  if ((await disk.stat(folder))?.kind !== "folder") return [];
+  const names = (await disk.list(folder)).filter(({ name, kind }) => {
+    return kind === "file" && (name === PART_NAMES.db || name.endsWith(".db"));
+  });
+  return names.map(({ name }) => joinPath(folder, name));
+}
+
+/** What a replay that reached the point started from, or why none reached it. */
+export type Reached =
+  | { readonly replayed: Replayed; readonly base: string | undefined }
+  | { readonly replayed: undefined; readonly failures: readonly string[] };
+
+/** Replays to a point from the newest database that is older, or from nothing. */
+export async function replayTo(
+  d: ReplayDependencies,
+  { walFolder, base: given, onProgress }: Sources,
+  { found }: Databases,
+  options: Pick<ReplayOptions, "database" | "onEntry" | "onEnd" | "continues"> & {
+    readonly to: ReplayTarget | undefined;
+    /** Whether the replay may start at the point itself, so that no entry is applied. */
+    readonly mayStartThere: boolean;
+  },
+): Promise<Reached> {
+  if (walFolder === undefined) return { replayed: undefined, failures: [] };
+  const { to, mayStartThere, ...others } = options;
+  const bases: (BaseFile | undefined)[] = found
+    .filter((facts) => isBefore(facts, to, mayStartThere))
+    .sort((a, b) => b.consistentIndex - a.consistentIndex);
+  if (given === undefined) bases.push(undefined);
+  const failures: string[] = [];
+  const committedTo = Math.max(0, ...found.map(({ consistentIndex }) => consistentIndex));
+  for (const base of bases) {
+    try {
+      const replayed = await replay(d, {
+        ...others,
+        walFolder,
+        committedTo,
+        ...(to === undefined ? {} : { to }),
+        ...(base === undefined ? {} : { base: base.path }),
+        ...(onProgress === undefined ? {} : { onProgress }),
+      });
+      if (replayed.reached) return { replayed, base: base?.name };
+      failures.push(describeEnd(replayed));
+    } catch (error) {
+      if (!(error instanceof ReplayError)) throw error;
+      failures.push(base === undefined ? error.detail : `from ${base.name}: ${error.detail}`);
+    }
+  }
+  return { replayed: undefined, failures };
+}
+
+function isBefore(
+  { consistentIndex: index, revision }: BaseFile,
+  to: ReplayTarget | undefined,
+  mayStartThere: boolean,
+): boolean {
+  if (index === 0) return false; // the file does not say where in the log it belongs
+  if (to === undefined) return true;
+  if ("revision" in to) return revision < to.revision;
+  return mayStartThere ? index <= to.index : index < to.index;
+}
+
+function describeEnd({ index, revision, end }: Replayed): string {
+  const last = `entry ${index} (revision ${revision})`;
+  if (end?.kind === "damaged") {
+    return `the log is damaged after ${last}: ${end.segment}, byte ${end.offset}: ${end.why}`;
+  }
+  if (end?.kind === "gap") return `${describeGap(end)} in the log, after ${last}`;
+  return `the log ends with ${last}`;
+}
+
+/**
+ * The error when neither a replay nor the history of a database reaches a point: what can be reached instead.
+ *
+ * @param to undefined for the end of the log
+ * @param byRevision how to do the same with the revision N that an entry made
+ */
+export function notReached(
+  to: ReplayTarget | undefined,
+  failures: readonly string[],
+  { found, unusable }: Databases,
+  byRevision: string,
+): ReplayError {
+  // A database that has applied the entry may have its revision, but does not record which entry made it.
+  const isApplied =
+    to !== undefined && "index" in to && found.some(({ consistentIndex }) => consistentIndex >= to.index);
+  const advice = isApplied
+    ? [
+        "use a revision instead: `walnut history DIR KEY` shows the revision N of each entry that changed the key",
+        byRevision,
+      ]
+    : [];
+  const histories = found.map(({ name, revision, compactRevision }) => {
+    return `${name} has the history of revisions ${Math.max(1, compactRevision)} to ${revision}`;
+  });
+  const detail = [
+    `${describeTarget(to)} cannot be reached`,
+    ...new Set([...failures, ...unusable]),
+    ...histories,
+    ...advice,
+    "with --base, a replay starts from an older snapshot whose next entries are in this log",
+  ];
+  return new ReplayError("REPLAY_NOT_REACHED", detail.join("\n  "));
+}
+
+function describeTarget(to: ReplayTarget | undefined): string {
+  if (to === undefined) return "the end of the log";
+  return "index" in to ? `entry ${to.index}` : `revision ${to.revision}`;
+}

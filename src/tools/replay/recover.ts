@@ -1,0 +1,153 @@
+/**
+ * Writes the database as it was at a point of a log, as a snapshot file. There are two ways:
+ *
+ * - a replay of the log, from the newest database that is older than the point: exact in everything;
+ * - for a revision, the history that a newer database still has: exact in the keys, while users, roles, alarms and leases are those of the database.
+ *   Used when no replay reaches the point.
+ *
+ * The file is written under a temporary name and renamed when it is complete and synced.
+ */
+import { mebibytes } from "../../base/units.js";
+import { Backend } from "../../storage/mvcc/index.js";
+import { parentPath, silentLog, type DiskFile, type Log } from "../../base/platform/index.js";
+import { copyBase } from "./base.js";
+import { maybeTermOf } from "./entry-term.js";
+import { ReplayError } from "./errors.js";
+import { cutHistory } from "./history-cut.js";
+import { findDatabases, liveCopyOf, notReached, replayTo, type BaseFile, type Sources } from "./reach.js";
+import type { ReplayDependencies, ReplayTarget } from "./replay.js";
+import { SCRATCH_ENGINE, StateMachine } from "./state-machine.js";
+
+export interface RecoverDependencies extends ReplayDependencies {
+  /** Passed in by the program, because the platform's implementation is fast. */
+  readonly sha256: () => { update(bytes: Uint8Array): void; digest(): Uint8Array };
+}
+
+export interface RecoverOptions extends Sources {
+  /** The point to recover; undefined for everything that is committed. */
+  readonly to: ReplayTarget | undefined;
+  /** Path of the snapshot to write; it must not exist. */
+  readonly output: string;
+}
+
+/** What was written. */
+export interface Recovered {
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** The last entry that it contains; undefined if the keys are from the history of a database. */
+  readonly index: number | undefined;
+  /** The term of that entry; also undefined if neither the database nor the log has it. */
+  readonly term: number | undefined;
+  /** Path of the database that it was made from; undefined if the log was enough. */
+  readonly base: string | undefined;
+  /** Keys whose lease does not exist in the file: they do not expire. */
+  readonly keysWithoutLease: number;
+}
+
+/** @throws ReplayError `REPLAY_NOT_REACHED` with what can be reached, `REPLAY_OUTPUT_EXISTS`, and those of `replay` */
+export async function recover(d: RecoverDependencies, options: RecoverOptions): Promise<Recovered> {
+  const { output } = options;
+  if ((await d.disk.stat(output)) !== undefined) {
+    throw new ReplayError("REPLAY_OUTPUT_EXISTS", `${output} exists: remove it, or choose another name`);
+  }
+  const temporary = `${output}.tmp`;
+  try {
+    const recovered = await writeDatabase(d, options, temporary);
+    await appendDigest(d, temporary);
+    await d.disk.rename(temporary, output);
+    await d.disk.syncFolder(parentPath(output));
+    return recovered;
+  } catch (error) {
+    await d.disk.removeFile(temporary).catch(() => undefined); // the first failure is the one to report
+    throw error;
+  } finally {
+    await d.disk.removeFile(liveCopyOf(temporary)).catch(() => undefined); // it usually does not exist
+  }
+}
+
+async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, database: string): Promise<Recovered> {
+  const { to } = options;
+  const databases = await findDatabases(d, options, liveCopyOf(database));
+  const reached = await replayTo(d, options, databases, { database, to, mayStartThere: true });
+  if (reached.replayed !== undefined) {
+    const { index, term: recorded, revision, compactRevision } = reached.replayed;
+    // Without an entry to apply, the term is that of the base, which may not have one.
+    const term = recorded === 0 && index > 0 ? await maybeTermOf(d, options.walFolder!, index) : recorded;
+    return { index, term, revision, compactRevision, base: reached.base, keysWithoutLease: 0 };
+  }
+  if (to !== undefined && "revision" in to) {
+    const history = databases.found.find(
+      ({ revision, compactRevision }) => to.revision <= revision && to.revision >= compactRevision,
+    );
+    if (history !== undefined) return cutOut(d, history, to.revision, database, options.onProgress);
+  }
+  const byRevision =
+    "then `walnut recover DIR --to rev:N -o FILE` has the keys after that entry; subtract 1 from N for those before it";
+  throw notReached(to, reached.failures, databases, byRevision);
+}
+
+async function cutOut(
+  d: RecoverDependencies,
+  { path, name, compactRevision }: BaseFile,
+  revision: number,
+  database: string,
+  onProgress: RecoverOptions["onProgress"],
+): Promise<Recovered> {
+  await copyBase(d.disk, path, database, (bytesDone, bytesTotal) =>
+    onProgress?.({ phase: "base", bytesDone, bytesTotal }),
+  );
+  const backend = await Backend.open({ ...d, log: silentLog }, database, { engine: SCRATCH_ENGINE });
+  try {
+    await cutHistory(backend, revision);
+  } finally {
+    await backend.close();
+  }
+  const counting = new UnattachedKeys();
+  const machine = await StateMachine.open(d, database, counting.log);
+  await machine.close();
+  return {
+    revision,
+    compactRevision: compactRevision === 0 ? -1 : compactRevision,
+    index: undefined,
+    term: undefined,
+    base: name,
+    keysWithoutLease: counting.count,
+  };
+}
+
+/** Counts the keys that the store reports because their lease is missing. */
+class UnattachedKeys {
+  count = 0;
+  readonly log: Log = {
+    ...silentLog,
+    error: (message) => {
+      if (message === "failed to attach a lease") this.count++;
+    },
+    with: () => this.log,
+  };
+}
+
+const CHUNK_BYTES = mebibytes(1);
+
+/** Appends the SHA-256 with which `snapshot restore` checks the file, and syncs it. */
+async function appendDigest(d: RecoverDependencies, path: string): Promise<void> {
+  const file = await d.disk.open(path, "write");
+  try {
+    const size = await file.size();
+    await file.write([await digestOf(d, file, size)], size);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+async function digestOf(d: RecoverDependencies, file: DiskFile, size: number): Promise<Uint8Array> {
+  const digest = d.sha256();
+  const chunk = new Uint8Array(CHUNK_BYTES);
+  for (let at = 0; at < size;) {
+    const count = await file.read(chunk, at);
+    digest.update(chunk.subarray(0, Math.min(count, size - at)));
+    at += count;
+  }
+  return digest.digest();
+}

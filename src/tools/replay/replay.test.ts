@@ -1,0 +1,181 @@
+/** Replays the log of a member on a simulated disk, and recovers databases from its directory. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "node:test";
+import { SimDisk } from "../../../sim/index.js";
+import { openFileMemory } from "../../base/platform/node/file-memory.js";
+import { encodeMembershipUpdate } from "../../server/member/log/membership-requests.js";
+import {
+  bytesOf,
+  DATA_DIR,
+  deleteRequest,
+  putRequest,
+  startMember,
+  stopMember,
+  textOf,
+  timePassesUntil,
+  machineOf,
+  type Machine,
+} from "../../server/member/testing/fixture.js";
+import { listSegments, openWal } from "../../storage/wal/index.js";
+import { recover, replay, ReplayError, visitChanges, type RecoverOptions } from "./index.js";
+
+const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
+const PUTS = 60;
+
+/** A stopped member that put `key/0` to `key/59`, then deleted `key/1…`. */
+async function stoppedMember(): Promise<Machine> {
+  const running = await startMember(machineOf(new SimDisk()));
+  const { member } = running;
+  for (let i = 0; i < PUTS; i++)
+    await timePassesUntil(running, member.writes.put(putRequest(`key/${i}`, `value ${i}`)));
+  await timePassesUntil(running, member.writes.deleteRange(deleteRequest("key/1", { rangeEnd: bytesOf("key/2") })));
+  await stopMember(running);
+  return running;
+}
+
+async function recoverTo(
+  machine: Machine,
+  options: Pick<RecoverOptions, "to" | "output" | "base">,
+): ReturnType<typeof recover> {
+  const d = { ...machine.platform, sha256: () => createHash("sha256") };
+  return timePassesUntil(machine, recover(d, { ...SOURCES, ...options }));
+}
+
+/** The same without the oldest segments of its log, which a member deletes after a while. */
+async function memberWithoutOldLog(): Promise<Machine> {
+  const machine = await stoppedMember();
+  const segments = (await machine.disk.list(SOURCES.walFolder)).filter(({ name }) => name.endsWith(".wal"));
+  assert.ok(segments.length > 1);
+  for (const { name } of segments.slice(0, -1)) await machine.disk.removeFile(`${SOURCES.walFolder}/${name}`);
+  return machine;
+}
+
+test("each entry is replayed with the keys that it changed", async () => {
+  const machine = await stoppedMember();
+  const deleted: string[] = [];
+  // The whole index of the keys is in a file.
+  const memory = openFileMemory(join(tmpdir(), `walnut-replay-${process.pid}`), 0);
+  const replayed = await timePassesUntil(
+    machine,
+    replay(
+      { ...machine.platform, openFileMemory: () => memory },
+      {
+        ...SOURCES,
+        database: "/data/scratch",
+        onEntry: ({ hasChanges, revision, changes }) => {
+          if (!hasChanges || revision !== PUTS + 2) return;
+          for (const { key, before, after } of changes()) {
+            assert.equal(after, undefined);
+            deleted.push(`${textOf(key)}=${textOf(before!.value)}`);
+          }
+        },
+      },
+    ),
+  );
+  assert.equal(replayed.revision, PUTS + 2);
+  assert.equal(deleted.length, 11);
+  assert.ok(deleted.includes("key/17=value 17"));
+});
+
+test("a replay stops at an older segment under the name of a later one, and names that file", async () => {
+  const machine = await stoppedMember();
+  const { disk } = machine;
+  const [older, later] = (await listSegments(disk, SOURCES.walFolder)).map(({ name, index }) => ({
+    name,
+    index,
+    path: `${SOURCES.walFolder}/${name}`,
+  }));
+  disk.writeAll(later!.path, disk.readAll(older!.path));
+  const indexes: number[] = [];
+  const replayed = await timePassesUntil(
+    machine,
+    replay(machine.platform, {
+      ...SOURCES,
+      database: "/data/scratch",
+      onEntry: ({ entry }) => void indexes.push(entry.index),
+    }),
+  );
+  assert.deepEqual(
+    indexes,
+    Array.from({ length: later!.index - 1 }, (_, at) => at + 1),
+  );
+  assert.equal(replayed.end?.kind === "damaged" && replayed.end.segment, later!.name);
+});
+
+test("a log without its beginning needs an older database, and the error says what can be reached", async () => {
+  const machine = await memberWithoutOldLog();
+  await assert.rejects(recoverTo(machine, { to: { index: 12 }, output: "/data/new.db" }), (error: unknown) => {
+    assert.ok(error instanceof ReplayError);
+    assert.equal(error.code, "REPLAY_NOT_REACHED");
+    assert.match(error.message, /the log begins at entry \d+.*\n.*history of revisions 1 to 62/);
+    return true;
+  });
+  assert.deepEqual(
+    (await machine.disk.list("/data")).map(({ name }) => name),
+    ["member-1"],
+    "nothing is left of the attempt",
+  );
+  // The history of db has the keys before the deletion.
+  const { index, revision, base } = await recoverTo(machine, { to: { revision: PUTS + 1 }, output: "/data/new.db" });
+  assert.deepEqual(
+    { index, revision, base },
+    { index: undefined, revision: PUTS + 1, base: `${SOURCES.snapFolder}/db` },
+  );
+  await assert.rejects(recoverTo(machine, { to: undefined, output: "/data/new.db" }), { code: "REPLAY_OUTPUT_EXISTS" });
+});
+
+test("undo finds the old values in the history of db", async () => {
+  const machine = await memberWithoutOldLog();
+  const found: string[] = [];
+  const at = { revision: PUTS + 2 };
+  await timePassesUntil(
+    machine,
+    visitChanges(machine.platform, { ...SOURCES, at, scratch: "/data/scratch" }, ({ changes }) => {
+      for (const { key, before } of changes) found.push(`${textOf(key)}=${textOf(before!.value)}`);
+      return Promise.resolve();
+    }),
+  );
+  assert.equal(found.length, 11);
+  assert.equal(found[0], "key/1=value 1");
+});
+
+test("for an entry that only db has applied, the error shows the way by its revision", async () => {
+  const machine = await memberWithoutOldLog();
+  const undo = (index: number): Promise<void> => {
+    const options = { ...SOURCES, at: { index }, scratch: "/data/scratch" };
+    return timePassesUntil(
+      machine,
+      visitChanges(machine.platform, options, () => Promise.resolve()),
+    );
+  };
+  await assert.rejects(undo(PUTS), /walnut history DIR KEY.*\n.*walnut undo DIR --revision N/);
+  await assert.rejects(
+    recoverTo(machine, { to: { index: PUTS }, output: "/data/new.db" }),
+    /walnut history DIR KEY.*\n.*walnut recover DIR --to rev:N/,
+  );
+  await assert.rejects(
+    undo(1_000),
+    ({ message }: Error) => /cannot be reached/.test(message) && !message.includes("walnut history"),
+  );
+});
+
+test("a log with more learners than the default limit is replayed to its end", async () => {
+  const running = await startMember(machineOf(new SimDisk()), { learnersMax: 2 });
+  let memberId = 0n;
+  for (const port of [1, 2]) {
+    const adding = running.member.cluster.memberAdd({ peerUrls: [`http://127.0.0.1:${port}`], isLearner: true });
+    memberId = (await timePassesUntil(running, adding)).member.id;
+  }
+  await stopMember(running);
+  const { writer, contents } = await openWal(running.platform, SOURCES.walFolder, { index: 0, term: 0 });
+  const attributes = { name: "second", clientUrls: [] };
+  const data = encodeMembershipUpdate(1n, { kind: "attributes", memberId, attributes }, "3.6.0");
+  const entry = { type: 0, term: contents.hardState.term, index: contents.entries.length + 1, data } as const;
+  await timePassesUntil(running, writer.save({ ...contents.hardState, commit: entry.index }, [entry]));
+  await timePassesUntil(running, writer.close());
+  await running.disk.removeFile(`${SOURCES.snapFolder}/db`);
+  assert.equal((await recoverTo(running, { to: undefined, output: `${DATA_DIR}/out.db` })).index, entry.index);
+});

@@ -1,0 +1,231 @@
+/**
+ * The tables of a member in a file of their own, changed by the server's own `Applier`, without raft and without callers.
+ *
+ * The quota is not checked here: a member that exceeds it proposes an alarm, and that is an entry of the log. Leases do not expire either, since
+ * the leader's revocations are entries, too.
+ */
+import type { Tokens } from "../../server/auth/index.js";
+import type { BucketTable } from "../../base/bucket-table.js";
+import { mebibytes } from "../../base/units.js";
+import { configurationAfter } from "../../storage/membership/forced-voter.js";
+import { Membership } from "../../storage/membership/membership.js";
+import type { MemberAttributes } from "../../storage/membership/member.js";
+import { confStateOfMembers, readMembership } from "../../storage/membership/stored-members.js";
+import { Backend, makeBoltEngine, OperationCounts } from "../../storage/mvcc/index.js";
+import type { FileMemory } from "../../base/platform/file-memory.js";
+import { silentLog, type Clock, type Disk, type Log } from "../../base/platform/index.js";
+import { runInSlices } from "../../base/platform/slices.js";
+import { type ConfChange, type ConfState, type Entry } from "../../base/proto/raft.js";
+import { noMetrics } from "../../server/member/metrics.js";
+import { defaultOptions } from "../../server/member/options.js";
+import { AppliedRequests } from "../../server/member/tables/applied-requests.js";
+import { Applier } from "../../server/member/tables/applier.js";
+import { loadProgress } from "../../storage/data-directory/index.js";
+import { AuthApplier } from "../../server/member/tables/auth-applier.js";
+import type { Outcome } from "../../server/member/tables/outcome.js";
+import { openTables, type Tables } from "../../server/member/tables/tables.js";
+
+/** Small, because the file is written from front to back, and the process may have little memory. */
+const CACHE_BYTES = mebibytes(16);
+const COMPACTION_BATCH = 10_000;
+/** Time after which changes are written to the file if they do not fill a batch. */
+const BATCH_INTERVAL_MS = 5_000;
+/** Several batches wait in memory while one is written. */
+const BATCH_BYTES_MAX = mebibytes(2);
+const KEYS_PER_TURN_MAX = 10_000;
+/** Few entries need the order of the keys, and no client waits while new ones are sorted. This takes 6 MB. */
+const UNSORTED_KEYS_MAX = 500_000;
+
+/** A storage engine for files that are synced only when they are closed. */
+export const SCRATCH_ENGINE = makeBoltEngine({ sync: false, cacheBytes: CACHE_BYTES });
+
+/** Tokens are not replayed: nobody logs in. */
+const NO_TOKENS: Tokens = {
+  newPrefix: () => "",
+  assign: () => "",
+  issue: () => Promise.resolve(""),
+  find: () => undefined,
+  indexOf: () => 0,
+  invalidate: () => undefined,
+  enable: () => undefined,
+  disable: () => undefined,
+  onTick: () => undefined,
+};
+
+export interface StateMachineDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** For the index of the keys, which grows with their number; by default it is in the memory of the process. */
+  readonly openFileMemory?: (path: string) => FileMemory;
+}
+
+/** A state machine that is ready for the entry after `index`. */
+export class StateMachine {
+  readonly tables: Tables;
+  readonly #clock: Clock;
+  readonly #applier: Applier;
+  readonly #memory: FileMemory | undefined;
+  #outcome: Outcome | undefined;
+  /** Set while compactions must not remove anything. */
+  #releaseHistory: (() => void) | undefined;
+
+  private constructor(clock: Clock, tables: Tables, memory: FileMemory | undefined) {
+    this.#clock = clock;
+    this.#memory = memory;
+    this.tables = tables;
+    const { backend, store, leases, alarms, auth } = tables;
+    const progress = loadProgress(backend);
+    const membership = new ReplayedMembership({ clusterId: 0n, localId: 0n }, silentLog); // the IDs are only for its log;
+    membership.recover(readMembership(backend));
+    membership.recoverDowngrade(backend);
+    const events = {
+      changeConfiguration: (change: ConfChange): ConfState => configurationAfter(this.#applier.confState, change),
+      dropConfiguration: ignore,
+      onMembershipChanged: ignore,
+      onClusterVersion: ignore,
+      onTermBegun: ignore,
+      onQuotaExceeded: ignore,
+      onLeaseGranted: ignore,
+      onLeaseRevoked: ignore,
+      onRemoved: ignore,
+    };
+    this.#applier = new Applier(
+      {
+        store,
+        leases,
+        alarms,
+        auth: new AuthApplier(auth, NO_TOKENS, leases),
+        applied: new AppliedRequests(noMetrics),
+        membership,
+        table: backend,
+        outcomes: { onOutcome: (_, outcome) => void (this.#outcome = outcome) },
+        log: silentLog,
+      },
+      events,
+      {
+        index: progress.consistentIndex,
+        term: progress.term,
+        confState: progress.confState ?? confStateOfMembers(membership.members()), // none before etcd 3.5
+        progress,
+      },
+      { quotaBytes: undefined, keysPerTurnMax: KEYS_PER_TURN_MAX, forcedAt: Infinity }, // the keys matter, not the voters
+    );
+    backend.setBeforeCommit((table) => this.#applier.saveProgress(table));
+  }
+
+  /**
+   * Opens the tables in `path`, and creates the file when it is missing. It is synced only by `close`.
+   *
+   * @param log receives what the tables report while they are read
+   * @throws MvccError, BoltError for a damaged file
+   */
+  static async open(
+    { disk, clock, openFileMemory }: StateMachineDependencies,
+    path: string,
+    log: Log = silentLog,
+  ): Promise<StateMachine> {
+    const d = { disk, clock, log };
+    const backend = await Backend.open(d, path, {
+      engine: SCRATCH_ENGINE,
+      batchIntervalMs: BATCH_INTERVAL_MS,
+      batchBytesMax: BATCH_BYTES_MAX,
+    });
+    const memory = openFileMemory?.(`${path}.index`);
+    try {
+      const options = {
+        ...defaultOptions(path),
+        compactionBatchMax: COMPACTION_BATCH,
+        compactionPauseMs: 0,
+        unsortedKeysMax: UNSORTED_KEYS_MAX,
+        ...(memory === undefined ? {} : { allocate: memory.allocate }),
+      };
+      const counts = new OperationCounts();
+      const tables = await openTables(d, options, backend, NO_TOKENS, ignore, ignore, counts);
+      return new StateMachine(clock, tables, memory);
+    } catch (error) {
+      await backend.close().catch(ignore); // the first failure is the one to report
+      memory?.close();
+      throw error;
+    }
+  }
+
+  /** Index of the last applied entry; 0 for an empty database. */
+  get index(): number {
+    return this.#applier.appliedIndex;
+  }
+
+  get term(): number {
+    return this.#applier.appliedTerm;
+  }
+
+  get revision(): number {
+    return this.tables.store.revision;
+  }
+
+  get confState(): ConfState {
+    return this.#applier.confState;
+  }
+
+  /** The outcome of the last applied entry; undefined if it was no request. */
+  get outcome(): Outcome | undefined {
+    return this.#outcome;
+  }
+
+  /**
+   * Applies the next entry.
+   *
+   * @returns a promise for an entry that takes several turns, or if the disk must catch up; undefined if it is applied
+   */
+  apply(entry: Entry): Promise<void> | undefined {
+    this.#outcome = undefined;
+    const steps = this.#applier.apply(entry);
+    if (steps !== undefined) return this.#applyInTurns(steps);
+    const { outcome } = this;
+    // Waiting for a compaction keeps the file small, and the result the same in each run.
+    if (outcome?.kind === "answer" && outcome.finished !== undefined && this.#releaseHistory === undefined) {
+      return outcome.finished;
+    }
+    return this.tables.backend.whenWritable();
+  }
+
+  async #applyInTurns(steps: Parameters<typeof runInSlices<void>>[0]): Promise<void> {
+    const { backend } = this.tables;
+    const end = await backend.beginLongChange();
+    try {
+      await runInSlices(steps, this.#clock);
+    } finally {
+      end();
+    }
+  }
+
+  /** From now on compactions remove nothing that was there before the last change. */
+  keepHistory(): void {
+    this.#releaseHistory ??= this.tables.store.hold(Math.max(1, this.revision - 1));
+  }
+
+  /** Writes everything to the file, syncs and closes it. */
+  async close(): Promise<void> {
+    const closed = this.tables.store.close(); // ends compactions, before they can go on
+    this.#releaseHistory?.();
+    await closed;
+    try {
+      await this.tables.backend.close();
+    } finally {
+      this.#memory?.close();
+    }
+  }
+}
+
+function ignore(): void {
+  // Nobody waits for these events.
+}
+
+/**
+ * The log does not have the value of `--max-learners`, so a learner that the cluster accepted may be rejected here. That is no reason to stop: a
+ * restore replaces the members.
+ */
+class ReplayedMembership extends Membership {
+  override publish(id: bigint, attributes: MemberAttributes, table: BucketTable | undefined): void {
+    if (this.member(id) !== undefined) super.publish(id, attributes, table);
+  }
+}

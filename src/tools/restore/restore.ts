@@ -1,0 +1,224 @@
+/**
+ * Creates the data directory of a member of a new cluster from a snapshot, as `etcdutl snapshot restore` does:
+ *
+ * - `member/snap/db`: the keys, with the members of the new cluster instead of the old ones, and the consistent index of the log below. It
+ *   keeps the version of the cluster that saved the snapshot;
+ * - `member/wal`: one segment. Its entries 1 to n, of term 1, add the n members; then the snapshot record at n;
+ * - `member/snap/0000000000000001-….snap`: the v2 store with the same members, at index n.
+ *
+ * Every member of the cluster is restored from the same snapshot with the same members. Their IDs depend only on these, so the members know
+ * each other's IDs without communicating.
+ *
+ * Invariants:
+ * - everything is written to a temporary folder, which is renamed last: a data directory is complete or does not exist. A separate WAL
+ *   directory is renamed before, because a member would start a new log for a data directory without one;
+ * - no existing file is overwritten.
+ */
+import { writeUint64BE } from "../../base/bytes.js";
+import { utf8FromText } from "../../base/text.js";
+import { openBolt, type WriteTransaction } from "../../storage/bolt/index.js";
+import { layoutOf, META_KEYS, PART_NAMES, writableTableOf } from "../../storage/data-directory/index.js";
+import {
+  encodeMember,
+  memberKey,
+  MEMBERS_BUCKET,
+  MEMBERS_REMOVED_BUCKET,
+  CLUSTER_BUCKET,
+  prepareRestoredVersion,
+} from "../../storage/membership/index.js";
+import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
+import { BUCKETS, mainOf, revisionBytes } from "../../storage/mvcc/index.js";
+import { joinPath, parentPath, type Clock, type Disk, type Log, type Network } from "../../base/platform/index.js";
+import { makeFolders } from "../../base/platform/make-folders.js";
+import { ConfChangeType, encodeConfChange, EntryType, type ConfState, type Entry } from "../../base/proto/raft.js";
+import { encodeWalMetadata } from "../../base/proto/wal.js";
+import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
+import type { EtcdVersion } from "../../base/versions/index.js";
+import { createWal, type WalDependencies } from "../../storage/wal/index.js";
+import { newCluster, urlsToResolve, type ClusterOptions, type NewCluster } from "./cluster.js";
+import { RestoreError } from "./errors.js";
+import { copyDatabase, type Digest } from "./snapshot-file.js";
+
+export interface RestoreDependencies extends WalDependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly sha256: () => Digest;
+  /** Looks up the hosts of peer URLs that differ between the flags. Without it, names equal only themselves. */
+  readonly network?: Pick<Network, "resolve">;
+}
+
+/** etcdutl's flags. Paths are absolute. */
+export interface RestoreOptions extends ClusterOptions {
+  readonly snapshot: string;
+  readonly dataDir: string;
+  /** A separate folder for the log; undefined for one inside the data directory. */
+  readonly walDir: string | undefined;
+  readonly skipHashCheck: boolean;
+  /**
+   * Increment of the revision, so that it exceeds every revision that clients of the lost cluster have seen; 0 for none. The new revision
+   * is marked as compacted, so that watchers are notified that they missed changes.
+   */
+  readonly bumpRevision: number;
+  /** A snapshot of a newer version is converted to this one. */
+  readonly emulate?: EtcdVersion | undefined;
+  /** Size of the log's segment; by default that of a member. */
+  readonly segmentBytes?: number;
+}
+
+export interface Restored {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+}
+
+const TERM = 1;
+/** Suffix of the temporary folder for a data directory or a WAL directory. */
+const UNFINISHED = ".restoring";
+
+/** @throws RestoreError, or the error of the failed module: no files are left then */
+export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOptions): Promise<Restored> {
+  const cluster = newCluster(
+    options,
+    await resolvePeerUrls({ ...d, network: d.network ?? {} }, urlsToResolve(options)),
+  );
+  await checkTargetsUnused(d.disk, options);
+  const made: string[] = [];
+  try {
+    const dataDir = await makeTemporaryFolder(d.disk, options.dataDir, made);
+    const walFolder =
+      options.walDir === undefined ? undefined : await makeTemporaryFolder(d.disk, options.walDir, made);
+    const { memberDir, snapDir, dbPath, walDir } = layoutOf(dataDir);
+    for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
+    await makeDatabase(d, dbPath, cluster, options);
+    const log = walFolder === undefined ? walDir : joinPath(walFolder, PART_NAMES.wal);
+    await makeLog(d, log, snapDir, cluster, options.segmentBytes);
+    for (const folder of [snapDir, memberDir, dataDir]) await d.disk.syncFolder(folder);
+    if (options.walDir !== undefined) {
+      await publish(d.disk, log, options.walDir, made);
+      await d.disk.removeTree(walFolder!);
+    }
+    await publish(d.disk, dataDir, options.dataDir, made);
+  } catch (error) {
+    for (const folder of made) await d.disk.removeTree(folder).catch(() => undefined); // the first failure is the one to report
+    throw error;
+  }
+  return { memberId: cluster.self.id, clusterId: cluster.clusterId };
+}
+
+async function checkTargetsUnused(disk: Disk, { dataDir, walDir }: RestoreOptions): Promise<void> {
+  const found = await disk.stat(dataDir);
+  const isEmpty = found === undefined || (found.kind === "folder" && (await disk.list(dataDir)).length === 0);
+  if (!isEmpty) throw new RestoreError("RESTORE_OCCUPIED", `data-dir "${dataDir}" not empty or could not be read`);
+  if (walDir !== undefined && (await disk.stat(walDir)) !== undefined) {
+    throw new RestoreError("RESTORE_OCCUPIED", `wal-dir "${walDir}" exists`);
+  }
+}
+
+/** Creates the temporary folder for `final`, and its parent folders. */
+async function makeTemporaryFolder(disk: Disk, final: string, made: string[]): Promise<string> {
+  const unfinished = `${final}${UNFINISHED}`;
+  await makeFolders(disk, parentPath(final));
+  if (!(await disk.makeFolder(unfinished))) {
+    throw new RestoreError(
+      "RESTORE_UNFINISHED",
+      `${unfinished} exists: an earlier restore was interrupted, or another one is running; if none is running, remove it`,
+    );
+  }
+  made.push(unfinished);
+  return unfinished;
+}
+
+async function publish(disk: Disk, unfinished: string, final: string, made: string[]): Promise<void> {
+  await disk.rename(unfinished, final);
+  made.push(final);
+  await disk.syncFolder(parentPath(final));
+}
+
+// ---- db -------------------------------------------------------------------------------------------------------------
+
+async function makeDatabase(
+  d: RestoreDependencies,
+  path: string,
+  cluster: NewCluster,
+  options: RestoreOptions,
+): Promise<void> {
+  await copyDatabase(d, options.snapshot, path, options.skipHashCheck);
+  const database = await openBolt(d, path, { create: false, sync: false }); // `close` syncs, and the file is not in use before that
+  try {
+    const transaction = database.beginWrite();
+    replaceMembers(transaction, cluster);
+    if (options.bumpRevision > 0) raiseRevision(transaction, options.bumpRevision);
+    const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
+    prepareRestoredVersion(writableTableOf(transaction), options.emulate);
+    meta.put(META_KEYS.consistentIndex, uint64(cluster.members.length));
+    meta.put(META_KEYS.term, uint64(TERM));
+    await transaction.commit();
+  } finally {
+    await database.close();
+  }
+}
+
+function replaceMembers(transaction: WriteTransaction, { members }: NewCluster): void {
+  const emptyBucket = (name: string): ReturnType<WriteTransaction["createBucketIfNotExists"]> => {
+    const bucket = transaction.createBucketIfNotExists(utf8FromText(name));
+    const keys: Uint8Array[] = [];
+    bucket.forEach(undefined, undefined, (key) => void keys.push(key.slice()));
+    for (const key of keys) bucket.delete(key);
+    return bucket;
+  };
+  const bucket = emptyBucket(MEMBERS_BUCKET);
+  emptyBucket(MEMBERS_REMOVED_BUCKET);
+  transaction.createBucketIfNotExists(utf8FromText(CLUSTER_BUCKET));
+  for (const member of members) bucket.put(memberKey(member.id), encodeMember(member));
+}
+
+/** Adds a row without a value at the raised revision. It belongs to no key and is never deleted. */
+function raiseRevision(transaction: WriteTransaction, by: number): void {
+  const rows = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.key));
+  const cursor = rows.cursor();
+  const raised = (cursor.last() ? mainOf(cursor.key) : 0) + by;
+  rows.put(revisionBytes(raised, 0), new Uint8Array(0));
+  const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
+  meta.put(META_KEYS.scheduledCompaction, revisionBytes(raised, 0));
+}
+
+function uint64(value: number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  writeUint64BE(bytes, 0, value);
+  return bytes;
+}
+
+// ---- the log, and the snapshot at which it begins -------------------------------------------------------------------
+
+async function makeLog(
+  d: RestoreDependencies,
+  walDir: string,
+  snapDir: string,
+  { clusterId, members, self }: NewCluster,
+  segmentBytes: number | undefined,
+): Promise<void> {
+  const metadata = encodeWalMetadata({ nodeId: self.id, clusterId });
+  const wal = await createWal(d, walDir, metadata, {
+    prepareNextSegment: false,
+    ...(segmentBytes === undefined ? {} : { segmentBytes }),
+  });
+  try {
+    const index = members.length;
+    await wal.save({ term: TERM, vote: members[0]!.id, commit: index }, members.map(entryOf));
+    const voters = members.map(({ id }) => id);
+    const confState: ConfState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+    const store = new V2Store();
+    for (const member of members) store.addMember(member.id, member);
+    const snapshots = new SnapshotStore(d, snapDir);
+    await snapshots.save({ metadata: { index, term: TERM, confState }, data: store.encode() });
+    await wal.saveSnapshot({ index, term: TERM, confState });
+    await wal.sync();
+  } finally {
+    await wal.close();
+  }
+}
+
+function entryOf(member: NewCluster["self"], position: number): Entry {
+  const change = { id: 0n, type: ConfChangeType.addNode, nodeId: member.id, context: encodeMember(member) };
+  return { type: EntryType.confChange, term: TERM, index: position + 1, data: encodeConfChange(change) };
+}

@@ -1,0 +1,82 @@
+/** The status and the hash of a snapshot, or of any `db` that no server has open, with the values of `etcdutl`. The file is only read. */
+import { crc32c } from "../../base/crc32c.js";
+import { latin1FromBytes } from "../../base/text.js";
+import { boltStats } from "../../storage/bolt/index.js";
+import { tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
+import { readStorageVersion } from "../../storage/membership/index.js";
+import { BUCKETS, ClosedStore, type HistoryHash, mainOf } from "../../storage/mvcc/index.js";
+import type { Clock, Disk, Log } from "../../base/platform/index.js";
+import type { CommandBehaviour } from "../../base/versions/index.js";
+import { RestoreError } from "./errors.js";
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export interface SnapshotStatus {
+  /** CRC-32C over each bucket's name and all its keys and values, in order. */
+  readonly hash: number;
+  readonly revision: number;
+  /** Number of rows in all buckets, or of the keys that exist at `revision`. */
+  readonly totalKeys: number;
+  readonly totalBytes: number;
+  /** The storage version; empty in the format of 3.5. */
+  readonly version: string;
+}
+
+/**
+ * Checks the whole file first.
+ *
+ * @throws RestoreError `RESTORE_SNAPSHOT_MISSING`, `RESTORE_SNAPSHOT_INVALID` with all problems; BoltError when it is not a bolt file
+ */
+export async function snapshotStatus(
+  d: Dependencies,
+  path: string,
+  counted: CommandBehaviour["snapshotCounts"] = "rows",
+): Promise<SnapshotStatus> {
+  await mustExist(d.disk, path);
+  const { problems } = await boltStats(d, path);
+  if (problems.length > 0) {
+    const list = problems.map(({ code, detail }) => `${code}: ${detail}`).join("\n");
+    throw new RestoreError(
+      "RESTORE_SNAPSHOT_INVALID",
+      `snapshot file integrity check failed. ${problems.length} errors found.\n${list}`,
+    );
+  }
+  return withDatabaseFile(d, path, async (read) => {
+    let hash = 0;
+    let revision = 0;
+    let rows = 0;
+    for (const name of read.buckets()) {
+      hash = crc32c(hash, name);
+      const isKeyBucket = latin1FromBytes(name) === BUCKETS.key;
+      read.bucket(name)?.forEach(undefined, undefined, (key, value) => {
+        hash = crc32c(crc32c(hash, key), value);
+        if (isKeyBucket) revision = mainOf(key);
+        rows++;
+      });
+    }
+    const totalKeys = counted === "rows" ? rows : (await ClosedStore.read(d.clock, read, path)).keyCount;
+    const version = readStorageVersion(tableOf(read)) ?? "";
+    return { hash, revision, totalKeys, totalBytes: read.sizeBytes, version };
+  });
+}
+
+/**
+ * The hash of the key history, which `endpoint hashkv` shows for a member with this `db`.
+ *
+ * @param revision 0 means the newest one
+ * @throws RestoreError `RESTORE_SNAPSHOT_MISSING`; BoltError; MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION`, `MVCC_CORRUPT`
+ */
+export async function snapshotHashKv(d: Dependencies, path: string, revision: number): Promise<HistoryHash> {
+  await mustExist(d.disk, path);
+  return withDatabaseFile(d, path, async (read) => (await ClosedStore.read(d.clock, read, path)).hashKv(revision));
+}
+
+/** @throws RestoreError `RESTORE_SNAPSHOT_MISSING` */
+export async function mustExist(disk: Disk, path: string): Promise<void> {
+  if ((await disk.stat(path)) !== undefined) return;
+  throw new RestoreError("RESTORE_SNAPSHOT_MISSING", `stat ${path}: no such file or directory`);
+}

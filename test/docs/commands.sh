@@ -141,6 +141,8 @@ client() {
 walnut() {
   [ -z "${MOMENT-}" ] || set -- "${@/#14:02/$MOMENT}"
   [[ -z ${FULL_REVISION-} || $* != "compaction --physical 14 "* ]] || set -- "${@/#14/$FULL_REVISION}"
+  # The check of a whole cluster waits until its timeouts for the members that are down.
+  [[ $* != "doctor --endpoints="*,* ]] || local -x ETCDCTL_COMMAND_TIMEOUT=5s ETCDCTL_DIAL_TIMEOUT=4s
   case ${1-} in
     archive)
       if [[ $2 = verify || $2 = fetch ]]; then
@@ -335,6 +337,30 @@ can_add_member() {
   added=$(etcdctl member add probe --learner --peer-urls="$1" 2>/dev/null) || return 1
   etcdctl member remove "$(awk '/added to cluster/ { print $2 }' <<<"$added")"
 }
+
+# m1, m2 and m3 run as the unit `etcd`, and then the last two are killed.
+lose_two_of_three() {
+  local n cluster=
+  stop_all
+  for n in 1 2 3; do cluster+=,m$n=http://127.0.0.1$n:$PEER_PORT; done
+  for n in 3 2 1; do
+    machine m$n
+    printf '%s\n' "[Service]" "EnvironmentFile=$STAGE/etc/default/etcd" ExecStart=/usr/bin/etcd >"$STAGE/etc/systemd/system/etcd.service"
+    printf '%s\n' ETCD_NAME=m$n "ETCD_DATA_DIR=$STAGE/m$n/var/lib/etcd" "ETCD_INITIAL_CLUSTER=${cluster#,}" \
+      ETCD_{LISTEN,INITIAL_ADVERTISE}_PEER_URLS=http://127.0.0.1$n:$PEER_PORT \
+      ETCD_{LISTEN,ADVERTISE}_CLIENT_URLS=http://127.0.0.1$n:$CLIENT_PORT >"$STAGE/etc/default/etcd"
+    systemctl start etcd
+  done
+  etcdctl put greeting hello --endpoints="127.0.0.11:$CLIENT_PORT"
+  for n in 2 3; do
+    kill -KILL "$(cat "$STAGE/servers/m$n-etcd.pid")"
+    stop_server m$n-etcd
+  done
+  await has_no_leader "127.0.0.11:$CLIENT_PORT"
+}
+
+# ADDRESS: the member there knows that it has no leader.
+has_no_leader() { [[ $(command curl -s "http://$1/metrics") == *"etcd_server_has_leader 0"* ]]; }
 
 # ADDRESS: another etcd, whose member has this address.
 etcd_at() {

@@ -15,7 +15,7 @@ import {
 import type { Run, CommandContext } from "./command-context.js";
 import type { CommandIo } from "./command-io.js";
 import { CommandFailure, ExitCode, rejectArguments } from "./failure.js";
-import { noOption } from "./global-flags.js";
+import { type Globals, noOption } from "./global-flags.js";
 import type { GoJson } from "./go-text.js";
 import { headerJson } from "./messages-json.js";
 import type { ShownMessage } from "./printer.js";
@@ -356,6 +356,19 @@ async function newPassword(name: string, lines: AsyncGenerator<string>, io: Comm
   const second = await askSecret(`Type password of ${name} again for confirmation: `, lines, io);
   if (first !== second) throw new CommandFailure(ExitCode.badArguments, "given passwords are different");
   return first;
+}
+
+/** Prompts for the password where the user was given without one. */
+export async function withPassword(globals: Globals, io: CommandIo): Promise<Globals> {
+  const { user } = globals.client;
+  if (user === undefined || !globals.asksForPassword) return globals;
+  const lines = rawLines(io.stdin());
+  try {
+    const password = await askSecret("Password: ", lines, io);
+    return { ...globals, client: { ...globals.client, user: { ...user, password } } };
+  } finally {
+    await lines.return(undefined); // otherwise an open stdin keeps the process running
+  }
 }
 
 /** Prompts for a text that is not shown. @throws CommandFailure at the end of the input */

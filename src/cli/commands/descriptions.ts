@@ -81,9 +81,9 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   ],
   del: ["Delete a key or a range of keys", "walnut del greeting", "walnut del --prefix app/"],
   doctor: [
-    "Check whether a member can start from a data directory; if not, show why, what is lost and how to repair it",
+    "Check a data directory or a running cluster; show what is wrong, what is lost and how to repair it",
     "walnut doctor default.etcd",
-    "walnut doctor default.etcd --fix",
+    "walnut doctor --endpoints http://127.0.0.1:2379",
   ],
   diff: [
     "Show where two members or backups differ",

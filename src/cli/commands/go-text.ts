@@ -6,6 +6,8 @@ import { GO_ESCAPES, goJsonString, quoteBytes } from "../../base/go-quote.js";
 import { base64FromBytes } from "../../base/proto/index.js";
 import { bytesFromRaw, rawByte } from "../raw-text.js";
 
+export { humanBytes } from "../../base/human-bytes.js";
+
 /** A string literal of Go, in double quotes or back quotes. */
 export const GO_QUOTED = /"(?:[^"\\]|\\.)*"|`[^`]*`/;
 
@@ -98,22 +100,6 @@ export function formatGoDuration(milliseconds: number): string {
   const seconds = `${((nanoseconds % 60e9) / 1e9).toFixed(9).replace(/\.?0+$/, "")}s`;
   if (hours > 0) return `${hours}h${minutes}m${seconds}`;
   return minutes > 0 ? `${minutes}m${seconds}` : seconds;
-}
-
-/** A size in powers of 1000, as in etcdctl: 512 B, 20 kB, 2.1 GB. */
-export function humanBytes(bytes: number): string {
-  if (bytes < 10) return `${bytes} B`;
-  const units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
-  const power = Math.floor(Math.log(bytes) / Math.log(1000));
-  const value = Math.floor((bytes / 1000 ** power) * 10 + 0.5) / 10;
-  return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${units[power]!}`;
-}
-
-/** As Go's %.0f: 20.5 is 20, 21.5 is 22. */
-function roundHalfToEven(value: number): number {
-  const below = Math.floor(value);
-  if (value - below !== 0.5) return Math.round(value);
-  return below % 2 === 0 ? below : below + 1;
 }
 
 /** A value to encode as Go does. Zero fields are omitted (`omitempty`), unless they are marked `always`. */

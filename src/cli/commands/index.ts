@@ -8,7 +8,7 @@ import { COMMANDS } from "../../base/versions/index.js";
 import { hasRawBytes } from "../raw-text.js";
 import { clientVersions } from "../versions.js";
 import { arrangeArguments } from "./argument-order.js";
-import { askSecret, registerAuthCommands } from "./auth.js";
+import { registerAuthCommands, withPassword } from "./auth.js";
 import { addCheckFlags, checkDatascale, checkPerf } from "./check.js";
 import { complete, describeCompletion, registerCompletion } from "./completion.js";
 import { commandVersion, emulateFlagIn } from "./command-version.js";
@@ -18,7 +18,7 @@ import type { CommandContext, Run } from "./command-context.js";
 import { CommandFailure, ExitCode, failureLines } from "./failure.js";
 import { flagFault, flagHint } from "./flag-faults.js";
 import { quoteText } from "./go-text.js";
-import { addGlobalFlags, type Globals, openClient, resolveGlobals } from "./global-flags.js";
+import { addGlobalFlags, openClient, resolveGlobals } from "./global-flags.js";
 import { addElectFlags, addLockFlags, elect, lock } from "./lock.js";
 import { addLeaseFlags, leaseGrant, leaseKeepAlive, leaseList, leaseRevoke, leaseTimeToLive } from "./lease.js";
 import { addMirrorFlags, makeMirror } from "./mirror.js";
@@ -55,7 +55,6 @@ import {
   WAITS,
 } from "../offline/file-flags.js";
 import { addRestoreFlags } from "../offline/restore-flags.js";
-import { rawLines } from "./txn-text.js";
 import { processIo, type CommandIo } from "./command-io.js";
 
 export { isClientCommand, unknownCommand } from "./argument-order.js";
@@ -327,19 +326,6 @@ function rejectRawBytes(
   const bad = texts.find((text) => typeof text === "string" && hasRawBytes(text)) as string | undefined;
   if (bad === undefined) return;
   throw new CommandFailure(ExitCode.badArguments, `${quoteText(bad)} is not UTF-8`);
-}
-
-/** Prompts for the password where the user was given without one. */
-async function withPassword(globals: Globals, io: CommandIo): Promise<Globals> {
-  const { user } = globals.client;
-  if (user === undefined || !globals.asksForPassword) return globals;
-  const lines = rawLines(io.stdin());
-  try {
-    const password = await askSecret("Password: ", lines, io);
-    return { ...globals, client: { ...globals.client, user: { ...user, password } } };
-  } finally {
-    await lines.return(undefined); // otherwise an open stdin keeps the process running
-  }
 }
 
 async function withContext(

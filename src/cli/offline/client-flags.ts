@@ -3,6 +3,7 @@ import { type Command, Option } from "commander";
 import { escapeLines } from "../../base/control-characters.js";
 import type { Client } from "../../client/index.js";
 import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
+import type { Globals } from "../commands/global-flags.js";
 
 const CONNECTION_FLAGS: readonly string[] = [
   "dial-timeout",
@@ -34,18 +35,29 @@ export interface Clients {
   close(): void;
 }
 
-/** @throws CommandFailure for an invalid flag */
-export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promise<Clients> {
-  const [{ resolveGlobals, openClient }, { processIo }, { CommandFailure, ExitCode }] = await Promise.all([
+/** The values of the flags. A missing password is asked for on a terminal. @throws CommandFailure for an invalid flag */
+export async function globalsOf(flags: Readonly<Record<string, unknown>>): Promise<Globals> {
+  const [{ resolveGlobals }, { processIo }, { CommandFailure, ExitCode }] = await Promise.all([
     import("../commands/global-flags.js"),
     import("../commands/command-io.js"),
     import("../commands/failure.js"),
   ]);
   process.noDeprecation = true; // Node warns of every TLS connection to an IP address
-  const globals = await resolveGlobals(flags, processIo());
-  if (globals.asksForPassword) {
-    throw new CommandFailure(ExitCode.error, "this command does not prompt: use --user NAME:PASSWORD, or --password");
+  const io = processIo();
+  const globals = await resolveGlobals(flags, io);
+  if (!globals.asksForPassword) return globals;
+  // A script must not wait for input that never comes.
+  if (!process.stdin.isTTY) {
+    const ways = "use --user NAME:PASSWORD, --password or ETCDCTL_PASSWORD";
+    throw new CommandFailure(ExitCode.error, `this command does not prompt without a terminal: ${ways}`);
   }
+  const { withPassword } = await import("../commands/auth.js");
+  return withPassword(globals, { ...io, out: (prompt) => io.err(String(prompt)) }); // standard output may be a file
+}
+
+/** @throws CommandFailure for an invalid flag */
+export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promise<Clients> {
+  const [globals, { openClient }] = await Promise.all([globalsOf(flags), import("../commands/global-flags.js")]);
   const opened: Client[] = [];
   return {
     open: (endpoint) => {

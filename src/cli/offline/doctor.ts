@@ -10,6 +10,7 @@ import { CodedError, describeError } from "../../base/errors.js";
 import type { Examined } from "../../tools/doctor/clusters.js";
 import type { VerdictKind } from "../../tools/doctor/judge.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";
+import { addClusterFlags } from "../cluster-doctor/flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { openBar } from "./progress-bar.js";
@@ -27,13 +28,16 @@ interface DoctorOptions {
 
 /** Adds `doctor`. */
 export function registerDoctor(program: Command, { platform, exit }: OfflineContext): void {
-  addCommand(program, "doctor")
-    .argument("<dir...>", "data directories of stopped members, of etcd or Walnut, or parts of them")
+  const command = addCommand(program, "doctor")
+    .argument("[dir...]", "data directories of stopped members, of etcd or Walnut, or parts of them")
     .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
     .option("--json", "print a JSON object for each directory", false)
     .option("--fix", "repair the directory if nothing is lost by it; the old files are kept", false)
-    .option("--accept-loss", "with --fix: also repair a directory that has lost data", false)
-    .action(async (dirs: string[], options: DoctorOptions) => exit(await doctor(platform, dirs, options)));
+    .option("--accept-loss", "with --fix: also repair a directory that has lost data", false);
+  addClusterFlags(command).action(async (dirs: string[], options: DoctorOptions) => {
+    if (dirs.length > 0) exit(await doctor(platform, dirs, options));
+    else exit(await (await import("../cluster-doctor/run.js")).doctorOfCluster(options));
+  });
 }
 
 /** A directory after `--fix`, if that was given. */

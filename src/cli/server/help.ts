@@ -1,6 +1,7 @@
 /** The text of `walnut --help`: the commands, then the flags of the server by subject. */
 import { commandNames } from "../commands/command-names.js";
 import { describeCommand } from "../commands/descriptions.js";
+import { wrapped } from "../wrapped-text.js";
 import { defaultText, flagNames, type FlagDescription } from "./flag-description.js";
 import { FLAG_GROUPS, IGNORED_FLAGS, UNSUPPORTED_FLAGS, UNSUPPORTED_FLAGS_TEXT } from "./flag-table.js";
 
@@ -14,6 +15,7 @@ const INDENT = 6;
 /** Where to begin. These commands also work on the data directory of an etcd server. */
 const MISHAPS = [
   ["a member does not start", "walnut doctor DIR"],
+  ["no quorum, or a slow cluster", "walnut doctor --endpoints URL"],
   ["a key is gone, or was changed", "walnut history DIR KEY, then walnut undo"],
   ["who did this?", "walnut log DIR"],
   ["the database is full", "walnut sizes --endpoints URL"],
@@ -78,19 +80,4 @@ function helpItem(name: string, text: string, width: number): string {
   const lines = wrapped(text, width - column).map((line) => " ".repeat(column) + line);
   if (left.length + 2 > column) return [left, ...lines].join("\n");
   return [left + lines[0]!.slice(left.length), ...lines.slice(1)].join("\n");
-}
-
-/** Lines of at most `width` characters, unless a word is longer. Line breaks in the text are kept. */
-function wrapped(text: string, width: number): string[] {
-  return text.split("\n").flatMap((paragraph) => wrappedParagraph(paragraph, width));
-}
-
-function wrappedParagraph(text: string, width: number): string[] {
-  const lines: string[] = [];
-  for (const word of text.split(" ")) {
-    const last = lines.at(-1);
-    if (last !== undefined && last.length + 1 + word.length <= width) lines[lines.length - 1] = `${last} ${word}`;
-    else lines.push(word);
-  }
-  return lines;
 }

@@ -14,6 +14,8 @@ export interface Security {
   readonly rejectionReason: (socket: TLSSocket) => string | undefined;
   /** The name to request from the server (SNI), instead of the target's. */
   readonly serverName?: string;
+  /** The protocol to offer (ALPN), instead of `h2`. */
+  readonly protocol?: string;
 }
 
 /**
@@ -75,14 +77,15 @@ function resolve(host: string): Promise<string[]> {
 }
 
 /** Performs the TLS handshake. */
-async function secure(socket: Socket, { context, rejectionReason }: Security, name: string): Promise<Socket> {
+async function secure(socket: Socket, security: Security, name: string): Promise<Socket> {
+  const { context, rejectionReason, protocol = "h2" } = security;
   const tls = await import("node:tls");
   return new Promise((resolve, reject) => {
     const secured = withNextTick(() =>
       tls.connect({
         socket,
         secureContext: context,
-        ALPNProtocols: ["h2"],
+        ALPNProtocols: [protocol],
         rejectUnauthorized: false, // verified below
         ...(isIP(name) === 0 ? { servername: name } : {}),
       }),

@@ -1,0 +1,102 @@
+/** The report on a running cluster as text and as JSON. Pure. */
+import { escapeLine } from "../../base/control-characters.js";
+import { humanBytes } from "../../base/human-bytes.js";
+import {
+  type ClusterFacts,
+  type ClusterReport,
+  type Finding,
+  isKnown,
+  type MemberFacts,
+  type Severity,
+} from "../../tools/cluster-doctor/index.js";
+import { counted } from "../offline/print.js";
+import { wrapped } from "../wrapped-text.js";
+
+/** How to print a report. */
+export interface TextOptions {
+  /** Sentences are wrapped at this width, which may be Infinity. Commands never are. */
+  readonly width: number;
+  /** Follows the findings, if they have commands. */
+  readonly hint?: string | undefined;
+}
+
+const SEVERITIES: Readonly<Record<Severity, string>> = { critical: "Critical", warning: "Warning", note: "Note" };
+
+/** One object. */
+export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: ClusterReport): object {
+  const members = facts.members.map(({ state, ...member }) => {
+    if (!isKnown(state)) return { ...member, answers: false, reason: state.unknown };
+    const { endpoint, version, isLeader, commitIndex, appliedIndex, revision, dbBytes, dbBytesInUse, quota } = state;
+    const quotaBytes = isKnown(quota) ? quota.bytes : null;
+    const indexes = { commitIndex, appliedIndex, revision };
+    return { ...member, answers: true, endpoint, version, isLeader, ...indexes, dbBytes, dbBytesInUse, quotaBytes };
+  });
+  return { time: facts.time, cluster: facts.clusterId, verdict, members, checks, findings };
+}
+
+/** The same for a person. */
+export function reportText(facts: ClusterFacts, report: ClusterReport, { width, hint }: TextOptions): string[] {
+  const hasCommands = report.findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
+  const heading = ["member", "ID", "endpoint", "role", "version", "applied", "db"];
+  const parts = [
+    [`Cluster ${facts.clusterId ?? `at ${facts.endpoints.join(", ")}`}`],
+    facts.members.length === 0 ? [] : columns([heading, ...facts.members.map(memberRow)]),
+    columns(report.checks.map(({ check, result, seen }) => [check, result === "healthy" ? "ok" : result, seen])),
+    ...report.findings.map((finding) => findingLines(finding, width)),
+    hasCommands && hint !== undefined ? [hint] : [],
+    gapLines(report, width),
+    [conclusion(report)],
+  ];
+  return parts.filter((lines) => lines.length > 0).flatMap((lines, i) => (i === 0 ? lines : ["", ...lines]));
+}
+
+function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): string[] {
+  if (!isKnown(state)) return [name || "-", id, clientUrls[0] ?? "-", name === "" ? "not started" : "no answer"];
+  const role = state.isLeader ? "leader" : isLearner ? "learner" : state.hasLeader ? "follower" : "no leader";
+  return [name || "-", id, state.endpoint, role, state.version, String(state.appliedIndex), humanBytes(state.dbBytes)];
+}
+
+function columns(rows: readonly (readonly string[])[]): string[] {
+  const cells = rows.map((row) => row.map(escapeLine));
+  const widthOf = (column: number): number => Math.max(...cells.map((row) => row[column]?.length ?? 0));
+  return cells.map((row) => `  ${row.map((cell, column) => cell.padEnd(widthOf(column))).join("  ")}`.trimEnd());
+}
+
+function findingLines({ severity, summary, steps }: Finding, width: number): string[] {
+  return [
+    ...paragraph("", `${SEVERITIES[severity]}: ${summary}`, width),
+    ...steps.flatMap(({ title, loses, commands }, i) => {
+      const start = steps.length === 1 ? "  " : `  ${i + 1}. `;
+      const text = `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`;
+      return [
+        ...paragraph(start, text, width),
+        ...commands.map((command) => `${" ".repeat(start.length + 2)}${command}`),
+      ];
+    }),
+  ];
+}
+
+/** One line for each reason, since a member that does not answer is missing from most checks. */
+function gapLines({ checks }: ClusterReport, width: number): string[] {
+  const reasons = [...new Set(checks.flatMap(({ notChecked }) => notChecked))];
+  const lines = reasons.flatMap((reason) => {
+    const names = checks.filter(({ notChecked }) => notChecked.includes(reason)).map(({ check }) => check);
+    return paragraph("  - ", `${reason} (${names.join(", ")})`, width);
+  });
+  return lines.length === 0 ? [] : ["Not checked:", ...lines];
+}
+
+function conclusion({ verdict, findings }: ClusterReport): string {
+  if (verdict === "healthy") return "Healthy.";
+  if (verdict === "incomplete") return "No problem was found, but not everything could be checked.";
+  const count = (level: Severity): number => findings.filter(({ severity }) => severity === level).length;
+  const critical = count("critical") === 0 ? [] : [counted(count("critical"), "critical problem")];
+  const warnings = count("warning") === 0 ? [] : [counted(count("warning"), "warning")];
+  return `Not healthy: ${[...critical, ...warnings].join(", ")}.`;
+}
+
+/** A line break in a member's name or in a server's error must not begin a line that looks like a command. */
+function paragraph(start: string, text: string, width: number): string[] {
+  const lines = wrapped(escapeLine(text), width - start.length);
+  return lines.map((line, i) => (i === 0 ? start : " ".repeat(start.length)) + line);
+}

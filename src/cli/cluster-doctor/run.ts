@@ -1,0 +1,67 @@
+/** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/tools/doctor-endpoints.md). */
+import { resolve } from "node:path";
+import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
+import { type ClusterVerdict, type Connection, judgeCluster, variableOf } from "../../tools/cluster-doctor/index.js";
+import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
+import { cleanEnvironment } from "../environment.js";
+import { globalsOf, withClientErrors } from "../offline/client-flags.js";
+import { print } from "../offline/print.js";
+import type { ClusterFlags } from "./flags.js";
+import { reportJson, reportText } from "./report.js";
+
+const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = { healthy: 0, incomplete: 2, warning: 3, critical: 4 };
+const EXIT_FAILED = 1;
+
+type Flags = Readonly<Record<string, unknown>>;
+
+/** Returns the exit code. */
+export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
+  return withClientErrors(EXIT_FAILED, async () => {
+    const endpoints = parseEndpoints(flags.endpoints ?? "");
+    const { client } = await globalsOf({ ...flags, endpoints: undefined });
+    const facts = await gatherFacts({ ...client, endpoints }, flags.skip);
+    const report = judgeCluster(facts, connectionOf({ ...flags }, client.user?.name));
+    const width = process.stdout.isTTY && process.stdout.columns > 0 ? process.stdout.columns : Infinity;
+    if (flags.json) print(JSON.stringify(reportJson(facts, report)));
+    else print(...reportText(facts, report, { width, hint: secretHint({ ...flags }) }));
+    return EXIT_CODES[report.verdict];
+  });
+}
+
+function parseEndpoints(text: string): string[] {
+  const endpoints = text.split(",").flatMap((endpoint) => endpoint.trim() || []);
+  if (endpoints.length === 0) throw new CommandFailure(ExitCode.error, "--endpoints needs the URL of a member");
+  if (endpoints.some((endpoint) => /^(https?:\/\/)?[^/]*@/.test(endpoint))) {
+    throw new CommandFailure(ExitCode.error, "--endpoints cannot have a user or a password: use --user");
+  }
+  return endpoints;
+}
+
+/** The flags to repeat in printed commands: without secrets, and with paths that are right in any folder. */
+function connectionOf(given: Flags, user: string | undefined): Connection {
+  const path = (value: unknown): unknown => (typeof value === "string" ? resolve(value) : undefined);
+  const values = {
+    cacert: path(given["cacert"]),
+    cert: path(given["cert"]),
+    key: path(given["key"]),
+    "insecure-skip-tls-verify": given["insecureSkipTlsVerify"],
+    user: given["user"] === undefined ? undefined : user,
+    "dial-timeout": given["dialTimeout"],
+    "command-timeout": given["commandTimeout"],
+  };
+  const flags = Object.entries(values).filter((entry): entry is [string, string] => typeof entry[1] === "string");
+  const environment = cleanEnvironment();
+  return {
+    flags: Object.fromEntries(flags),
+    variables: GLOBAL_FLAGS.map(({ name }) => name).filter((name) => environment[variableOf(name)] !== undefined),
+  };
+}
+
+/** How the commands get a secret that was on the command line. */
+function secretHint(given: Flags): string | undefined {
+  if (given["authJwtToken"] !== undefined) return "The commands need the token: set ETCDCTL_AUTH_JWT_TOKEN.";
+  if (given["user"] === undefined && given["password"] === undefined) return undefined;
+  if (cleanEnvironment()["ETCDCTL_PASSWORD"] !== undefined) return undefined;
+  return "The commands ask for the password, unless ETCDCTL_PASSWORD is set.";
+}

@@ -1,0 +1,79 @@
+/** Whether the disks keep up, by the durations that each member has measured since its start. */
+import { type Answering, type ClusterView, nameOf } from "../cluster-view.js";
+import { type Histogram, isKnown } from "../facts.js";
+import { type Outcome, type Problem, step } from "../finding.js";
+
+/** Bounds of etcd's buckets. A sync that takes longer delays the heartbeats, which are 100 ms apart. */
+const LOG_SYNC_MS_MAX = 128;
+const COMMIT_MS_MAX = 256;
+const SLOW_SHARE_MAX = 0.01;
+/** A few slow writes, as at a start, say nothing about a disk. */
+const SLOW_COUNT_MIN = 10;
+
+/** Disks that hang now, or that are often slow. */
+export function checkDisks(cluster: ClusterView): Outcome {
+  const syncs = cluster.answering.flatMap(({ state: { disk } }) => (isKnown(disk) ? [usualMs(disk.logSyncs)] : []));
+  const worst = Math.max(...syncs);
+  return {
+    seen:
+      syncs.length === 0
+        ? ""
+        : `99 % of log syncs ${worst === Infinity ? "include some of many seconds" : `take at most ${worst} ms`}`,
+    findings: cluster.answering.flatMap((member) => problemOf(cluster, member) ?? []),
+    gaps: cluster.gaps(({ disk }) => disk),
+  };
+}
+
+function usualMs({ count, buckets }: Histogram): number {
+  return buckets.find((bucket) => bucket.count >= count * (1 - SLOW_SHARE_MAX))?.upToMs ?? Infinity;
+}
+
+/** What is slow, as clauses. */
+function slownessOf({ state: { disk } }: Answering): string[] {
+  if (!isKnown(disk)) return [];
+  const clause = ({ count, buckets }: Histogram, limitMs: number, what: string): string[] => {
+    const slow = count - (buckets.findLast(({ upToMs }) => upToMs <= limitMs)?.count ?? 0);
+    const isSlow = slow >= SLOW_COUNT_MIN && slow > count * SLOW_SHARE_MAX;
+    return isSlow ? [`${slow} of ${count} ${what} took more than ${limitMs} ms`] : [];
+  };
+  return [
+    ...clause(disk.logSyncs, LOG_SYNC_MS_MAX, "log syncs"),
+    ...clause(disk.commits, COMMIT_MS_MAX, "commits of db"),
+  ];
+}
+
+function problemOf(cluster: ClusterView, member: Answering): Problem | undefined {
+  const name = nameOf(member);
+  const slowness = slownessOf(member);
+  if (!member.state.isStalled && slowness.length === 0) return undefined;
+  const successor = cluster.serving.find(
+    (other) => isKnown(other.state.disk) && !other.state.isStalled && slownessOf(other).length === 0,
+  );
+  const handOver =
+    member.state.isLeader && successor !== undefined
+      ? [
+          step(
+            `Move the leadership to ${nameOf(successor)}, whose disk keeps up`,
+            cluster.command(["move-leader", successor.id], [member]),
+          ),
+        ]
+      : [];
+  const steps = [
+    ...handOver,
+    step(
+      `On the machine of ${name}, look for errors of the disk and for other programs that use it. Use a local SSD, or give the log its own disk with --wal-dir`,
+    ),
+  ];
+  const members = [member.id];
+  if (member.state.isStalled) {
+    return {
+      code: "disk-stalled",
+      severity: "critical",
+      members,
+      summary: `A write to the disk of ${name} hangs.`,
+      steps,
+    };
+  }
+  const summary = `The disk of ${name} is slow: since its start, ${slowness.join(", and ")}.`;
+  return { code: "disk-slow", severity: "warning", members, summary, steps };
+}

@@ -1,0 +1,123 @@
+/** Whether every member of the list runs, and whether learners wait for their promotion. */
+import { type Answering, type ClusterView, counted, nameOf, namesOf } from "../cluster-view.js";
+import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
+import { type Outcome, type Problem, step } from "../finding.js";
+import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
+
+/** Members that do not answer, and endpoints that belong to no member. */
+export function checkMembers(cluster: ClusterView): Outcome {
+  const { facts, answering, silent } = cluster;
+  const findings = [
+    ...silent.map((member) => isSilent(cluster, member)),
+    ...facts.strayEndpoints.map((stray) => isStray(cluster, stray)),
+  ];
+  const gaps = [
+    ...(facts.loginProblem === null ? [] : [`as the user, who could not log in: ${facts.loginProblem}`]),
+    ...(facts.listProblem === null ? [] : [`the member list: ${facts.listProblem}`]),
+  ];
+  const seen = facts.listProblem === null ? `${answering.length} of ${facts.members.length} answer` : "";
+  return { seen: silent.length === 0 && seen !== "" ? "all answer" : seen, findings, gaps };
+}
+
+const why = ({ state }: MemberFacts): string => (state as Unknown).unknown;
+
+function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
+  if (member.name === "") return neverStarted(cluster, member);
+  return cluster.isConnected(member) ? isUnreachable(cluster, member) : isDown(cluster, member);
+}
+
+/** It may be a part of the quorum, so its removal is not offered. */
+function isUnreachable(cluster: ClusterView, member: MemberFacts): Problem {
+  const name = nameOf(member);
+  const title = `Make sure that this machine reaches the client URL of ${name}. If it does, the process may hang: read its log, and restart it. Then check again`;
+  return {
+    code: "member-unreachable",
+    severity: "warning",
+    members: [member.id],
+    summary: `${name} is connected to other members, but does not answer: ${why(member)}.`,
+    steps: cluster.serving.length > 0 ? [cluster.checkAgain(title)] : [],
+  };
+}
+
+function isDown(cluster: ClusterView, member: MemberFacts): Problem {
+  const name = nameOf(member);
+  const contacts = cluster.contacts();
+  const spare = cluster.answeringVoters.length - cluster.majority;
+  const hasQuorum = cluster.serving.length > 0;
+  const risk = hasQuorum && spare === 0 && !member.isLearner ? " If one more voter fails, the quorum is lost." : "";
+  const steps = [
+    cluster.checkAgain(
+      `Start ${name}. If it does not start, run \`walnut doctor\` on its data directory. Then check again`,
+    ),
+    step(
+      `Only if ${name} or its data is lost for good, remove it`,
+      cluster.command(["member", "remove", member.id], contacts),
+    ),
+    cluster.addAgain(member, contacts),
+    cluster.checkAgain("When it runs, promote it with the command that this prints"),
+  ];
+  return {
+    code: "member-down",
+    severity: "warning",
+    members: [member.id],
+    summary: `${name} does not answer: ${why(member)}.${risk}`,
+    steps: hasQuorum ? steps : [], // the members cannot be changed then; the finding on the quorum has the steps
+  };
+}
+
+function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
+  const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
+  return {
+    code: "member-not-started",
+    severity: "warning",
+    members: [member.id],
+    summary: `Member ${member.id} (${member.peerUrls.join(", ")}) was added, but has never started.`,
+    steps: [
+      cluster.checkAgain(
+        "Start it with an empty data directory and --initial-cluster-state=existing. Then check again",
+      ),
+      ...(cluster.serving.length === 0 ? [] : [step("Or, if it was added by mistake, remove it", remove)]),
+    ],
+  };
+}
+
+function isStray(cluster: ClusterView, { endpoint, answer }: StrayEndpoint): Problem {
+  const list = step("Compare it with the member list", cluster.command(["member", "list"], cluster.contacts()));
+  const steps = cluster.facts.listProblem === null ? [list] : [];
+  if (!isKnown(answer)) {
+    const summary = `An endpoint does not answer: ${answer.unknown}.`;
+    return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
+  }
+  const isForeign = answer.clusterId !== null && answer.clusterId !== cluster.facts.clusterId;
+  const whose = isForeign ? `of another cluster, ${answer.clusterId}` : "which is not in the member list";
+  return {
+    code: "endpoint-foreign",
+    severity: "critical",
+    members: [answer.id],
+    summary: `${endpoint} answers as member ${answer.id}, ${whose}. Clients with these endpoints see different data.`,
+    steps: [...steps, step("Remove the endpoint from the clients, or stop that member")],
+  };
+}
+
+/** A learner may be a standby on purpose, so one that keeps up is only a note. `checkLag` reports the others. */
+export function checkLearners(cluster: ClusterView): Outcome {
+  const learners = cluster.facts.members.filter(({ isLearner }) => isLearner);
+  const ready = cluster.answering.filter(
+    (member) => member.isLearner && member.state.hasLeader && entriesBehind(cluster, member) <= LAG_ENTRIES_MAX,
+  );
+  return {
+    seen: learners.length === 0 ? "none" : `${counted(learners.length, "learner")}: ${namesOf(learners)}`,
+    findings: cluster.serving.length === 0 ? [] : ready.map((member) => canBePromoted(cluster, member)),
+    gaps: cluster.gaps(undefined, learners),
+  };
+}
+
+function canBePromoted(cluster: ClusterView, learner: Answering): Problem {
+  return {
+    code: "learner-ready",
+    severity: "note",
+    members: [learner.id],
+    summary: `The learner ${nameOf(learner)} has caught up. It does not vote until it is promoted.`,
+    steps: [step("Promote it", cluster.command(["member", "promote", learner.id], cluster.contacts()))],
+  };
+}

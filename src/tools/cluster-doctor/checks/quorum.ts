@@ -1,0 +1,125 @@
+/** Whether a majority of the voters works together, and the way back if it does not. */
+import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { LONG_COMMAND } from "../command-lines.js";
+import { isKnown } from "../facts.js";
+import { type Outcome, type Step, step } from "../finding.js";
+import { suspects } from "./hashes.js";
+
+const IF_NO_START = "If one does not start, run `walnut doctor` on its data directory";
+
+/** A confirmed read proves the quorum. Members that do not answer disprove nothing: only this machine may be cut off from them. */
+export function checkQuorum(cluster: ClusterView): Outcome {
+  const { answering, answeringVoters, voters, majority, facts } = cluster;
+  if (answering.length === 0) return noAnswer(cluster);
+  const hasList = facts.listProblem === null;
+  const seen = hasList
+    ? `${answeringVoters.length} of ${counted(voters.length, "voter answers", "voters answer")}, ${majority} needed`
+    : counted(answering.length, "member answers", "members answer");
+  if (cluster.serving.length > 0) return { seen };
+  if (answering.some(({ state }) => state.hasLeader)) return { seen, ...unconfirmed(cluster) };
+  if (hasList && answeringVoters.length >= majority) return { seen, ...noElection(cluster) };
+  return { seen, ...lost(cluster, seen) };
+}
+
+function noAnswer(cluster: ClusterView): Outcome {
+  const { strayEndpoints, members } = cluster.facts;
+  const reasons = [...members.map(({ state }) => state), ...strayEndpoints.map(({ answer }) => answer)].flatMap(
+    (fact) => ("unknown" in fact ? [fact.unknown] : []),
+  );
+  const steps = [
+    step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
+    cluster.checkAgain(
+      `Start the members that are down: one that has started without a quorum does not answer. ${IF_NO_START}. Then check again`,
+    ),
+    step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
+  ];
+  const summary = `No member answers: ${reasons.join("; ")}.`;
+  return { seen: "", findings: [{ code: "no-answer", severity: "critical", members: [], summary, steps }] };
+}
+
+function unconfirmed(cluster: ClusterView): Omit<Outcome, "seen"> {
+  const failures = cluster.answering.flatMap(({ state: { read } }) => (isKnown(read) ? [read.failure] : []));
+  if (failures.length === 0) return { gaps: cluster.gaps(({ read }) => read, cluster.answering) };
+  const summary = `There is a leader, but no member has served a linearizable read: ${failures[0]}.`;
+  const steps = [
+    cluster.checkAgain("An election may just have ended. Check again"),
+    step("If this stays, look for a disk that hangs, and for lost packets between the members"),
+  ];
+  return { findings: [{ code: "reads-fail", severity: "critical", members: [], summary, steps }] };
+}
+
+function noElection(cluster: ClusterView): Omit<Outcome, "seen"> {
+  const voters = cluster.answeringVoters;
+  const urls = voters.flatMap(({ peerUrls }) => peerUrls).join(", ");
+  const summary = "A majority of the voters is running, but has elected no leader. Writes and linearizable reads fail.";
+  const steps = [
+    cluster.checkAgain(
+      `Make sure that the members reach each other at ${urls}, and accept each other's certificates: their logs say why not. Then check again`,
+    ),
+  ];
+  return { findings: [{ code: "no-election", severity: "critical", members: idsOf(voters), summary, steps }] };
+}
+
+function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
+  const { facts, majority, answeringVoters } = cluster;
+  const best = bestSurvivor(cluster);
+  const down = cluster.silent.filter(({ isLearner }) => !isLearner);
+  const hidden = cluster.silent.filter((member) => cluster.isConnected(member));
+  const start =
+    facts.listProblem === null
+      ? `Start ${namesOf(down)}, or repair the network; the cluster recovers by itself with ${counted(majority - answeringVoters.length, "more voter")}`
+      : "Start the members that are down, or repair the network; the cluster then recovers by itself";
+  const among = facts.listProblem === null ? "" : " of those in --endpoints, so name all members there";
+  const summary =
+    `The quorum is lost: ${seen}, and there is no leader. Writes and linearizable reads fail. ` +
+    `The best survivor is ${nameOf(best)} (${best.state.endpoint})${among}: it has committed entry ${best.state.commitIndex}, revision ${best.state.revision}.` +
+    (suspects(cluster).includes(best) ? " Its data may be corrupt: prefer a recent backup." : "") +
+    (hidden.length === 0 ? "" : ` There may be more entries on ${namesOf(hidden)}, running without an answer.`);
+  const steps = [cluster.checkAgain(`${start}. ${IF_NO_START}. Then check again`), ...newCluster(cluster, best)];
+  return { findings: [{ code: "quorum-lost", severity: "critical", members: [best.id], summary, steps }] };
+}
+
+/** `--force-new-cluster` keeps the committed entries, so the commit index decides. Intact data counts more; a voter wins a tie. */
+function bestSurvivor(cluster: ClusterView): Answering {
+  const corrupt = suspects(cluster);
+  return cluster.answering.toSorted(
+    (a, b) =>
+      Number(corrupt.includes(a)) - Number(corrupt.includes(b)) ||
+      b.state.commitIndex - a.state.commitIndex ||
+      Number(a.isLearner) - Number(b.isLearner) ||
+      b.state.appliedIndex - a.state.appliedIndex,
+  )[0]!;
+}
+
+function newCluster(cluster: ClusterView, best: Answering): Step[] {
+  const name = nameOf(best);
+  const others = cluster.facts.members.filter((member) => member !== best);
+  const hasList = cluster.facts.listProblem === null;
+  const how = best.isLearner ? ", with Walnut, because etcd fails to do that on a learner" : "";
+  const promote = step(
+    "When it runs, promote it with the command that this prints",
+    cluster.command(["doctor"], [best]),
+  );
+  return [
+    step(
+      `Go on only if a majority is lost for good. Stop ${hasList ? namesOf(others) : "all other members"}, and make sure that none of them starts again with its old data directory: there would be two clusters`,
+    ),
+    backUp(cluster, best),
+    {
+      title: `Restart ${name} once with --force-new-cluster added to its flags${how}. Remove the flag when ${name} is the only member in this list`,
+      loses: `writes after entry ${best.state.commitIndex}, if only the lost members have any`,
+      commands: [cluster.command(["member", "list"], [best])],
+    },
+    ...(hasList
+      ? others.filter((member) => member.name !== "").flatMap((member) => [cluster.addAgain(member, [best]), promote])
+      : [step("Add the other members again, one at a time, with `walnut member add --learner`"), promote]),
+  ];
+}
+
+function backUp(cluster: ClusterView, best: Answering): Step {
+  // A snapshot needs the same rights as a hash, and a learner serves neither.
+  if (!isKnown(best.state.hash)) return step(`Stop ${nameOf(best)}, and copy its data directory as a backup`);
+  const options = { ...LONG_COMMAND, withoutUser: cluster.facts.loginProblem !== null };
+  const file = `survivor-${best.id}-${best.state.appliedIndex}.db`;
+  return step(`Save a backup of ${nameOf(best)}`, cluster.command(["snapshot", "save", file], [best], options));
+}

@@ -1,0 +1,37 @@
+/** Whether the members have one version, and none that is known to lose data. Walnut reports the version of etcd that it acts as. */
+import { type ClusterView, idsOf, namesOf } from "../cluster-view.js";
+import type { Outcome, Problem } from "../finding.js";
+
+/** After a crash these may skip committed entries; 3.5.3 has the fix. */
+const LOSES_WRITES = /^3\.5\.[0-2](?!\d)/;
+
+/** Different minor versions are an upgrade that has not ended. */
+export function checkVersions(cluster: ClusterView): Outcome {
+  const { answering } = cluster;
+  const versions = [...new Set(answering.map(({ state }) => state.version))];
+  const list = versions
+    .map((version) => `${version} on ${namesOf(answering.filter(({ state }) => state.version === version))}`)
+    .join("; ");
+  const findings: Problem[] = [];
+  const unsafe = answering.filter(({ state }) => LOSES_WRITES.test(state.version));
+  if (unsafe.length > 0) {
+    findings.push({
+      code: "version-unsafe",
+      severity: "warning",
+      members: idsOf(unsafe),
+      summary: `etcd 3.5.0 to 3.5.2 can lose committed writes in a crash, and runs on ${namesOf(unsafe)}.`,
+      steps: [cluster.checkAgain("Upgrade to the newest 3.5, one member at a time. Check after each")],
+    });
+  }
+  if (versions.length > 1) {
+    const minors = new Set(versions.map((version) => version.split(".", 2).join(".")));
+    findings.push({
+      code: "versions-differ",
+      severity: minors.size > 1 ? "warning" : "note",
+      members: idsOf(answering),
+      summary: `The members have different versions: ${list}.`,
+      steps: [cluster.checkAgain("Complete the upgrade or the downgrade, one member at a time. Check after each")],
+    });
+  }
+  return { seen: versions.join(", "), findings, gaps: cluster.gaps() };
+}

@@ -1,0 +1,132 @@
+/**
+ * What was seen of a running cluster: the input of `judgeCluster`, as plain values that survive JSON. IDs are hexadecimal, as etcd prints them.
+ *
+ * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
+ */
+
+/** Takes the place of a fact that could not be read. */
+export interface Unknown {
+  /** Why, for example `etcdserver: permission denied`. */
+  readonly unknown: string;
+}
+
+/** Whether the fact could be read. */
+export function isKnown<Fact extends object>(fact: Fact | Unknown): fact is Fact {
+  return !("unknown" in fact);
+}
+
+/** The checks, in the order of a report. */
+export const CHECK_NAMES = [
+  "quorum",
+  "members",
+  "leader",
+  "lag",
+  "learners",
+  "alarms",
+  "size",
+  "reclaimable",
+  "hashes",
+  "versions",
+  "certificates",
+  "peer-certificates",
+  "disks",
+] as const;
+
+export type CheckName = (typeof CHECK_NAMES)[number];
+
+/** A cluster at one moment. */
+export interface ClusterFacts {
+  /** When the facts were gathered, in ISO 8601. */
+  readonly time: string;
+  /** The endpoints that the user has named. */
+  readonly endpoints: readonly string[];
+  readonly skipped: readonly CheckName[];
+  readonly clusterId: string | null;
+  /** Why the user could not log in, which needs a quorum. The facts were then gathered without the user. */
+  readonly loginProblem: string | null;
+  /** Why the member list could not be read. `members` then has only those that answer at `endpoints`. */
+  readonly listProblem: string | null;
+  readonly members: readonly MemberFacts[];
+  /** Those of `endpoints` that belong to none of `members`. */
+  readonly strayEndpoints: readonly StrayEndpoint[];
+  /** The highest commit index before the states of `members` were read, so that writes in between do not look like lag. */
+  readonly committedBefore: number;
+  readonly certificates: readonly CertificateFacts[];
+}
+
+/** A member, whether it answers or not. */
+export interface MemberFacts {
+  readonly id: string;
+  /** Empty if it has never started, or if the member list is unknown. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+  readonly state: MemberState | Unknown;
+}
+
+/** What a member says about itself. */
+export interface MemberState {
+  /** Where it has answered. */
+  readonly endpoint: string;
+  readonly version: string;
+  readonly hasLeader: boolean;
+  readonly isLeader: boolean;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly revision: number;
+  /** Whether it had applied everything, and was at the same index and revision, both times that it was asked. */
+  readonly isSteady: boolean;
+  /** A linearizable read, which succeeds only if a quorum confirms the leader. */
+  readonly read: { readonly failure: string | null } | Unknown;
+  readonly dbBytes: number;
+  readonly dbBytesInUse: number;
+  /** `bytes` is 0 if there is no quota. */
+  readonly quota: { readonly bytes: number } | Unknown;
+  readonly compactRevision: number | null;
+  readonly alarms: readonly Alarm[] | Unknown;
+  /** Whether Walnut reports that a write to its disk hangs. */
+  readonly isStalled: boolean;
+  /** The members to which it has a connection; empty without metrics. */
+  readonly connectedPeers: readonly string[];
+  readonly disk: { readonly logSyncs: Histogram; readonly commits: Histogram } | Unknown;
+  readonly hash: KeysHash | Unknown;
+}
+
+/** An alarm of the cluster. */
+export interface Alarm {
+  /** `NOSPACE` or `CORRUPT`. */
+  readonly type: string;
+  /** The member for which it was raised; null if that is not known. */
+  readonly member: string | null;
+}
+
+/** Durations since the member has started. */
+export interface Histogram {
+  readonly count: number;
+  /** In ascending order; each counts the durations up to its bound. */
+  readonly buckets: readonly { readonly upToMs: number; readonly count: number }[];
+}
+
+/** The hash of all versions of keys from `compactRevision` to `revision`. Only hashes with the same two revisions can be compared. */
+export interface KeysHash {
+  readonly value: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+/** An endpoint that does not answer, or answers as a member that is not in the member list. */
+export interface StrayEndpoint {
+  readonly endpoint: string;
+  readonly answer: { readonly id: string; readonly clusterId: string | null } | Unknown;
+}
+
+/** A certificate that a port has sent, or that is in a file of the client's flags. */
+export interface CertificateFacts {
+  /** `server` is that of a client URL, `peer` that of a peer URL, `client` that of `--cert`, `authority` one of `--cacert`. */
+  readonly use: "server" | "peer" | "client" | "authority";
+  /** The URL, or the flag. */
+  readonly place: string;
+  /** Times are in ISO 8601. */
+  readonly validity: { readonly subject: string; readonly notBefore: string; readonly notAfter: string } | Unknown;
+}

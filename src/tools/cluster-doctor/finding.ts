@@ -1,0 +1,45 @@
+/** What a check finds. Plain values, which `--json` prints as they are. */
+import type { CheckName } from "./facts.js";
+
+/** `critical`: requests fail, or data is at risk. `warning`: act soon. `note`: may be intended. */
+export type Severity = "note" | "warning" | "critical";
+
+/** Something to do. The commands work exactly as printed; what has no command is in the title. */
+export interface Step {
+  /** Sentences, without the last full stop. */
+  readonly title: string;
+  /** What is lost by this step; null for nothing. */
+  readonly loses: string | null;
+  readonly commands: readonly string[];
+}
+
+/** A problem of a cluster. */
+export interface Finding {
+  readonly check: CheckName;
+  /** Names the kind of problem for programs, for example `quorum-lost`. */
+  readonly code: string;
+  readonly severity: Severity;
+  /** IDs of the members that it is about. */
+  readonly members: readonly string[];
+  /** What is wrong, in sentences. */
+  readonly summary: string;
+  /** In the order in which to take them: those that lose nothing come first. */
+  readonly steps: readonly Step[];
+}
+
+/** A finding as its check returns it. */
+export type Problem = Omit<Finding, "check">;
+
+/** The result of one check. */
+export interface Outcome {
+  /** What was seen, in a few words; empty if nothing was. */
+  readonly seen: string;
+  readonly findings?: readonly Problem[];
+  /** What could not be checked, each with the reason. */
+  readonly gaps?: readonly string[];
+}
+
+/** A step that loses nothing. */
+export function step(title: string, ...commands: readonly string[]): Step {
+  return { title, loses: null, commands };
+}

@@ -1,0 +1,157 @@
+/**
+ * The questions to one endpoint. None of them writes to the cluster's log.
+ *
+ * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
+ */
+import { describeError } from "../../../base/errors.js";
+import { fetchPage } from "../../../client/http-page.js";
+import {
+  Client,
+  type ClientOptions,
+  type Member,
+  RangeRequest,
+  RpcError,
+  UnreachableError,
+} from "../../../client/index.js";
+import { isTransient } from "../../../client/errors.js";
+import { type Alarm, isKnown, type KeysHash, type MemberState, type Unknown } from "../facts.js";
+import { Metrics } from "./metrics.js";
+import { type Sample, sampleOfMetrics, sampleOfStatus } from "./sample.js";
+
+/** The first answers of an endpoint. */
+export interface Visit {
+  readonly probe: EndpointProbe;
+  readonly sample: Sample;
+  readonly read: MemberState["read"];
+  readonly list: { readonly clusterId: string; readonly members: readonly Member[] } | Unknown;
+  readonly metrics: Metrics | Unknown;
+}
+
+/** Any key would do: the read counts it, and returns no value. */
+const READ = RangeRequest.create({ key: new TextEncoder().encode("health"), countOnly: true });
+
+/** Asks one endpoint. Close it after use. */
+export class EndpointProbe {
+  readonly endpoint: string;
+  readonly #options: ClientOptions;
+  readonly #client: Client;
+
+  /** @param options with a token, if one is needed: a login of its own would double the time of a call */
+  constructor(endpoint: string, options: ClientOptions) {
+    this.endpoint = endpoint;
+    this.#options = options;
+    this.#client = singleClient(endpoint, options);
+  }
+
+  /** Takes at most three timeouts. The read waits for the end of an election, so a later `sample` shows the result. */
+  async visit(): Promise<Visit | Unknown> {
+    let list: Visit["list"];
+    try {
+      const { header, members } = await this.#client.memberList(false); // its own list, which needs no quorum
+      list = { clusterId: (header?.clusterId ?? 0n).toString(16), members };
+    } catch (error) {
+      list = { unknown: reasonOf(error) };
+      if (unreachableIn(error) !== undefined) return list;
+    }
+    const [read, sample, metrics] = await Promise.all([this.#read(), this.sample(), this.#metrics()]);
+    if (!isKnown(sample)) return sample;
+    return { probe: this, sample, read, list, metrics };
+  }
+
+  /** Takes at most two timeouts. */
+  async sample(): Promise<Sample | Unknown> {
+    try {
+      return sampleOfStatus(await this.#client.status(this.endpoint));
+    } catch (error) {
+      const metrics = await this.#metrics();
+      const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;
+      return sample ?? { unknown: unreachableIn(error)?.reason ?? `${this.endpoint}: ${reasonOf(error)}` };
+    }
+  }
+
+  /** For a user who may not read the status. `/health` names only the first alarm. */
+  async alarms(): Promise<readonly Alarm[] | Unknown> {
+    const health = await this.#health("serializable=true");
+    if (!isKnown(health)) return health;
+    const type = /^ALARM (\w+)/.exec(health.failure ?? "")?.[1];
+    if (type !== undefined) return [{ type, member: null }];
+    return health.failure === null ? [] : { unknown: `/health: ${health.failure}` };
+  }
+
+  /** @param revision 0 for the newest */
+  async hash(revision: number): Promise<KeysHash | Unknown> {
+    try {
+      const { hash, compactRevision, header } = await this.#client.hashKv(this.endpoint, revision);
+      return { value: hash, compactRevision, revision: revision === 0 ? (header?.revision ?? 0) : revision };
+    } catch (error) {
+      return { unknown: reasonOf(error) };
+    }
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  async #read(): Promise<MemberState["read"]> {
+    try {
+      await this.#client.range(READ);
+      return { failure: null };
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (reason.includes("not supported for learner")) return { unknown: reason };
+      if (isTransient(error)) return { failure: reason };
+      // The user may not read the key. `/health` makes the same read with the server's own rights.
+      const health = await this.#health("exclude=NOSPACE&exclude=CORRUPT");
+      return isKnown(health) ? health : { unknown: reason };
+    }
+  }
+
+  async #health(query: string): Promise<{ readonly failure: string | null } | Unknown> {
+    const page = await this.#page("/health", `?${query}`);
+    if (!isKnown(page)) return page;
+    if (/"health":"true"/.test(page.text)) return { failure: null };
+    const reason = /"reason":"([^"]+)/.exec(page.text)?.[1];
+    return reason === undefined ? { unknown: `/health: HTTP status ${page.status}` } : { failure: reason };
+  }
+
+  async #metrics(): Promise<Metrics | Unknown> {
+    const page = await this.#page("/metrics");
+    if (!isKnown(page)) return page;
+    return page.status === 200 ? new Metrics(page.text) : { unknown: `/metrics: HTTP status ${page.status}` };
+  }
+
+  async #page(path: string, query = ""): Promise<{ readonly status: number; readonly text: string } | Unknown> {
+    try {
+      return await fetchPage(this.endpoint, path + query, this.#options, timeout(this.#options.callTimeoutMs));
+    } catch (error) {
+      return { unknown: `${path}: ${reasonOf(error)}` };
+    }
+  }
+}
+
+/** A client for one endpoint, which gives up on a connection after the dial timeout. */
+export function singleClient(endpoint: string, options: ClientOptions): Client {
+  return new Client({ ...options, endpoints: [endpoint], connectTimeoutMs: options.dialTimeoutMs });
+}
+
+/** A signal that aborts after a time in milliseconds, which may be any number. */
+export function timeout(ms: number): AbortSignal {
+  return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), 2 ** 31 - 1));
+}
+
+/** Why a request has failed, with the flag that helps. */
+export function reasonOf(error: unknown): string {
+  const unreachable = unreachableIn(error);
+  if (unreachable !== undefined) return unreachable.reason;
+  const isLate =
+    error instanceof Error && (error.name === "TimeoutError" || error.message === "context deadline exceeded");
+  if (isLate) return "no answer in time";
+  const text = error instanceof RpcError ? error.text : describeError(error);
+  if (text.endsWith("user name is empty")) return "authentication is enabled, and no user is logged in";
+  return text.endsWith("permission denied") ? "permission denied, the user needs the role root" : text;
+}
+
+function unreachableIn(error: unknown): UnreachableError | undefined {
+  if (error instanceof UnreachableError) return error;
+  return error instanceof Error ? unreachableIn(error.cause) : undefined;
+}

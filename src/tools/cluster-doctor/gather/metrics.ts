@@ -1,0 +1,40 @@
+/** Reads single values from a page in Prometheus' text format. */
+import type { Histogram } from "../facts.js";
+
+/** The page `/metrics` of a member. */
+export class Metrics {
+  readonly #lines: readonly string[];
+
+  constructor(text: string) {
+    this.#lines = text.split("\n").filter((line) => line.startsWith("etcd_"));
+  }
+
+  /** The value of a metric without labels; undefined if the page does not have it. */
+  value(name: string): number | undefined {
+    const line = this.#lines.find((each) => each.startsWith(`${name} `));
+    const value = Number(line?.slice(name.length));
+    return Number.isFinite(value) ? value : undefined;
+  }
+
+  /** The values of a label in the series that are 1. */
+  labelsSet(name: string, label: string): string[] {
+    return this.#series(name, label).flatMap(([text, value]) => (value === 1 ? [text] : []));
+  }
+
+  /** A histogram of seconds, without other labels. */
+  histogram(name: string): Histogram | undefined {
+    const count = this.value(`${name}_count`);
+    const buckets = this.#series(`${name}_bucket`, "le")
+      .map(([bound, count]) => ({ upToMs: Math.round(Number(bound) * 1e6) / 1e3, count }))
+      .filter(({ upToMs }) => Number.isFinite(upToMs));
+    return count === undefined || buckets.length === 0 ? undefined : { count, buckets };
+  }
+
+  #series(name: string, label: string): [label: string, value: number][] {
+    const pattern = new RegExp(`^${name}\\{(?:.*,)?${label}="([^"]*)".*\\} (\\S+)`);
+    return this.#lines.flatMap((line): [string, number][] => {
+      const match = pattern.exec(line);
+      return match === null ? [] : [[match[1]!, Number(match[2])]];
+    });
+  }
+}

@@ -1,0 +1,101 @@
+/** Decides which endpoint belongs to which member: by the ID that it answers with, since a member has many addresses. No I/O. */
+import { parseEndpoint } from "../../../client/index.js";
+import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
+import type { Visit } from "./endpoint-probe.js";
+
+/** What each endpoint has answered. */
+export type Visits = ReadonlyMap<string, Visit | Unknown>;
+
+/** A member without its state. */
+export type Listed = Omit<MemberFacts, "state">;
+
+/** The members of a cluster. */
+export interface Roster {
+  readonly clusterId: string | null;
+  readonly listProblem: string | null;
+  readonly members: readonly Listed[];
+}
+
+/** The member list of the cluster that most endpoints belong to, from the member that has applied the most. */
+export function rosterOf(visits: Visits): Roster {
+  const answers = [...visits.values()].filter(isKnown);
+  const votes = (visit: Visit): number => answers.filter((other) => clusterIdOf(other) === clusterIdOf(visit)).length;
+  const clusterId = answers.toSorted((a, b) => votes(b) - votes(a)).map(clusterIdOf)[0] ?? null;
+  const own = answers
+    .filter((visit) => belongsTo(clusterId, visit))
+    .toSorted((a, b) => b.sample.appliedIndex - a.sample.appliedIndex);
+  const list = own.map((visit) => visit.list).find(isKnown);
+  if (list !== undefined) {
+    const members = list.members.map(({ ID, name, peerURLs, clientURLs, isLearner }) => ({
+      id: ID.toString(16),
+      name,
+      peerUrls: peerURLs,
+      clientUrls: clientURLs,
+      isLearner,
+    }));
+    return { clusterId: list.clusterId, listProblem: null, members: members.sort(byName) };
+  }
+  const found = new Map(own.map(({ sample }) => [sample.id, sample.isLearner]));
+  return {
+    clusterId,
+    listProblem: (own[0]?.list as Unknown | undefined)?.unknown ?? "no member answers",
+    members: [...found]
+      .map(([id, isLearner]) => ({ id, name: "", peerUrls: [], clientUrls: [], isLearner }))
+      .sort(byName),
+  };
+}
+
+/** The client URLs of the members that have not answered yet, without those that were tried. */
+export function urlsToVisit(roster: Roster, visits: Visits): string[] {
+  const urls = roster.members.flatMap((member) => (isKnown(visitOf(member, roster, visits)) ? [] : member.clientUrls));
+  return [...new Set(urls)].filter((url) => ![...visits.keys()].some((tried) => isSameAddress(tried, url)));
+}
+
+/** The first endpoint at which the member has answered, or why it has not. */
+export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit | Unknown {
+  const found = [...visits.values()].find((visit) => isKnown(visit) && isVisitOf(member, roster, visit));
+  if (found !== undefined) return found;
+  const reasons = [...visits]
+    .filter(([endpoint]) => member.clientUrls.some((url) => isSameAddress(url, endpoint)))
+    .map(([endpoint, visit]) =>
+      isKnown(visit) ? `${endpoint}: another member answers, ${visit.sample.id}` : visit.unknown,
+    );
+  return { unknown: reasons.join("; ") || "it has no client URL" };
+}
+
+/** Those of the endpoints that neither answer as a member nor are the client URL of one. */
+export function straysAmong(endpoints: readonly string[], roster: Roster, visits: Visits): StrayEndpoint[] {
+  return endpoints.flatMap((endpoint): StrayEndpoint[] => {
+    const visit = visits.get(endpoint)!;
+    if (isKnown(visit)) {
+      if (roster.members.some((member) => isVisitOf(member, roster, visit))) return [];
+      return [{ endpoint, answer: { id: visit.sample.id, clusterId: clusterIdOf(visit) } }];
+    }
+    const isReported = roster.members.some(
+      (member) =>
+        !isKnown(visitOf(member, roster, visits)) && member.clientUrls.some((url) => isSameAddress(url, endpoint)),
+    );
+    return isReported ? [] : [{ endpoint, answer: visit }];
+  });
+}
+
+function isVisitOf(member: Listed, { clusterId }: Roster, visit: Visit): boolean {
+  return visit.sample.id === member.id && belongsTo(clusterId, visit);
+}
+
+/** Metrics do not name the cluster. */
+function belongsTo(clusterId: string | null, visit: Visit): boolean {
+  return clusterId === null || (clusterIdOf(visit) ?? clusterId) === clusterId;
+}
+
+function clusterIdOf({ sample, list }: Visit): string | null {
+  return sample.clusterId ?? (isKnown(list) ? list.clusterId : null);
+}
+
+function isSameAddress(a: string, b: string): boolean {
+  return parseEndpoint(a).target === parseEndpoint(b).target;
+}
+
+function byName(a: Listed, b: Listed): number {
+  return a.name.localeCompare(b.name, "en", { numeric: true }) || a.id.localeCompare(b.id, "en");
+}

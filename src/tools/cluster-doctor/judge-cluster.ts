@@ -1,0 +1,89 @@
+/**
+ * Judges the facts of a running cluster (docs/tools/doctor-endpoints.md). Pure: `gather/` reads the facts.
+ *
+ * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
+ */
+import { checkCertificates, checkPeerCertificates } from "./checks/certificates.js";
+import { checkDisks } from "./checks/disks.js";
+import { checkHashes } from "./checks/hashes.js";
+import { checkLearners, checkMembers } from "./checks/members.js";
+import { checkQuorum } from "./checks/quorum.js";
+import { checkLag, checkLeader } from "./checks/replication.js";
+import { checkAlarms } from "./checks/alarms.js";
+import { checkReclaimable, checkSize } from "./checks/space.js";
+import { checkVersions } from "./checks/versions.js";
+import { ClusterView } from "./cluster-view.js";
+import type { Connection } from "./command-lines.js";
+import { CHECK_NAMES, type CheckName, type ClusterFacts } from "./facts.js";
+import type { Finding, Outcome, Severity } from "./finding.js";
+
+const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
+  quorum: checkQuorum,
+  members: checkMembers,
+  leader: checkLeader,
+  lag: checkLag,
+  learners: checkLearners,
+  alarms: checkAlarms,
+  size: checkSize,
+  reclaimable: checkReclaimable,
+  hashes: checkHashes,
+  versions: checkVersions,
+  certificates: checkCertificates,
+  "peer-certificates": checkPeerCertificates,
+  disks: checkDisks,
+};
+
+/** `incomplete`: no problem was found, but something could not be checked. */
+export type ClusterVerdict = "healthy" | "incomplete" | "warning" | "critical";
+
+/** How one check has ended. */
+export interface CheckResult {
+  readonly check: CheckName;
+  readonly result: ClusterVerdict | "skipped";
+  /** What was seen, in a few words; empty if nothing was. */
+  readonly seen: string;
+  /** What could not be checked, each with the reason. */
+  readonly notChecked: readonly string[];
+}
+
+/** The judgement on a cluster. */
+export interface ClusterReport {
+  /** The worst result of a check. */
+  readonly verdict: ClusterVerdict;
+  readonly checks: readonly CheckResult[];
+  /** The most severe first. */
+  readonly findings: readonly Finding[];
+}
+
+const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly Severity[];
+
+/** @param connection for the commands of the findings */
+export function judgeCluster(facts: ClusterFacts, connection: Connection): ClusterReport {
+  const cluster = new ClusterView(facts, connection);
+  const findings: Finding[] = [];
+  const checks = CHECK_NAMES.map((check): CheckResult => {
+    if (facts.skipped.includes(check)) return { check, result: "skipped", seen: "", notChecked: [] };
+    const { seen, findings: found = [], gaps = [] } = outcomeOf(check, cluster);
+    findings.push(...found.map((finding) => ({ check, ...finding })));
+    return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked: gaps };
+  });
+  const hasGaps = checks.some(({ notChecked }) => notChecked.length > 0);
+  return {
+    verdict: verdictOf(findings, hasGaps),
+    checks,
+    findings: WORST_FIRST.flatMap((level) => findings.filter(({ severity }) => severity === level)),
+  };
+}
+
+function outcomeOf(check: CheckName, cluster: ClusterView): Outcome {
+  // An expired certificate may be the reason why no member answers.
+  const needsMember = check !== "quorum" && check !== "certificates";
+  if (needsMember && cluster.answering.length === 0) return { seen: "", gaps: ["no member answers"] };
+  return CHECKS[check](cluster);
+}
+
+function verdictOf(findings: readonly Pick<Finding, "severity">[], hasGaps: boolean): ClusterVerdict {
+  if (findings.some(({ severity }) => severity === "critical")) return "critical";
+  if (findings.some(({ severity }) => severity === "warning")) return "warning";
+  return hasGaps ? "incomplete" : "healthy";
+}

@@ -1,0 +1,64 @@
+/** Facts of a healthy cluster of m1, m2 and m3, which tests change. */
+import type { ClusterFacts, Histogram, MemberFacts, MemberState } from "../facts.js";
+
+/** Changes of one member; `down` for one that does not answer. */
+export type MemberChange = "down" | (Partial<MemberState> & { readonly member?: Partial<MemberFacts> });
+
+/** Durations of which some took a second, and the others a millisecond. */
+export function histogram(count: number, slow = 0): Histogram {
+  const bounds = [1, 128, 256, 1024];
+  return { count, buckets: bounds.map((upToMs) => ({ upToMs, count: upToMs < 1000 ? count - slow : count })) };
+}
+
+/** A member for each change: the first is m1 with the ID `a1`, and leads. */
+export function sampleFacts(changes: readonly MemberChange[], more: Partial<ClusterFacts> = {}): ClusterFacts {
+  return {
+    time: "2030-06-01T00:00:00Z",
+    endpoints: ["http://m1:2379"],
+    skipped: [],
+    clusterId: "c1",
+    loginProblem: null,
+    listProblem: null,
+    members: changes.map((change, i) => sampleMember(i + 1, change)),
+    strayEndpoints: [],
+    committedBefore: 5000,
+    certificates: [],
+    ...more,
+  };
+}
+
+function sampleMember(number: number, change: MemberChange): MemberFacts {
+  const name = `m${number}`;
+  const endpoint = `http://${name}:2379`;
+  const listed = {
+    id: `a${number}`,
+    name,
+    peerUrls: [`http://${name}:2380`],
+    clientUrls: [endpoint],
+    isLearner: false,
+  };
+  if (change === "down") return { ...listed, state: { unknown: `${endpoint}: connection refused` } };
+  const { member, ...changed } = change;
+  const state: MemberState = {
+    endpoint,
+    version: "3.5.30",
+    hasLeader: true,
+    isLeader: number === 1,
+    commitIndex: 5000,
+    appliedIndex: 5000,
+    revision: 400,
+    isSteady: true,
+    read: { failure: null },
+    dbBytes: 10e6,
+    dbBytesInUse: 9e6,
+    quota: { bytes: 2e9 },
+    compactRevision: 300,
+    alarms: [],
+    isStalled: false,
+    connectedPeers: [],
+    disk: { logSyncs: histogram(1000), commits: histogram(1000) },
+    hash: { value: 7, revision: 400, compactRevision: 300 },
+    ...changed,
+  };
+  return { ...listed, state, ...member };
+}

@@ -211,7 +211,8 @@ test("printed commands have names and paths as single arguments, which are no fl
     ["archive", "fetch", "--restore-command", ": >%p", "--", "-a $(touch ran)"],
   ]);
   const path = join(folder, damaged);
-  assert.deepEqual(await argumentsOf(doctor!.stdout, "mv "), ["mv", path, `${path}.broken`]);
+  const moves = doctor!.stdout.replaceAll(" && ", "\n");
+  assert.deepEqual(await argumentsOf(moves, "mv "), ["mv", `${path}/member`, `${path}/member.broken`]);
   assert.ok((await argumentsOf(doctor!.stdout, "walnut snapshot restore")).includes(`--name=${MEMBER}`));
   assert.equal((await argumentsOf(undo!.stdout, "walnut undo"))[2], DIR);
   assert.deepEqual((await argumentsOf(recover!.stdout, "walnut snap")).slice(3), [

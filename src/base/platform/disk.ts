@@ -108,6 +108,24 @@ export interface Disk {
   removeTree(path: string): Promise<void>;
   /** Makes the names in a folder durable. */
   syncFolder(path: string): Promise<void>;
+  /** What is left on the file system of a path, for users other than root. Optional for a disk. */
+  space?(path: string): Promise<DiskSpace>;
+  /** Follows symbolic links. Optional for a disk. */
+  ownership?(path: string): Promise<Ownership>;
+}
+
+/** What is left on a file system. */
+export interface DiskSpace {
+  readonly freeBytes: number;
+  /** False when it has no inode left. */
+  readonly canCreateFiles: boolean;
+}
+
+/** The owner of a file, and its permission bits. */
+export interface Ownership {
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
 }
 
 /** An open file. Offsets and sizes are in bytes; failures reject with `DiskError`. */

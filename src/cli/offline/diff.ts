@@ -10,6 +10,7 @@ import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
+import type { MemberDifference } from "./diff-members.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { counted, note, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
@@ -56,7 +57,9 @@ async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFla
     const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)];
     if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
     for (const source of sources) opened.push(await open(platform, source, clients));
-    return await compare(opened[0]!, opened[1]!, flags);
+    const { compareAsMembers } = await import("./diff-members.js");
+    const members = flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
+    return await compare(opened[0]!, opened[1]!, members, flags);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     note(describeError(error));
@@ -73,7 +76,12 @@ async function open(platform: NodePlatform, source: Source, clients: Clients | u
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));
 }
 
-async function compare(a: DatabaseFile, b: DatabaseFile, { prefix, json }: DiffFlags): Promise<number> {
+async function compare(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  members: MemberDifference | undefined,
+  { prefix, json }: DiffFlags,
+): Promise<number> {
   const { diffDatabases } = await import("../../tools/database-view/index.js");
   const options = prefix === undefined ? {} : { prefix: Buffer.from(prefix) };
   let bar = openBar("Comparing");
@@ -84,10 +92,10 @@ async function compare(a: DatabaseFile, b: DatabaseFile, { prefix, json }: DiffF
   try {
     const { history, keys } = await diffDatabases(a, b, options, (done, total) => bar?.show(done, total));
     const counts = { "only-a": 0, "only-b": 0, value: 0, metadata: 0 };
-    const isParted = history.kind === "parted";
+    const isParted = history.kind === "parted" || members !== undefined;
     let partedBeforeCompaction = false;
     let batch = "";
-    const heading = json ? [summaryJson(a, b, history)] : summaryLines(a, b, history);
+    const heading = json ? [summaryJson(a, b, history, members)] : summaryLines(a, b, history, members);
     for await (const difference of keys) {
       if (bar !== undefined || heading.length > 0) {
         endBar(); // it must not be mixed with the lines
@@ -115,7 +123,12 @@ async function compare(a: DatabaseFile, b: DatabaseFile, { prefix, json }: DiffF
 
 // ---- text -----------------------------------------------------------------------------------------------------------
 
-function summaryLines(a: DatabaseFile, b: DatabaseFile, { kind, revision, changes }: HistoryRelation): string[] {
+function summaryLines(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  { kind, revision, changes, sameIndex }: HistoryRelation,
+  members: MemberDifference | undefined,
+): string[] {
   const describe = ({ name, revision: last, compactRevision }: DatabaseFile): string =>
     `${name}: revision ${last}, ${compactRevision === 0 ? "never compacted" : `compacted up to ${compactRevision}`}`;
   const revisionsUpTo = (last: number): string =>
@@ -127,9 +140,22 @@ function summaryLines(a: DatabaseFile, b: DatabaseFile, { kind, revision, change
     parted: `The histories part at revision ${revision}:`,
     unknown: `Whether one continues the other is unknown: revisions after ${revision} were compacted.`,
   };
-  const lines = [`a  ${describe(a)}`, `b  ${describe(b)}`, "", verdicts[kind]];
+  const lines = [`a  ${describe(a)}`, `b  ${describe(b)}`, ""];
+  if (members !== undefined) lines.push(...memberLines(members));
+  else if (sameIndex !== undefined)
+    lines.push(`Both have applied the log up to entry ${sameIndex}, but are at different revisions: one has diverged.`);
+  if (members === undefined || kind === "parted") lines.push(verdicts[kind]);
   if (changes !== undefined) lines.push(...changeLines("a", changes.a), ...changeLines("b", changes.b));
   return [...lines, ""];
+}
+
+function memberLines({ index, differences, wrong }: MemberDifference): string[] {
+  return [
+    `The members have diverged: after entry ${index}, b has ${differences.join(", and ")}.`,
+    wrong === null
+      ? "Which one is right cannot be told from these two. Give walnut doctor the directories of all members."
+      : `The log gives the content of ${wrong === "a" ? "b" : "a"}, so replace ${wrong}: walnut doctor with both directories prints the commands.`,
+  ];
 }
 
 function changeLines(side: string, changes: NonNullable<HistoryRelation["changes"]>["a"]): string[] {
@@ -195,13 +221,26 @@ function totalLines(
 
 // ---- JSON -----------------------------------------------------------------------------------------------------------
 
-function summaryJson(a: DatabaseFile, b: DatabaseFile, { kind, revision }: HistoryRelation): string {
-  const side = ({ name, revision: last, compactRevision }: DatabaseFile): object => ({
+function summaryJson(
+  a: DatabaseFile,
+  b: DatabaseFile,
+  { kind, revision }: HistoryRelation,
+  members: MemberDifference | undefined,
+): string {
+  const side = ({ name, revision: last, compactRevision, applied }: DatabaseFile): object => ({
     name,
     revision: last,
     compactRevision,
+    consistentIndex: applied.consistentIndex,
   });
-  return JSON.stringify({ type: "summary", history: kind, revision, a: side(a), b: side(b) });
+  return JSON.stringify({
+    type: "summary",
+    history: members === undefined ? kind : "parted",
+    revision,
+    a: side(a),
+    b: side(b),
+    members,
+  });
 }
 
 function differenceJson({ kind, key, a, b }: KeyDifference): string {

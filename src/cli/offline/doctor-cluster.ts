@@ -1,128 +1,111 @@
-/** Compares the directories of several members of a cluster: which one is the newest, and what to do with the others. Pure. */
-import { shellPath, shellWord } from "../../base/shell-word.js";
-import { memberIdText } from "../../storage/membership/member.js";
-import { groupByCluster, inferOwner, type ClusterDirectories, type Examined } from "../../tools/doctor/clusters.js";
-import { contentOf, historyOf, identityOf, membersOf, ownerOf } from "../../tools/doctor/judge.js";
+/** The verdict on several members of a cluster as text and as JSON: which one is the newest, and what to do with the others. Pure. */
+import type { Examined } from "../../tools/doctor/clusters.js";
+import { identityOf, ownerOf } from "../../tools/doctor/judge.js";
+import { directoriesOf, isRunning, progressOf, type ClusterVerdict } from "../../tools/doctor/members/judge-cluster.js";
+import { clusterWays } from "../../tools/doctor/ways/new-cluster.js";
+import { waysText } from "./doctor-report.js";
 
-/**
- * Lines about each cluster of which there are several members.
- *
- * @param unreadable the directories for which there is no verdict
- */
-export function compareMembers(examined: readonly Examined[], unreadable: readonly string[] = []): string[] {
-  const clusters = groupByCluster(examined);
-  const unplaced = clusters
-    .filter(({ id, directories }) => id === null && directories.length === 1)
-    .map(({ directories }) => directories[0]!.facts)
-    .filter((facts) => membersOf(facts).length !== 1); // a cluster of its own
-  // Each of these may be a member of any of the clusters.
-  const unknown = [...unplaced.map(({ directory }) => directory), ...unreadable];
-  return clusters.flatMap((cluster) => (cluster.directories.length < 2 ? [] : describeCluster(cluster, unknown)));
+const namesOf = (members: readonly Examined[]): string => directoriesOf(members).join(", ");
+
+const isDiverged = ({ verdict }: Examined): boolean => verdict.kind === "diverged";
+
+/** The field `together` of each of its directories. */
+export function clusterJson(cluster: ClusterVerdict): object {
+  const { outlook, memberCount, voterCount, newest, comparison, members } = cluster;
+  return {
+    outlook,
+    memberCount,
+    voterCount,
+    newest: newest?.facts.directory ?? null,
+    comparison: comparison ?? null,
+    replace: comparison?.outcome === "undecided" ? [] : directoriesOf(members.filter(isDiverged)),
+    waysOut: clusterWays(cluster),
+  };
 }
 
-const isRunning = ({ verdict }: Examined): boolean => verdict.refusal?.code === "DATA_DIR_LOCKED";
-
-const namesOf = (members: readonly Examined[]): string => members.map(({ facts }) => facts.directory).join(", ");
-
-/** Last term and last index that a member has: raft's order of how up to date a log is. */
-function progressOf({ facts, verdict }: Examined): { readonly term: number; readonly index: number } {
-  const history = historyOf(facts);
-  const content = contentOf(facts)?.facts;
-  const index = verdict.recovery?.reach ?? Math.max(history?.lastIndex ?? 0, content?.consistentIndex ?? 0);
-  return { term: Math.max(history?.termAt(index) ?? 0, content?.consistentIndex === index ? content.term : 0), index };
-}
-
-function describeCluster({ id, directories: members }: ClusterDirectories, unknown: readonly string[]): string[] {
-  const ranked = [...members].sort((a, b) => {
-    const [x, y] = [progressOf(a), progressOf(b)];
-    return y.term - x.term || y.index - x.index;
-  });
-  const newest = ranked[0]!;
-  const { index, term } = progressOf(newest);
-  const count = Math.max(...members.map(({ verdict }) => verdict.memberCount));
-  const majority = Math.floor(count / 2) + 1;
-  const healthy = members.filter((each) => isRunning(each) || (each.verdict.starts && each.verdict.kind !== "lossy"));
-  const running = healthy.filter(isRunning);
-  const starting = healthy.filter((each) => !isRunning(each));
-  const others = members.filter((each) => !healthy.includes(each));
-  const lines = [
-    "",
-    `Cluster ${id ?? "with an unknown ID"}: ${members.length} of ${count} members`,
-    `  newest     ${newest.facts.directory}, up to entry ${index} of term ${term}`,
-    ...(running.length === 0 ? [] : [`  running    ${namesOf(running)} (db not checked)`]),
-    ...(running.length > 0 && starting.length === 0 ? [] : [`  start      ${namesOf(starting) || "none"}`]),
-    ...(others.length === 0 ? [] : [`  damaged    ${namesOf(others)}`]),
-    ...(unknown.length === 0 ? [] : [`  unknown    ${unknown.join(", ")} (may belong to this cluster)`]),
-    "",
-  ];
-  const copies = copiedMember(members);
-  if (copies.length > 0) return [...lines, ...copies];
-  if (healthy.length >= majority) {
-    const isAll = others.length === 0 && unknown.length === 0;
-    if (isAll && running.length === 0) return [...lines, "All of these members start. Keep them all."];
-    if (isAll) return [...lines, "Each of these members is running or starts. Keep them all."];
-    const first = running.length === 0 ? "A majority starts" : "A majority is running or starts";
-    return [...lines, `${first}. Keep these members and start them first; then repair or replace the others as above.`];
-  }
-  const repaired = members.filter(
-    (each) => isRunning(each) || each.verdict.starts || each.verdict.recovery !== undefined,
-  );
-  if (repaired.length >= majority) {
-    return [
-      ...lines,
-      "No majority starts. Repair these members as above before you start the cluster, the newest one first.",
-    ];
-  }
-  // A new cluster is the last resort: the members that were not examined may complete a majority.
-  if (repaired.length + count - members.length >= majority) {
-    lines.push(
-      `Check the other members first: if ${majority} of all ${count} start, keep them, and repair or replace the rest as above.`,
-      "The following applies only if they do not.",
-      "",
-    );
-  }
-  return [...lines, ...restoreAll(newest, members)];
-}
-
-/** Lines about directories with the log of the same member: started together, they would break the cluster. */
-function copiedMember(members: readonly Examined[]): string[] {
-  const owners = members.map(({ facts }) => identityOf(facts).member);
-  const owner = owners.find((id, i) => id !== null && owners.indexOf(id) !== i);
-  if (owner === undefined) return [];
-  const folders = members.filter((_, i) => owners[i] === owner).map(({ facts }) => facts.directory);
-  const name = ownerOf(members.find((_, i) => owners[i] === owner)!.facts)?.name ?? "";
+/** The same for a person. */
+export function clusterText(cluster: ClusterVerdict): string[] {
+  const { id, members, memberCount, sound, newest, unknown, comparison } = cluster;
+  const running = sound.filter(isRunning);
+  const starting = sound.filter((each) => !isRunning(each));
+  const line = (name: string, text: string, remark = ""): string[] =>
+    text === "" ? [] : [`  ${name.padEnd(11)}${text}${remark}`];
+  const progress = newest && progressOf(newest);
+  const equal = comparison !== undefined && comparison.right.length > 1 ? comparison.right.join(", ") : "";
   return [
-    `${folders.join(" and ")} have the log of the same member, ${name === "" ? owner : `${name} (${owner})`}.`,
+    `Cluster ${id ?? "with an unknown ID"}: ${members.length} of ${memberCount} members`,
+    ...line("newest", newest?.facts.directory ?? "", `, up to entry ${progress?.index} of term ${progress?.term}`),
+    ...line("running", namesOf(running), " (db not checked)"),
+    ...line("start", namesOf(starting) || (running.length === 0 ? "none" : "")),
+    ...line("equal", equal, ` (after entry ${comparison?.index})`),
+    ...line("diverged", namesOf(members.filter(isDiverged))),
+    ...line("damaged", namesOf(members.filter((each) => !sound.includes(each) && !isDiverged(each)))),
+    ...line("unknown", unknown.join(", "), " (may belong to this cluster)"),
+    ...(comparison?.omitted ?? []).flatMap(({ directory, reason }) =>
+      line("", `${directory} was not compared: ${reason}`),
+    ),
+    "",
+    ...divergence(cluster),
+    ...advice(cluster),
+    ...waysText(clusterWays(cluster)),
+  ];
+}
+
+function divergence({ comparison, members }: ClusterVerdict): string[] {
+  if (comparison?.outcome !== "log" && comparison?.outcome !== "majority") return [];
+  const right = comparison.right.join(" and ");
+  const why = comparison.outcome === "log" ? `the log gives the content of ${right}` : `${right} agree`;
+  return [`Do not start ${namesOf(members.filter(isDiverged))} before it is repaired or replaced as above: ${why}.`];
+}
+
+function advice({ outlook, members, sound, unknown, majority, voterCount, copies }: ClusterVerdict): string[] {
+  switch (outlook) {
+    case "copies":
+      return copiedMember(copies);
+    case "undecided":
+      return [
+        "The members differ, and it cannot be told which one is right: no majority agrees, and no log is complete.",
+        members.length < voterCount
+          ? "Run this command again with the directories of all members."
+          : "Compare their keys with walnut diff, start the right one once with --force-new-cluster, and add the others again.",
+      ];
+    case "majority": {
+      const isAnyRunning = sound.some(isRunning);
+      if (sound.length < members.length || unknown.length > 0) {
+        const first = isAnyRunning ? "A majority is running or starts" : "A majority starts";
+        return [`${first}. Keep these members and start them first; then repair or replace the others.`];
+      }
+      if (members.some(({ verdict }) => verdict.kind === "blocked")) {
+        return ["The files of these members are intact. Keep them all, and do what is printed above."];
+      }
+      return [
+        isAnyRunning
+          ? "Each of these members is running or starts. Keep them all."
+          : "All of these members start. Keep them all.",
+      ];
+    }
+    case "after-repair":
+      return ["No majority starts. Repair these members as above before you start the cluster."];
+    case "check-others":
+      return [
+        `Check the other members first: if ${majority} of all ${voterCount} start, keep them, and repair or replace the rest as above.`,
+        "The following applies only if they do not.",
+      ];
+    case "no-majority":
+      return [
+        `The majority is lost: ${majority} of the ${voterCount} voting members are needed. If the others cannot be brought back, make sure`,
+        "that they never start again with their old files, and go on as follows.",
+      ];
+  }
+}
+
+/** Started together, they would break the cluster. */
+function copiedMember(copies: readonly Examined[]): string[] {
+  const { facts } = copies[0]!;
+  const { member } = identityOf(facts);
+  const name = ownerOf(facts)?.name ?? "";
+  return [
+    `${directoriesOf(copies).join(" and ")} have the log of the same member, ${name === "" ? member : `${name} (${member})`}.`,
     "Start only the one that is in its place. Put the log of the other member back from a copy, or replace that member.",
   ];
-}
-
-/** The last resort: a new cluster from the newest `db`, with the same names and URLs. */
-function restoreAll(newest: Examined, members: readonly Examined[]): string[] {
-  const source = [newest, ...members].find(({ facts }) => facts.db.state === "ok");
-  const known = source === undefined ? [] : contentOf(source.facts)!.members;
-  if (source === undefined || known.length === 0)
-    return ["No majority can be repaired, and no db is readable: restore a backup."];
-  const cluster = known.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
-  const lines = ["No majority can be repaired. Make a new cluster from the newest readable db:"];
-  const db = shellPath(source.facts.layout.dbPath);
-  const moves: string[] = [];
-  for (const { facts } of members) {
-    const owner = identityOf(facts).member;
-    const self = known.find(({ id }) => memberIdText(id) === owner) ?? inferOwner(facts, members);
-    const { directory } = facts;
-    if (self === undefined && owner !== null) continue; // no longer a member
-    if (self === undefined)
-      lines.push(`  # Replace NAME and URLS with the name and the peer URLs of the member of ${directory}.`);
-    const flags = [
-      `--name=${self?.name ?? "NAME"}`,
-      `--initial-cluster=${cluster}`,
-      `--initial-advertise-peer-urls=${self?.peerUrls.join(",") ?? "URLS"}`,
-      `--data-dir=${directory}.restored`,
-    ];
-    lines.push(`  walnut snapshot restore ${db} --skip-hash-check ${flags.map(shellWord).join(" ")}`);
-    moves.push(`  mv ${shellPath(directory)} ${shellPath(`${directory}.broken`)}`);
-    moves.push(`  mv ${shellPath(`${directory}.restored`)} ${shellPath(directory)}`);
-  }
-  return [...lines, ...moves];
 }

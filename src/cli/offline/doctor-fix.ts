@@ -1,17 +1,34 @@
 /** Says why `doctor --fix` leaves a directory as it is. Pure. */
 import type { Examined } from "../../tools/doctor/clusters.js";
+import { conditionOf } from "../../tools/doctor/conditions.js";
 import { identityOf } from "../../tools/doctor/judge.js";
 
-/** For a directory that `--fix` has not changed: a sentence, or null if it is healthy. */
-export function whyNotFixed(examined: Examined): string | null {
+/**
+ * For a directory that `--fix` has not changed: a sentence, or null if it is healthy.
+ *
+ * @param hasFailed whether a repair has ended with an error
+ */
+export function whyNotFixed(examined: Examined, hasFailed = false): string | null {
+  if (hasFailed && examined.verdict.recovery !== undefined)
+    return "--fix did not complete the repair: see the error above.";
   const reason = reasonOf(examined);
   return reason === null ? null : `--fix changed nothing: ${reason}.`;
 }
 
 function reasonOf({ facts, verdict }: Examined): string | null {
-  const { refusal, recovery, kind, memberCount } = verdict;
+  const { refusal, recovery, kind, memberCount, conditions } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "a server uses the directory. Stop it first";
   if (kind === "healthy") return null;
+  if (conditionOf(conditions, "disk-full")) return "it cannot make room on the disk";
+  if (conditionOf(conditions, "owner"))
+    return "only root can change the owner of files, and --fix does so only for those of root";
+  if (kind === "diverged") {
+    const isDecided = conditionOf(conditions, "diverged")!.isDecided;
+    return isDecided ? "no db of another member can replace this one" : "it cannot be told which member is right";
+  }
+  if (conditionOf(conditions, "no-quorum") && verdict.starts)
+    return "only you can know that the other members are lost for good";
+  if (kind === "blocked") return "only the running cluster can clear an alarm";
   if (kind === "repairable") return "the next start repairs the directory";
   if (recovery !== undefined) return "the repair loses data, or may. Add --accept-loss to repair the directory anyway";
   if (refusal === undefined) return "what is lost is in none of the files";

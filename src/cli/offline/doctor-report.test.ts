@@ -31,5 +31,5 @@ test("doctor says so where Walnut starts, but etcd does not", async () => {
   await disk.removeFile(`${DATA_DIR}/member/snap/db`);
   const text = await examine();
   assert.match(text, /^Walnut starts, and repairs the directory: .*\nNothing is lost\.\n\netcd does not start, /m);
-  assert.match(text, /^ {2}walnut --data-dir /m);
+  assert.match(text, /^ {2}walnut doctor \S+ --fix$/m);
 });

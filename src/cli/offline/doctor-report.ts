@@ -1,23 +1,26 @@
 /** The verdict on a directory as text and as JSON (docs/tools/doctor.md). Pure. */
-import { shellPath } from "../../base/shell-word.js";
+import type { Condition } from "../../tools/doctor/conditions.js";
 import type { IndexRange } from "../../storage/wal/index.js";
 import {
   contentOf,
   historyOf,
   identityOf,
+  isEtcdStuck,
   membersOf,
   ownContentOf,
   ownerOf,
+  repairsItself,
   type Verdict,
 } from "../../tools/doctor/judge.js";
 import type { DirectoryFacts } from "../../tools/doctor/read-directory.js";
 import { describeLoss, type WayOut } from "../../tools/doctor/ways-out.js";
 import { humanBytes } from "../commands/go-text.js";
+import { counted } from "./print.js";
 
 /** One object for each directory. */
 export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: readonly WayOut[]): object {
   const { log, db, snapshots } = facts;
-  const content = contentOf(facts);
+  const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
   return {
     directory: facts.directory,
     ...identityOf(facts),
@@ -32,10 +35,12 @@ export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: reado
       consistentIndex: content?.facts.consistentIndex ?? null,
       revision: db.state === "ok" ? db.content.revision : null,
       bytes: db.bytes,
+      previousIndex: facts.previous?.content.facts.consistentIndex ?? null,
     },
     starts: verdict.starts,
     code: verdict.refusal?.code ?? null,
     verdict: verdict.kind,
+    conditions: verdict.conditions,
     lost: verdict.lost,
     waysOut: ways,
   };
@@ -59,17 +64,39 @@ export function verdictParts(
   return { owner: describeOwner(facts), facts: factLines(facts), summary: [...summary(facts, verdict), ...others] };
 }
 
-/** The same for a person. */
-export function verdictText(facts: DirectoryFacts, verdict: Verdict, ways: readonly WayOut[]): string[] {
+/** The same for a person. @param isCompared whether a summary of its cluster follows */
+export function verdictText(
+  facts: DirectoryFacts,
+  verdict: Verdict,
+  ways: readonly WayOut[],
+  isCompared = false,
+): string[] {
   const parts = verdictParts(facts, verdict);
   const known = parts.facts.map(({ name, text }) => `  ${name.padEnd(11)}${text}`);
   const lines = [`${facts.directory}  ${parts.owner}`, "", ...known, "", ...parts.summary];
+  return [...lines, ...(isCompared ? [] : quorumAdvice(facts, verdict)), ...waysText(ways)];
+}
+
+/** Each way after an empty line. */
+export function waysText(ways: readonly WayOut[]): string[] {
+  const lines: string[] = [];
   for (const { title, loses, commands: exact, template } of ways) {
     const commands = template ?? exact;
     lines.push("", `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`);
     lines.push(...commands.map((command) => `  ${command}`));
   }
   return lines;
+}
+
+/** One directory does not show whether the other members still exist. */
+function quorumAdvice(facts: DirectoryFacts, { kind, memberCount }: Verdict): string[] {
+  const voters = memberCount - membersOf(facts).filter(({ isLearner }) => isLearner).length;
+  if (voters < 2 || (kind !== "healthy" && kind !== "repairable") || facts.db.state === "locked") return [];
+  return [
+    "",
+    `It serves only while ${Math.floor(voters / 2) + 1} of the cluster's ${voters} voting members run. If too many are lost for good, start it once with`,
+    "--force-new-cluster. To compare the members, give walnut doctor the directories of all of them.",
+  ];
 }
 
 function describeOwner(facts: DirectoryFacts): string {
@@ -95,10 +122,18 @@ function factLines(facts: DirectoryFacts): FactLine[] {
     }
     if (damage.length > 5) line("", `and at ${damage.length - 5} other places`);
   }
-  const names = snapshots.map(({ index, state }) => (state === "usable" ? String(index) : `${index} (${state})`));
+  const first = historyOf(facts)?.ranges[0]?.low ?? 0;
+  const names = snapshots.map(({ index, state }) => {
+    if (state === "usable") return String(index);
+    return `${index} (${state === "unrecorded" && index < first ? "older than the log" : state})`;
+  });
   line("snapshots", names.length === 0 ? "none" : names.join(", "));
   line("db", describeDatabase(facts));
   if (db.state === "damaged") line("", db.refusal.detail);
+  if (facts.previous !== undefined) {
+    const { revision, facts: stored } = facts.previous.content;
+    line("", `its previous transaction is whole: consistent index ${stored.consistentIndex}, revision ${revision}`);
+  }
   return lines;
 }
 
@@ -116,59 +151,86 @@ function describeDatabase(facts: DirectoryFacts): string {
 }
 
 function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
-  const { refusal, plan, lost, kind, memberCount } = verdict;
+  const { refusal, plan, kind } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") {
     return [
       "A server uses this directory. db was not checked, because the server has locked it and keeps changing it.",
       "There is no verdict on the next start. Stop the server and run this command again to get one.",
     ];
   }
+  if (kind === "healthy") return ["Healthy: no repair is needed."];
   const lines: string[] = [];
   if (refusal !== undefined) lines.push(`Does not start: ${refusal.code}: ${withoutAdvice(refusal.detail)}.`);
-  else if (kind === "healthy") lines.push("Healthy: no repair is needed.");
-  else if (kind === "repairable") lines.push(`Walnut starts, and repairs the directory: ${repairs(facts, plan!)}.`);
-  else lines.push(plan === undefined ? "Starts as a new member." : "Starts, but without everything that was written.");
-  if (kind === "healthy") return lines;
-  if (facts.db.state === "damaged" && facts.db.refusal.code === "DATA_DIR_UNUSABLE") {
-    lines.push("Whether data is lost is unknown until db can be opened.");
-  } else if (lost === null) {
-    const elsewhere = memberCount > 1 && refusal !== undefined ? ", if a majority of the other members is healthy" : "";
-    lines.push(`Nothing is lost${elsewhere}.`);
-  } else {
-    const isCertain = lost.entries !== null;
-    lines.push(isCertain ? `Lost: ${describeLoss(lost.entries)}: ${lost.reason}.` : `Possibly lost: ${lost.reason}.`);
-  }
-  return plan === undefined ? lines : [...lines, ...etcdAdvice(facts, plan, kind)];
+  else if (plan === undefined) lines.push("Starts as a new member.");
+  else if (kind === "lossy") lines.push("Starts, but without everything that was written.");
+  else if (kind === "repairable") lines.push(`Walnut starts, and repairs the directory: ${repairs(facts, verdict)}.`);
+  else if (repairsItself(verdict))
+    lines.push(`The files need a repair, which Walnut makes when it starts: ${repairs(facts, verdict)}.`);
+  lines.push(...verdict.conditions.map(describeCondition), describeLost(facts, verdict));
+  return kind === "repairable" ? [...lines, ...etcdAdvice(facts, verdict)] : lines;
 }
 
-/** The verdict applies to Walnut. This is the advice for a user of etcd, for a directory on which Walnut starts. */
-function etcdAdvice(facts: DirectoryFacts, plan: NonNullable<Verdict["plan"]>, kind: Verdict["kind"]): string[] {
-  const command = `  walnut --data-dir ${shellPath(facts.directory)} …`;
-  if (isEtcdStuck(facts)) {
-    return [
-      "",
-      "etcd does not start, because db is missing or older than the newest snapshot. Start the member once with Walnut",
-      "and the same flags, and stop it when it serves clients: then etcd starts, too.",
-      command,
-    ];
+function describeLost(
+  facts: DirectoryFacts,
+  { lost, starts, kind, memberCount, recovery, conditions }: Verdict,
+): string {
+  if (facts.db.state === "damaged" && facts.db.refusal.code === "DATA_DIR_UNUSABLE") {
+    return "Whether data is lost is unknown until db can be opened.";
   }
-  if (kind !== "repairable") return [];
-  if (plan.end === "whole" && plan.database !== "received") {
+  if (lost === null) {
+    if (conditions.some((each) => each.kind === "no-quorum"))
+      return "Writes that only the other members had are lost with them.";
+    const dependsOnOthers = memberCount > 1 && (!starts || kind === "diverged");
+    return `Nothing is lost${dependsOnOthers ? ", if a majority of the other members is healthy" : ""}.`;
+  }
+  if (lost.entries === null) return `Possibly lost: ${lost.reason}.`;
+  if (recovery === undefined) return `Lost, unless you have a backup: all keys, because ${lost.reason}.`;
+  return `Lost: ${describeLoss(lost.entries)}: ${lost.reason}.`;
+}
+
+function describeCondition(condition: Condition): string {
+  switch (condition.kind) {
+    case "disk-full": {
+      const { folder, freeBytes, neededBytes, canCreateFiles } = condition;
+      const left = canCreateFiles
+        ? `${humanBytes(freeBytes)} free, and a member needs ${humanBytes(neededBytes)} to go on writing`
+        : "no inode left";
+      return `The disk is full: the file system of ${folder} has ${left}. The server fails with "no space left on device".`;
+    }
+    case "owner": {
+      const [first, ...more] = condition.paths;
+      const others = more.length === 0 ? "" : ` and ${counted(more.length, "other path")}`;
+      return `Does not start as user ${condition.uid}, who owns the directory, but may not write ${first}${others}.`;
+    }
+    case "alarm":
+      return condition.alarm === "NOSPACE"
+        ? "The alarm NOSPACE is active: db has reached its quota, and the cluster accepts only reads and deletions."
+        : "The alarm CORRUPT is active: a check has found that the members differ, and the cluster rejects requests for keys.";
+    case "no-quorum":
+      return `Does not serve: at most ${condition.left} of the ${condition.voters} voting members can run, which is no majority.`;
+    case "diverged": {
+      const { index, differences, others } = condition;
+      return `Diverged: after entry ${index} it has ${differences.join(", and ")}, compared with ${others.join(" and ")}.`;
+    }
+  }
+}
+
+/** The verdict applies to Walnut. This is the advice for a user of etcd, for a directory that Walnut repairs when it starts. */
+function etcdAdvice(facts: DirectoryFacts, { plan, fallsBack, recovery }: Verdict): string[] {
+  const repair = "Run the repair below first: then etcd starts, too.";
+  if (fallsBack) return ["", `etcd does not go back to the previous transaction. ${repair}`];
+  if (isEtcdStuck(facts))
+    return ["", `etcd does not start, because db is missing or older than the newest snapshot. ${repair}`];
+  // etcd recognizes a torn write only by a sector of zeros, so no promise is made for it.
+  if (recovery !== undefined) return ["", "etcd usually starts, too. If it does not, run the repair below."];
+  if (plan!.end === "whole" && plan!.database !== "received") {
     return ["", "etcd starts, too, and does the same. Start the member as before."];
   }
-  // etcd recognizes a torn write only by a sector of zeros, so no promise is made for it.
   return [
     "",
     "etcd usually starts, too. If it does not, start the member once with Walnut and the same flags, and stop it when",
     "it serves clients.",
-    command,
   ];
-}
-
-/** Whether etcd would need a database that the leader sent: unlike Walnut, it does not go back to an older snapshot. */
-function isEtcdStuck(facts: DirectoryFacts): boolean {
-  const newest = Math.max(0, ...facts.snapshots.filter(({ state }) => state === "usable").map(({ index }) => index));
-  return facts.start?.received === undefined && (contentOf(facts)?.facts.consistentIndex ?? 0) < newest;
 }
 
 /** The ways out follow in the output, with commands. */
@@ -177,11 +239,13 @@ function withoutAdvice(detail: string): string {
 }
 
 /** What a start does before it serves, as clauses. */
-function repairs(facts: DirectoryFacts, plan: NonNullable<Verdict["plan"]>): string {
+function repairs(facts: DirectoryFacts, verdict: Verdict): string {
   const { log } = facts.start!;
+  const plan = verdict.plan!;
   const steps: string[] = [];
+  if (verdict.fallsBack) steps.push("it sets db back to its previous transaction");
   if (plan.database === "received") steps.push("it installs the database that the leader sent");
-  if (plan.rebuilds)
+  if (plan.rebuilds || (verdict.fallsBack && (plan.db?.consistentIndex ?? 0) < log.lastIndex))
     steps.push(`it applies the log again from entry ${(contentOf(facts)?.facts.consistentIndex ?? 0) + 1} on`);
   if (plan.end === "torn") steps.push(`it cuts off the torn end of the log after entry ${log.lastIndex}`);
   if (plan.end === "fetch") steps.push(`the leader sends the entries after ${log.lastIndex} again`);

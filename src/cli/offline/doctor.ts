@@ -1,23 +1,34 @@
 /**
  * `walnut doctor`: will a member start on this directory; if not, why, what is lost, and what to do. Only `--fix` writes.
  *
- * Exit codes: 0 healthy; 2 starts, and repairs itself without a loss; 3 does not start, but nothing is lost; 4 data is lost; 1 the command
- * failed. Of several directories the highest one counts.
+ * Exit codes: 0 healthy; 2 starts, and repairs itself without a loss; 3 does not start, cannot serve or has diverged, but nothing is lost;
+ * 4 data is lost; 1 the command failed. Of several directories the highest one counts.
  */
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
 import type { Examined } from "../../tools/doctor/clusters.js";
-import type { VerdictKind } from "../../tools/doctor/judge.js";
+import type { Verdict, VerdictKind } from "../../tools/doctor/judge.js";
+import type { JudgedTogether, TogetherOptions } from "../../tools/doctor/members/judge-together.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";
 import { addClusterFlags } from "../cluster-doctor/flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { openBar } from "./progress-bar.js";
+import { withScratchFile } from "./scratch-file.js";
 import { sourceAt } from "./source.js";
 
-const EXIT_CODES: Readonly<Record<VerdictKind, number>> = { healthy: 0, repairable: 2, rebuildable: 3, lossy: 4 };
+const EXIT_CODES: Readonly<Record<VerdictKind, number>> = {
+  healthy: 0,
+  repairable: 2,
+  blocked: 3,
+  diverged: 3,
+  rebuildable: 3,
+  lossy: 4,
+};
 const EXIT_FAILED = 1;
+/** A member that `--fix` has repaired can be compared only then, and may turn out to have diverged. */
+const FIX_ROUNDS = 2;
 
 interface DoctorOptions {
   readonly walDir?: string;
@@ -40,61 +51,112 @@ export function registerDoctor(program: Command, { platform, exit }: OfflineCont
   });
 }
 
-/** A directory after `--fix`, if that was given. */
-interface Treated extends Examined {
-  /** What `--fix` has done. */
-  readonly done: readonly string[];
-}
+/** What `--fix` has done, by directory. */
+type Done = Map<string, string[]>;
+
+type Unreadable = TogetherOptions["unreadable"][number];
 
 async function doctor(platform: NodePlatform, dirs: readonly string[], options: DoctorOptions): Promise<number> {
   if (options.walDir !== undefined && dirs.length > 1) {
     note("--wal-dir can only be used with one directory");
     return EXIT_FAILED;
   }
-  const { compareMembers } = await import("./doctor-cluster.js");
-  const examined: Treated[] = [];
-  const unreadable: string[] = [];
+  const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
+  const examined: Examined[] = [];
+  const unreadable: Unreadable[] = [];
+  const done: Done = new Map();
+  let judged: JudgedTogether = { examined, clusters: [] };
+  let hasFailed = false;
+  const fixOrKeep = async (each: Examined): Promise<Examined> => {
+    try {
+      return await fix(platform, each, options.acceptLoss, done);
+    } catch (error) {
+      noteFailure(error);
+      hasFailed = true;
+      return read(platform, each.facts.directory, walDir);
+    }
+  };
   try {
     for (const dir of dirs) {
       try {
-        examined.push(await examine(platform, dir, options));
+        const found = await read(platform, directoryPathOf(await sourceAt(platform.disk, dir)), walDir);
+        if (examined.every(({ facts }) => facts.directory !== found.facts.directory)) examined.push(found);
       } catch (error) {
-        if (!(error instanceof CodedError)) throw error;
-        note(describeError(error));
-        unreadable.push(resolve(dir));
+        const code = noteFailure(error);
+        unreadable.push({ path: resolve(dir), isGone: code.endsWith("_NOT_FOUND") });
       }
+    }
+    for (let round = 0; ; round++) {
+      judged = await compare(platform, examined, unreadable);
+      if (!options.fix || round === FIX_ROUNDS || hasFailed) break;
+      let hasChanged = false;
+      // Copies first, while their sources are as they were compared.
+      const isCopy = ({ verdict }: Examined): number => Number(verdict.recovery?.from === "member");
+      for (const each of judged.examined.toSorted((a, b) => isCopy(b) - isCopy(a))) {
+        const after = await fixOrKeep(each);
+        if (after === each) continue;
+        examined[judged.examined.indexOf(each)] = after;
+        hasChanged = true;
+      }
+      if (!hasChanged) break;
     }
   } finally {
     // Last, because the commands for one directory depend on the others. Also after a bug, because `--fix` may have moved files.
-    await report(examined, options);
+    await report(judged, done, hasFailed, options);
   }
-  if (!options.json && dirs.length > 1) print(...compareMembers(examined, unreadable));
-  return unreadable.length > 0 ? EXIT_FAILED : Math.max(...examined.map(({ verdict }) => EXIT_CODES[verdict.kind]));
+  if (unreadable.length > 0 || hasFailed) return EXIT_FAILED;
+  return Math.max(...judged.examined.map(({ verdict }) => exitCodeOf(verdict)));
 }
 
-async function examine(platform: NodePlatform, dir: string, options: DoctorOptions): Promise<Treated> {
-  const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
-  const before = await read(platform, directoryPathOf(await sourceAt(platform.disk, dir)), walDir);
-  const done = options.fix ? await fix(platform, before, options.acceptLoss) : [];
-  return { ...(done.length > 0 ? await read(platform, before.facts.directory, walDir) : before), done };
+function exitCodeOf({ kind, lost }: Verdict): number {
+  return EXIT_CODES[lost === null ? kind : "lossy"];
 }
 
-async function report(examined: readonly Treated[], options: DoctorOptions): Promise<void> {
+/** Prints an error of the environment, and returns its code. @throws any other error */
+function noteFailure(error: unknown): string {
+  if (!(error instanceof CodedError)) throw error;
+  note(describeError(error));
+  return String(error.code);
+}
+
+async function compare(
+  platform: NodePlatform,
+  examined: readonly Examined[],
+  unreadable: readonly Unreadable[],
+): Promise<JudgedTogether> {
+  if (examined.length + unreadable.length < 2) return { examined: [...examined], clusters: [] };
+  const { judgeTogether } = await import("../../tools/doctor/members/judge-together.js");
+  return withScratchFile("Comparing", (options) => judgeTogether(platform, examined, { ...options, unreadable }));
+}
+
+async function report(
+  { examined, clusters }: JudgedTogether,
+  allDone: Done,
+  hasFailed: boolean,
+  options: DoctorOptions,
+): Promise<void> {
   const { inferOwner } = await import("../../tools/doctor/clusters.js");
   const { waysOut } = await import("../../tools/doctor/ways-out.js");
+  const { clusterJson, clusterText } = await import("./doctor-cluster.js");
   const { whyNotFixed } = await import("./doctor-fix.js");
   const { verdictJson, verdictText } = await import("./doctor-report.js");
-  for (const [position, { facts, verdict, done }] of examined.entries()) {
+  for (const [position, each] of examined.entries()) {
+    const { facts, verdict } = each;
+    const done = allDone.get(facts.directory) ?? [];
+    const cluster = clusters.find(({ members }) => members.includes(each));
     const ways = waysOut(facts, verdict, inferOwner(facts, examined));
-    const notFixed = options.fix && done.length === 0 ? whyNotFixed({ facts, verdict }) : null;
+    const notFixed = options.fix && done.length === 0 ? whyNotFixed(each, hasFailed) : null;
     if (options.json) {
-      print(JSON.stringify({ ...verdictJson(facts, verdict, ways), ...(options.fix ? { done, notFixed } : {}) }));
+      const together = cluster === undefined ? {} : { together: clusterJson(cluster) };
+      const fixed = options.fix ? { done, notFixed } : {};
+      print(JSON.stringify({ ...verdictJson(facts, verdict, ways), ...together, ...fixed }));
       continue;
     }
     if (position > 0) print("");
     const outcome = notFixed === null ? done : [notFixed];
-    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...verdictText(facts, verdict, ways));
+    print(...outcome, ...(outcome.length > 0 ? [""] : []), ...verdictText(facts, verdict, ways, cluster !== undefined));
   }
+  if (!options.json) for (const cluster of clusters) print("", ...clusterText(cluster));
 }
 
 async function read(platform: NodePlatform, dir: string, walDir: string | undefined): Promise<Examined> {
@@ -114,14 +176,15 @@ async function read(platform: NodePlatform, dir: string, walDir: string | undefi
   }
 }
 
-/** Returns what was done; nothing when there is no way without a loss. */
-async function fix(platform: NodePlatform, { facts, verdict }: Examined, acceptLoss: boolean): Promise<string[]> {
-  const { completeRepair, repairDirectory } = await import("../../tools/doctor/repair.js");
-  if (await completeRepair(platform.disk, facts.layout)) return ["Completed a repair that had been interrupted."];
-  const { recovery, lost } = verdict;
-  if (recovery === undefined || (lost !== null && !acceptLoss)) return [];
-  const done = await repairDirectory(platform, facts, recovery);
+/** Returns the same object if nothing was changed. */
+async function fix(platform: NodePlatform, before: Examined, acceptLoss: boolean, done: Done): Promise<Examined> {
+  const { fixDirectory } = await import("../../tools/doctor/fix.js");
   const { keepOwner } = await import("./keep-owner.js");
-  keepOwner(facts.layout);
-  return done;
+  const { directory, walDir } = before.facts;
+  return fixDirectory(platform, before, {
+    acceptLoss,
+    examine: () => read(platform, directory, walDir),
+    keepOwner: ({ layout, fileSystem }) => keepOwner(layout, fileSystem.owner),
+    onDone: (sentence) => done.set(directory, [...(done.get(directory) ?? []), sentence]),
+  });
 }

@@ -69,6 +69,8 @@ export interface OpenedFile {
   readonly fileBytes: number;
   /** The error of an unreadable meta page: after a crash during a commit, or because of corruption. */
   readonly damagedMeta: BoltError | undefined;
+  /** Whether the other meta page has a newer transaction than `state`. */
+  readonly hasNewerMeta: boolean;
 }
 
 export interface DatabaseSettings {
@@ -115,6 +117,7 @@ export class BoltDatabase implements TransactionHost {
   readonly #freeList: FreeList;
   /** The newest state in the file when it was opened. */
   readonly #openedWith: Meta;
+  readonly #hasNewerMeta: boolean;
   #madeDurable: Promise<void> | undefined;
   #current: State;
   #durable: State;
@@ -145,6 +148,7 @@ export class BoltDatabase implements TransactionHost {
     this.#settings = settings;
     this.#freeList = opened.freeList;
     this.#openedWith = opened.state.meta;
+    this.#hasNewerMeta = opened.hasNewerMeta;
     this.#current = opened.state;
     this.#durable = opened.state;
     this.#fileBytes = opened.fileBytes;
@@ -293,7 +297,14 @@ export class BoltDatabase implements TransactionHost {
    */
   makeDurable(): Promise<void> {
     if (!this.#settings.sync || this.#settings.readOnly) return Promise.resolve();
+    if (this.#hasNewerMeta) return (this.#madeDurable ??= this.#giveUpNewerMeta());
     return (this.#madeDurable ??= this.#writeMeta(this.#openedWith));
+  }
+
+  /** Both meta pages get the opened state, before a commit reuses pages of the newer one, which could then seem whole. */
+  async #giveUpNewerMeta(): Promise<void> {
+    await this.#writeMeta({ ...this.#openedWith, txid: this.#openedWith.txid - 1 });
+    await this.#writeMeta(this.#openedWith);
   }
 
   /** Steps 2 to 5 for each commit in order. */

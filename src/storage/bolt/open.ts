@@ -43,6 +43,11 @@ export interface BoltOptions {
    * no free list.
    */
   readonly loadFreeList?: boolean;
+  /**
+   * Opens the state of this transaction, which one of the two meta pages must have; by default the newer one. A newer transaction is given up by
+   * the first commit, or by `makeDurable`. A commit that followed it may have reused pages of this state, so check its content first.
+   */
+  readonly txid?: number;
 }
 
 /** Suffix of the temporary file for a new database. etcd, too, removes `db.tmp*` when it starts. */
@@ -62,7 +67,8 @@ export async function openBolt(
   const readOnly = options.readOnly ?? false;
   if (!readOnly && options.create !== false)
     await maybeCreate(dependencies.disk, path, options.pageSize ?? PAGE_BYTES_DEFAULT, options.sync === false);
-  const opened = await openFile(dependencies, path, readOnly, !readOnly || options.loadFreeList !== false);
+  const searchesFreePages = !readOnly || options.loadFreeList !== false;
+  const opened = await openFile(dependencies, path, readOnly, searchesFreePages, options.txid);
   if (!readOnly && options.sync !== false) await syncOpened(opened.file);
   if (opened.damagedMeta !== undefined) {
     dependencies.log.warn("bolt meta page unreadable, the other one is used", {
@@ -97,12 +103,14 @@ async function syncOpened(file: DiskFile): Promise<void> {
  * Opens and locks a file and reads what a database needs first. For `openBolt` and the offline tools.
  *
  * @param searchesFreePages whether to search for the free pages of a file without a free list; otherwise it appears to have none
+ * @param txid see `BoltOptions`
  */
 export async function openFile(
   dependencies: Pick<BoltDependencies, "disk" | "clock"> & { readonly log?: Log },
   path: string,
   readOnly: boolean,
   searchesFreePages: boolean,
+  txid?: number,
 ): Promise<OpenedFile> {
   const log = dependencies.log ?? silentLog;
   const file = await dependencies.disk.open(path, readOnly ? "read" : "write");
@@ -111,13 +119,17 @@ export async function openFile(
       throw new BoltError("BOLT_LOCKED", { path }, "another process has the database open; stop it first");
     }
     const fileBytes = await file.size();
-    const { meta, damagedMeta } = readMetas(file, path, fileBytes);
+    const { meta: newest, older, damagedMeta } = readMetas(file, path, fileBytes);
+    const meta = txid === undefined ? newest : [newest, older].find((each) => each?.txid === txid);
+    if (meta === undefined) {
+      throw new BoltError("BOLT_INVALID_META", { path }, `no meta page has transaction ${txid}`);
+    }
     if (meta.highWater * meta.pageSize > fileBytes) {
       const detail = `the file has ${fileBytes} bytes, its meta page ${meta.txid % 2} requires ${meta.highWater * meta.pageSize}`;
       throw new BoltError("BOLT_TRUNCATED", { path }, detail);
     }
     const { state, freeList } = await readFreeListOf(dependencies, file, path, meta, searchesFreePages, log);
-    return { file, path, state, freeList, fileBytes, damagedMeta };
+    return { file, path, state, freeList, fileBytes, damagedMeta, hasNewerMeta: meta !== newest };
   } catch (error) {
     await file.close();
     throw error;
@@ -153,12 +165,27 @@ async function readFreeListOf(
   return { state: { meta, freeListSpan: 0 }, freeList: new FreeList(freePagesBeside(path, used, meta.highWater)) };
 }
 
-/** Returns the newer of the readable meta pages. Each contains the page size, which determines the position of the second one. */
+/**
+ * The ID of the transaction before the newest one; undefined if the other meta page is unreadable, or that of a new file.
+ *
+ * @throws BoltError when neither meta page is readable; DiskError
+ */
+export async function previousTxid(disk: Disk, path: string): Promise<number | undefined> {
+  const file = await disk.open(path, "read");
+  try {
+    const { meta, older } = readMetas(file, path, await file.size());
+    return older !== undefined && older.txid > 0 && older.txid < meta.txid ? older.txid : undefined;
+  } finally {
+    await file.close();
+  }
+}
+
+/** Returns the newer of the readable meta pages, and the other one. Each contains the page size, which determines the position of the second one. */
 function readMetas(
   file: DiskFile,
   path: string,
   fileBytes: number,
-): { meta: Meta; damagedMeta: BoltError | undefined } {
+): { meta: Meta; older?: Meta; damagedMeta: BoltError | undefined } {
   const first = readMetaAt(file, path, 0);
   if (first instanceof BoltError) {
     for (let at = PAGE_BYTES_MIN; at <= PAGE_BYTES_MAX && at < fileBytes; at *= 2) {
@@ -169,7 +196,8 @@ function readMetas(
   }
   const second = readMetaAt(file, path, first.pageSize);
   if (second instanceof BoltError) return { meta: first, damagedMeta: second };
-  return { meta: second.txid > first.txid ? second : first, damagedMeta: undefined };
+  const [meta, older] = second.txid > first.txid ? [second, first] : [first, second];
+  return { meta, older, damagedMeta: undefined };
 }
 
 function readMetaAt(file: DiskFile, path: string, offset: number): Meta | BoltError {

@@ -150,11 +150,20 @@ export class Backend implements BucketWriter {
     this.#defragmenter = new Defragmenter(d, options);
   }
 
-  /** Opens `db`; creates it when it is missing. Removes the temporary file of an interrupted defragmentation. */
-  static async open(d: BackendDependencies, path: string, options: BackendOptions): Promise<Backend> {
+  /**
+   * Opens `db`; creates it when it is missing. Removes the temporary file of an interrupted defragmentation.
+   *
+   * @param first opens this file; `options.engine` opens those that a defragmentation makes
+   */
+  static async open(
+    d: BackendDependencies,
+    path: string,
+    options: BackendOptions,
+    first: Pick<BoltEngine, "open"> = options.engine,
+  ): Promise<Backend> {
     const temporary = defragmentationPath(path);
     if ((await d.disk.stat(temporary)) !== undefined) await d.disk.removeFile(temporary);
-    return new Backend(d, path, options, await options.engine.open(d, path));
+    return new Backend(d, path, options, await first.open(d, path));
   }
 
   /** Resolves when what was read at the opening is durable. Until then nothing may depend on it or be sent to others. */

@@ -65,6 +65,8 @@ export async function writeDefragmentedCopy(
     while (!copy.hasCaughtUp);
     backend.finish(copy);
     await copy.commit({ freeList: true }); // the file is opened again immediately, while commits wait
+    // The transaction before has only some of the changes. A start must not go back to it if the newest one is damaged.
+    if (copy.applied >= CHANGES_PER_COMMIT) await database.beginWrite().commit({ freeList: true });
   } finally {
     await database.close();
   }

@@ -15,7 +15,7 @@ import {
   openBolt,
   type ReadTransaction,
 } from "../../storage/bolt/index.js";
-import { databasePoint } from "../../storage/data-directory/index.js";
+import { type AppliedIndex, databasePoint } from "../../storage/data-directory/index.js";
 import { compactedError, futureError, MvccError } from "../../storage/mvcc/errors.js";
 import { isRevisionKey, isTombstoneKey, mainOf, revisionBytes, subOf } from "../../storage/mvcc/revision.js";
 import type { Clock, Disk, DiskFile, Log } from "../../base/platform/index.js";
@@ -87,6 +87,8 @@ export class DatabaseFile implements PairSource {
   readonly revision: number;
   /** Versions that a read at this revision does not see may be missing; 0 without a compaction. */
   readonly compactRevision: number;
+  /** The last entry of the log whose effects it has. */
+  readonly applied: AppliedIndex;
   /** Whether this is a copy of a database that a running server has open. */
   readonly isInUse: boolean;
   readonly #d: DatabaseFileDependencies;
@@ -112,6 +114,7 @@ export class DatabaseFile implements PairSource {
     const point = databasePoint(read);
     this.compactRevision = point.compactRevision;
     this.revision = point.revision;
+    this.applied = { consistentIndex: point.consistentIndex, term: point.term };
   }
 
   /**

@@ -6,6 +6,8 @@ import { gunzipSync } from "node:zlib";
 import { SimDisk } from "../../../sim/index.js";
 import { type Bucket, openBolt } from "../../storage/bolt/index.js";
 import { BUCKETS, revisionBytes, tombstoneBytes } from "../../storage/mvcc/index.js";
+import { META_KEYS } from "../../storage/mvcc/meta-keys.js";
+import { mainRevisionBytes } from "../../storage/mvcc/revision.js";
 import { silentLog } from "../../base/platform/log.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { decodeKeyValue, encodeKeyValue, type KeyValue } from "../../base/proto/index.js";
@@ -96,7 +98,7 @@ test("copies are equal; one changed value is found, with its revision", async ()
   }
 });
 
-test("a database that only has more revisions continues the other; one with other revisions has parted from it", async () => {
+test("a database with more revisions from more entries continues the other; one with other revisions has parted from it", async () => {
   const databases = await twoDatabases();
   const next = (await databases.read("a", (a) => Promise.resolve(a.revision))) + 1;
   const put = (key: string, value: string, main: number): [Uint8Array, Uint8Array] => {
@@ -108,6 +110,14 @@ test("a database that only has more revisions continues the other; one with othe
     rows.put(...put("new/gone", "1", next + 1));
     rows.put(tombstoneBytes(next + 2, 0), encodeKeyValue({ ...decodeKeyValue(put("new/gone", "", 0)[1]) }));
   });
+  const skipped = await databases.diff();
+  const index = await databases.read("a", (a) => Promise.resolve(a.applied.consistentIndex));
+  assert.deepEqual(
+    [skipped.history.kind, skipped.history.revision, skipped.history.sameIndex],
+    ["parted", next, index],
+  );
+
+  await databases.change("b", (_, meta) => meta.put(META_KEYS.consistentIndex, mainRevisionBytes(index + 3)));
   const ahead = await databases.diff();
   assert.deepEqual([ahead.history.kind, ahead.history.revision, ahead.keys], ["b-ahead", next - 1, ["only-b new/one"]]);
 

@@ -9,13 +9,15 @@ import type { PairOptions } from "./pair-source.js";
  *
  * - `same`: both are at the same revision, and did the same at each
  * - `a-ahead`, `b-ahead`: one continues the history of the other
- * - `parted`: they did different things at `revision`
+ * - `parted`: they did different things at `revision`, or only one has it although both have applied the same entries
  * - `unknown`: one is older than all history that a compaction of the other has left
  */
 export interface HistoryRelation {
   readonly kind: "same" | "a-ahead" | "b-ahead" | "parted" | "unknown";
   /** The first revision at which they have parted; otherwise the last one that both have. */
   readonly revision: number;
+  /** The last entry that both have applied, if they are at different revisions all the same: one has skipped entries, or repeated them. */
+  readonly sameIndex?: number;
   /** What only one of them did at `revision`, if they have parted there. */
   readonly changes: { readonly a: readonly Version[]; readonly b: readonly Version[] } | undefined;
 }
@@ -37,13 +39,23 @@ export async function diffDatabases(
   onProgress: OnDiffProgress = () => undefined,
 ): Promise<DatabaseDifferences> {
   const histories = await compareHistories(a, b, options, (done, total) => onProgress(done / total, 3));
-  const { partedAt, isIdentical } = histories;
+  const { isIdentical } = histories;
+  const hasSkipped = a.revision !== b.revision && isAtSameEntry(a, b);
+  const onlyInOne =
+    hasSkipped && (options.prefix === undefined || !isIdentical) ? Math.min(a.revision, b.revision) + 1 : undefined;
+  const partedAt = histories.partedAt ?? onlyInOne;
   const keys = isIdentical
     ? nothing()
     : compareKeys(a, b, histories, options, (done, total) => onProgress(1 + (done / total) * 2, 3));
   const revision = partedAt ?? Math.min(a.revision, b.revision);
   const changes = partedAt === undefined ? undefined : await changesAt(a, b, partedAt, options);
-  return { history: { kind: relationOf(a, b, partedAt), revision, changes }, keys };
+  const sameIndex = onlyInOne === undefined ? {} : { sameIndex: a.applied.consistentIndex };
+  return { history: { kind: relationOf(a, b, partedAt), revision, changes, ...sameIndex }, keys };
+}
+
+/** Every restored database is at the same entry of term 1, whatever its snapshot was. */
+function isAtSameEntry({ applied: a }: DatabaseFile, { applied: b }: DatabaseFile): boolean {
+  return a.consistentIndex > 0 && a.consistentIndex === b.consistentIndex && a.term === b.term && a.term !== 1;
 }
 
 function relationOf(a: DatabaseFile, b: DatabaseFile, partedAt: number | undefined): HistoryRelation["kind"] {

@@ -3,7 +3,7 @@
  *
  * Whether a start succeeds is the decision of `planStart`, which the server calls, too. What can be saved follows from one rule: a state with
  * the effects of all entries up to some index, and all entries after it, give the state at the end of these entries. `db` is such a state; so is
- * a database that a leader sent, and the empty state at the beginning of a complete log.
+ * its previous transaction, a database that a leader sent, and the empty state at the beginning of a complete log.
  */
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
@@ -16,18 +16,22 @@ import {
   isLogOfAnother,
   memberCountOf,
   planStart,
+  type StartFacts,
   type StartPlan,
 } from "../../server/member/start/start-plan.js";
+import { findConditions, type Condition } from "./conditions.js";
 import type { DatabaseContent, Refusal } from "./read-database.js";
 import { refusalOf, type DirectoryFacts } from "./read-directory.js";
 
 /**
  * - `healthy` a start finds nothing to repair
  * - `repairable` it succeeds, and repairs the directory without a loss
+ * - `blocked` the files are intact, but one of the `conditions` keeps the member from serving
+ * - `diverged` its content differs from that of other members
  * - `rebuildable` it fails, but nothing is lost
  * - `lossy` entries are lost, or may be
  */
-export type VerdictKind = "healthy" | "repairable" | "rebuildable" | "lossy";
+export type VerdictKind = "healthy" | "repairable" | "blocked" | "diverged" | "rebuildable" | "lossy";
 
 /** What is lost. `entries` is null when their indexes are not known. */
 export interface Loss {
@@ -38,10 +42,14 @@ export interface Loss {
 /** How `--fix` repairs a directory. */
 export interface Recovery {
   /**
-   * The state to begin with: `db`, a database that a leader sent (`received`), or the empty state (`log`). `without-db`: `db` is moved
-   * aside, and the next start makes it from the log.
+   * The state to begin with: `db`, its `previous` transaction, a database that a leader sent (`received`), the `db` of another `member`, or the
+   * empty state (`log`). `without-db`: `db` is moved aside, and the next start makes it from the log.
    */
-  readonly from: "db" | "received" | "log" | "without-db";
+  readonly from: "db" | "previous" | "received" | "member" | "log" | "without-db";
+  /** Whether the log stays, but for a torn end. Otherwise a new one begins at `index`. */
+  readonly keepsLog: boolean;
+  /** For `member`: its `db`, and the directories that were compared to choose it. */
+  readonly source?: { readonly path: string; readonly content: DatabaseContent; readonly compared: readonly string[] };
   /** Last entry whose effects are in that state. */
   readonly index: number;
   /** Last entry that can be kept. */
@@ -56,11 +64,15 @@ export interface Verdict {
   /** Why it does not start. */
   readonly refusal: Refusal | undefined;
   readonly plan: StartPlan | undefined;
+  /** Whether the start uses the transaction of `db` before the newest one. */
+  readonly fallsBack: boolean;
   readonly kind: VerdictKind;
+  /** What is wrong apart from damage to the files. */
+  readonly conditions: readonly Condition[];
   readonly lost: Loss | null;
   /** Number of members in the cluster; 0 when unknown. */
   readonly memberCount: number;
-  /** Undefined when a start succeeds, or nothing can be saved. */
+  /** Undefined when both Walnut and etcd start without help, or nothing can be saved. */
   readonly recovery: Recovery | undefined;
 }
 
@@ -68,14 +80,40 @@ export interface Verdict {
 const IS_INTACT = /^(DATA_DIR_LOCKED|DATA_DIR_UNUSABLE|DATA_DIR_NEWER|CLUSTER_DOWNGRADING)$/;
 
 export function judge(facts: DirectoryFacts): Verdict {
-  const { plan, refusal } = attempt(facts);
+  const verdict = judgeFiles(facts);
+  const isUsable = !IS_INTACT.test(verdict.refusal?.code ?? "");
+  return withConditions(verdict, isUsable ? findConditions(facts) : []);
+}
+
+/** The verdict with further conditions. Those of the files, if they are worse, determine its kind. */
+export function withConditions(verdict: Verdict, conditions: readonly Condition[]): Verdict {
+  if (conditions.length === 0) return verdict;
+  const kind = verdict.kind === "healthy" || verdict.kind === "repairable" ? "blocked" : verdict.kind;
+  return { ...verdict, kind, conditions: [...verdict.conditions, ...conditions] };
+}
+
+/** Whether a start succeeds, and has something to repair first. */
+export function repairsItself({ plan, fallsBack }: Pick<Verdict, "plan" | "fallsBack">): boolean {
+  return plan !== undefined && (fallsBack || plan.end !== "whole" || plan.rebuilds || plan.database === "received");
+}
+
+function judgeFiles(facts: DirectoryFacts): Verdict {
+  const { plan, refusal, fallsBack = false } = attempt(facts);
   const memberCount = countMembers(facts);
-  const common = { starts: refusal === undefined, refusal, plan, memberCount, recovery: undefined };
+  const common = {
+    starts: refusal === undefined,
+    refusal,
+    plan,
+    fallsBack,
+    conditions: [],
+    memberCount,
+    recovery: undefined,
+  };
   const unnoticed = refusal === undefined ? findUnnoticedLoss(facts, memberCount) : null;
   if (unnoticed !== null) return { ...common, kind: "lossy", lost: unnoticed };
   if (refusal === undefined && plan !== undefined) {
-    const isWhole = plan.end === "whole" && !plan.rebuilds && plan.database !== "received";
-    return { ...common, kind: isWhole ? "healthy" : "repairable", lost: null };
+    const recovery = findRepairForEtcd(facts, plan, fallsBack);
+    return { ...common, kind: repairsItself(common) ? "repairable" : "healthy", lost: null, recovery };
   }
   if (refusal === undefined) {
     const reason =
@@ -91,8 +129,35 @@ export function judge(facts: DirectoryFacts): Verdict {
   return { ...common, recovery, lost, kind: lost === null ? "rebuildable" : "lossy" };
 }
 
+/** The outcome of a start. */
+interface Attempt {
+  readonly plan?: StartPlan;
+  readonly refusal?: Refusal;
+  readonly fallsBack?: boolean;
+}
+
+/** As `boot`: if the damage of `db` is what stops the start, it is tried again with the previous transaction. */
+function attempt(facts: DirectoryFacts): Attempt {
+  const { db, log, previous, marker } = facts;
+  const first = attemptNewest(facts);
+  if (db.state !== "damaged" || first.refusal !== db.refusal || log.state !== "ok") return first;
+  const plan = previous && maybePlan(previous.start);
+  if (plan === undefined) return first;
+  return marker === undefined ? { plan, fallsBack: true } : { refusal: marker };
+}
+
+/** Undefined if the start is refused. */
+export function maybePlan(start: StartFacts): StartPlan | undefined {
+  try {
+    return planStart(start);
+  } catch (error) {
+    refusalOf(error);
+    return undefined;
+  }
+}
+
 /** What a start does, in the order in which it reads the files. */
-function attempt(facts: DirectoryFacts): { readonly plan?: StartPlan; readonly refusal?: Refusal } {
+function attemptNewest(facts: DirectoryFacts): Attempt {
   const { db, log, layout, start, marker, snapshots } = facts;
   if (db.state === "locked") {
     return { refusal: { code: "DATA_DIR_LOCKED", detail: `${layout.dbPath} is locked: a server uses the directory` } };
@@ -117,9 +182,9 @@ function attempt(facts: DirectoryFacts): { readonly plan?: StartPlan; readonly r
   }
 }
 
-/** What is in `db`, even if a part of it is damaged. */
-export function contentOf({ db }: DirectoryFacts): DatabaseContent | undefined {
-  return db.state === "ok" || db.state === "damaged" ? db.content : undefined;
+/** What is in `db`, even if a part of it is damaged; in its previous transaction, if that is whole. */
+export function contentOf({ db, previous }: DirectoryFacts): DatabaseContent | undefined {
+  return previous?.content ?? (db.state === "ok" || db.state === "damaged" ? db.content : undefined);
 }
 
 /** The same, if it does not belong to another cluster than the log and the snapshots. */
@@ -165,6 +230,23 @@ function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
   return [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0]?.members ?? [];
 }
 
+/** Does what Walnut's start would do, where etcd cannot, or may not. Nothing is lost by it. */
+function findRepairForEtcd(facts: DirectoryFacts, plan: StartPlan, fallsBack: boolean): Recovery | undefined {
+  const index = contentOf(facts)?.facts.consistentIndex ?? 0;
+  const { lastIndex, damagedTail } = facts.start!.log;
+  const isStuck = isEtcdStuck(facts);
+  if (!fallsBack && (plan.database === "received" || (!isStuck && damagedTail === undefined))) return undefined;
+  const from = fallsBack ? "previous" : index > 0 ? "db" : "log";
+  return { from, keepsLog: !isStuck, index, reach: Math.max(index, lastIndex), healedAt: plan.damagedEnd?.healedAt };
+}
+
+/** Whether etcd would need a database that the leader sent: unlike Walnut, it does not go back to an older snapshot. */
+export function isEtcdStuck(facts: DirectoryFacts): boolean {
+  const newest = Math.max(0, ...facts.snapshots.filter(({ state }) => state === "usable").map(({ index }) => index));
+  const { received } = facts.previous?.start ?? facts.start ?? {};
+  return received === undefined && (contentOf(facts)?.facts.consistentIndex ?? 0) < newest;
+}
+
 function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: number): Recovery | undefined {
   const { db, start } = facts;
   const history = historyOf(facts);
@@ -173,12 +255,18 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   const healedAt = memberCount > 1 ? end + 1 : undefined;
   if (start !== undefined && facts.log.state === "ok" && (isForeign || db.state === "damaged")) {
     // No other member can replace an entry that was cut off: a new log records that the loss was accepted.
-    if (startsWithoutDb(facts) && (memberCount > 1 || !isCutOff(facts)))
-      return { from: "without-db", index: 0, reach: start.log.lastIndex, healedAt: undefined };
+    if (
+      maybePlan({ ...start, db: undefined }) !== undefined &&
+      (memberCount > 1 || (!isCutOff(facts) && end <= start.log.lastIndex))
+    )
+      return { from: "without-db", keepsLog: true, index: 0, reach: start.log.lastIndex, healedAt: undefined };
   }
   const states: { readonly from: Recovery["from"]; readonly index: number }[] = [];
   const own = isForeign || db.state !== "ok" ? undefined : db.content.facts;
   if (own !== undefined && own.consistentIndex > 0) states.push({ from: "db", index: own.consistentIndex });
+  if (!isForeign && facts.previous !== undefined) {
+    states.push({ from: "previous", index: facts.previous.content.facts.consistentIndex });
+  }
   if (start?.received !== undefined) states.push({ from: "received", index: start.received.consistentIndex });
   if (history !== undefined && history.restoredAt === 0 && history.ranges[0]?.low === 1) {
     states.push({ from: "log", index: 0 });
@@ -189,7 +277,7 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   for (const state of states) {
     const reach = reachFrom(history?.ranges ?? [], state.index);
     if (best !== undefined && reach <= best.reach) continue;
-    best = { ...state, reach, healedAt };
+    best = { ...state, keepsLog: false, reach, healedAt };
   }
   return best;
 }
@@ -200,17 +288,6 @@ export function isDatabaseForeign(facts: DirectoryFacts, refusal: Refusal | unde
   return refusal?.code === "CLUSTER_MISMATCH" && historyOf(facts) !== undefined;
 }
 
-/** Whether the log alone is enough, so that `db` only has to be out of the way. */
-function startsWithoutDb({ start }: DirectoryFacts): boolean {
-  try {
-    planStart({ ...start!, db: undefined });
-    return true;
-  } catch (error) {
-    refusalOf(error);
-    return false;
-  }
-}
-
 /** The highest index that is known to have existed. */
 export function lastKnownIndex(facts: DirectoryFacts): number {
   const history = historyOf(facts);
@@ -218,7 +295,8 @@ export function lastKnownIndex(facts: DirectoryFacts): number {
   const missing = facts.log.state === "ok" ? (facts.log.history.damagedTail?.highestIndexSeen ?? 0) : 0;
   const snapshots = ownSnapshots(facts);
   const inDb = ownContentOf(facts)?.facts.consistentIndex ?? 0;
-  return Math.max(lastIndex, hardState?.commit ?? 0, missing, inDb, ...snapshots);
+  const abandoned = facts.previous?.start.abandoned?.consistentIndex ?? 0;
+  return Math.max(lastIndex, hardState?.commit ?? 0, missing, inDb, abandoned, ...snapshots);
 }
 
 /** The indexes of the snapshots that this member made: the log had these entries. */
@@ -243,11 +321,16 @@ function isCutOff({ start }: DirectoryFacts): boolean {
 
 function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberCount: number): Loss | null {
   if (memberCount > 1) return null; // a majority of the members has every entry that was acknowledged
+  if (recovery !== undefined) return lossAfter(facts, recovery.reach);
   const end = lastKnownIndex(facts);
-  if (recovery === undefined) {
-    return { entries: { low: 1, high: end }, reason: "neither db nor the log has the keys from before" };
-  }
-  const { reach } = recovery;
+  const low = historyOf(facts)?.ranges[0]?.low ?? 1;
+  const log = low > 1 ? `the log begins at entry ${low}` : "the log does not have all keys";
+  return { entries: end === 0 ? null : { low: 1, high: end }, reason: `no db is usable, and ${log}` };
+}
+
+/** What a cluster of one loses if it keeps the entries up to `reach`; null for nothing. */
+export function lossAfter(facts: DirectoryFacts, reach: number): Loss | null {
+  const end = lastKnownIndex(facts);
   if (reach < end) {
     const later = isEndKnown(facts) ? "" : ", and later ones are lost, too, if there were any";
     const reason = `neither db nor the log has ${reach + 1 === end ? `entry ${end}` : "all of these entries"}${later}`;
@@ -263,7 +346,8 @@ function isEndKnown(facts: DirectoryFacts): boolean {
   if (hasCompleteDatabase(facts)) return true;
   const history = historyOf(facts);
   if (history === undefined || history.endsInDamage || isCutOff(facts)) return false;
-  return (ownContentOf(facts)?.facts.consistentIndex ?? 0) <= history.lastIndex;
+  const abandoned = facts.previous?.start.abandoned?.consistentIndex ?? 0;
+  return Math.max(abandoned, ownContentOf(facts)?.facts.consistentIndex ?? 0) <= history.lastIndex;
 }
 
 /** Whether `db` is that of the last orderly stop. One from a backup was closed in order too, but other files show later entries. */

@@ -17,6 +17,7 @@ import { BUCKETS, mainOf, readMarks, readStoredRevision, revisionBytes } from ".
 import { DiskError, type Platform } from "../../base/platform/index.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
 import { Lease } from "../../base/proto/generated/leasepb/lease.js";
+import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { ConfState } from "../../base/proto/raft.js";
 
 /** The first error of a start, with its stable code. */
@@ -34,6 +35,10 @@ export interface DatabaseContent {
   readonly clusterVersion: string | undefined;
   /** The newest revision of the keys. */
   readonly revision: number;
+  /** 0 without a compaction. */
+  readonly compactRevision: number;
+  /** The alarms that were active at its consistent index. */
+  readonly alarms: readonly AlarmMember[];
   /**
    * Whether its server has ended in an orderly way, so that `db` has everything that was acknowledged. Only Walnut's files show it: their last
    * commit has a list of the free pages. False when unknown.
@@ -56,11 +61,15 @@ export type DatabaseReading =
 const CACHE_BYTES = 32 * 1024 * 1024;
 const ROWS_PER_CLOCK_CHECK = 256;
 
-/** @param onProgress called with the number of keys read */
+/**
+ * @param onProgress called with the number of keys read
+ * @param txid the transaction to read, if not the newest
+ */
 export async function readDatabase(
   platform: Pick<Platform, "disk" | "clock" | "log">,
   path: string,
   onProgress?: (revisions: number) => void,
+  txid?: number,
 ): Promise<DatabaseReading> {
   const found = await platform.disk.stat(path);
   if (found === undefined) return { state: "missing", bytes: 0 };
@@ -69,13 +78,21 @@ export async function readDatabase(
   let content: DatabaseContent | undefined;
   try {
     await (await platform.disk.open(path, "write")).close();
-    const database = await openBolt(platform, path, { readOnly: true, cacheBytes: CACHE_BYTES });
+    const database = await openBolt(platform, path, {
+      readOnly: true,
+      cacheBytes: CACHE_BYTES,
+      ...(txid === undefined ? {} : { txid }),
+    });
     const read = database.beginRead();
     try {
       const table = tableOf(read);
       content = describe(table, read);
-      const revision = await checkTables(platform, path, table, read, onProgress);
-      return { state: "ok", bytes, content: { ...content, revision } };
+      const checked = await checkTables(platform, path, table, read, onProgress);
+      return {
+        state: "ok",
+        bytes,
+        content: { ...content, ...checked, isComplete: content.isComplete && txid === undefined },
+      };
     } finally {
       read.end();
       await database.close();
@@ -103,6 +120,8 @@ function describe(table: ReadableTable, read: ReadTransaction): DatabaseContent 
     confState: loadProgress(table).confState,
     clusterVersion: readClusterVersion(table),
     revision: 0,
+    compactRevision: 0,
+    alarms: [],
     isComplete: read.state.meta.freeList !== undefined,
   };
 }
@@ -117,14 +136,14 @@ function orNothing<Value>(decode: () => Value): Value[] {
   }
 }
 
-/** Reads all tables in the order of a start, and returns the newest revision. */
+/** Reads all tables in the order of a start. */
 async function checkTables(
   { clock }: Pick<Platform, "clock">,
   path: string,
   table: ReadableTable,
   read: ReadTransaction,
   onProgress: ((revisions: number) => void) | undefined,
-): Promise<number> {
+): Promise<Pick<DatabaseContent, "revision" | "compactRevision" | "alarms">> {
   table.forEach(BUCKETS.lease, undefined, undefined, (_, stored) => void Lease.decode(stored));
   const marks = readMarks({ get: (bucket, key) => table.get(bucket, key), path });
   const pair = new StoredPair();
@@ -151,6 +170,7 @@ async function checkTables(
     from = stoppedAt;
     if (from !== undefined) await clock.yield();
   }
-  new Alarms({ ...table, put: () => undefined, delete: () => undefined }).list();
-  return Math.max(revision, marks.finished ?? 0, marks.scheduled ?? 0);
+  const alarms = new Alarms({ ...table, put: () => undefined, delete: () => undefined }).list();
+  const compactRevision = Math.max(marks.finished ?? 0, marks.scheduled ?? 0);
+  return { revision: Math.max(revision, compactRevision), compactRevision, alarms };
 }

@@ -11,7 +11,11 @@ import { memberIds } from "../../server/member/start/force-new-cluster.js";
 import { layoutOf, maybeDataDirAround, type Layout } from "../../storage/data-directory/index.js";
 import { gatherStartFacts } from "../../server/member/start/start-facts.js";
 import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/member/start/start-plan.js";
-import { readDatabase, type DatabaseReading, type Refusal } from "./read-database.js";
+import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
+import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
+import { readAlarms } from "./read-alarms.js";
+import { readDatabase, type DatabaseContent, type DatabaseReading, type Refusal } from "./read-database.js";
+import { readFileSystem, type FileSystemFacts } from "./read-file-system.js";
 import { readLoggedMembers } from "./read-members.js";
 
 /** The state of the log. A corrupted one is described by what is left of it. */
@@ -39,6 +43,14 @@ export interface SnapshotReading {
   readonly isReceived: boolean;
 }
 
+/** The state of a damaged `db` before its newest transaction: whole, and of this log. */
+export interface PreviousReading {
+  readonly txid: number;
+  readonly content: DatabaseContent;
+  /** What a start from it decides with. */
+  readonly start: StartFacts;
+}
+
 /** Everything that `judge` decides with. */
 export interface DirectoryFacts {
   /** As the user named it. */
@@ -51,6 +63,10 @@ export interface DirectoryFacts {
   readonly hasLogFolder: boolean;
   readonly snapshots: readonly SnapshotReading[];
   readonly db: DatabaseReading;
+  readonly previous: PreviousReading | undefined;
+  /** The alarms that are active after the last entry of the log. */
+  readonly alarms: readonly AlarmMember[];
+  readonly fileSystem: FileSystemFacts;
   /** The members according to the log. Read only for a cluster whose members are in no other file. */
   readonly loggedMembers: readonly Member[];
   /** What a start decides with; undefined when it fails before. */
@@ -93,6 +109,8 @@ export async function readDirectory(
   const start =
     log.state === "missing" ? undefined : await gatherStartFacts(platform, layout, log.history, content?.facts);
   const whole = log.state === "ok" ? log.salvage : start?.facts.log;
+  const mayFallBack = log.state !== "missing" && db.state === "damaged" && isDatabaseDamage(db.refusal.code);
+  const previous = mayFallBack ? await readPrevious(platform, layout, log.history) : undefined;
   const loggedMembers =
     whole !== undefined && hasMembersOnlyInLog(whole, start!.facts)
       ? await readLoggedMembers(platform, layout.walDir, whole, { onProgress: report })
@@ -105,10 +123,28 @@ export async function readDirectory(
     hasLogFolder: (await disk.stat(layout.walDir)) !== undefined,
     snapshots: await readSnapshots(platform, layout.snapDir, log.state === "missing" ? undefined : log.history),
     db,
+    previous,
+    alarms:
+      db.state === "locked"
+        ? []
+        : await readAlarms(platform, layout.walDir, whole, db.state === "ok" ? db.content : previous?.content),
+    fileSystem: await readFileSystem(disk, layout, segmentBytes),
     loggedMembers,
     start: start?.facts,
     marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
   };
+}
+
+async function readPrevious(
+  platform: Pick<Platform, "disk" | "clock" | "log">,
+  layout: Layout,
+  log: LogHistory,
+): Promise<PreviousReading | undefined> {
+  const state = await readPreviousState(platform, layout, log);
+  if (state === undefined) return undefined;
+  const db = await readDatabase(platform, layout.dbPath, undefined, state.txid);
+  if (db.state !== "ok") return undefined;
+  return { txid: state.txid, content: db.content, start: await startFactsWith(platform, layout, log, state) };
 }
 
 function hasMembersOnlyInLog(log: LogHistory, { snapshots, db }: StartFacts): boolean {

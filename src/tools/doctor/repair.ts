@@ -1,8 +1,9 @@
 /**
  * Carries out the way out that `judge` found. The member keeps its ID, its name and its place in the cluster: it gets a new log, which begins
- * with a snapshot of the state that can be kept, followed by the readable entries after it.
+ * with a snapshot of the state that can be kept, followed by the readable entries after it. Where the log fits that state, only `db` changes.
  *
- * Invariants: nothing is deleted, and files that are replaced are renamed to `NAME.broken`; the new log is complete and durable before the old
+ * Invariants: nothing is deleted, and files that are replaced are renamed to `NAME.broken` (only the meta pages of a `db` that goes back to
+ * its previous transaction are rewritten in place); the new log is complete and durable before the old
  * one is renamed; an interrupted repair is completed by the next one.
  */
 import { equalBytes } from "../../base/bytes.js";
@@ -14,12 +15,13 @@ import type { ConfState, Entry, HardState, Snapshot } from "../../base/proto/raf
 import { encodeWalMetadata } from "../../base/proto/wal.js";
 import { snapshotName } from "../../storage/snap/format.js";
 import { SnapshotStore } from "../../storage/snap/index.js";
-import { createWal, listSegments, scanWal, walExists, type WalWriter } from "../../storage/wal/index.js";
+import { openBolt } from "../../storage/bolt/index.js";
+import { createWal, listSegments, repairWal, scanWal, walExists, type WalWriter } from "../../storage/wal/index.js";
 import { MemberError } from "../../server/member/errors.js";
 import { SnapshotData } from "../../server/member/snapshots/snapshot-data.js";
 import { writeDamagedEnd } from "../../server/member/start/damaged-end.js";
 import { memberIds } from "../../server/member/start/force-new-cluster.js";
-import type { Layout } from "../../storage/data-directory/index.js";
+import { copyDatabaseFile, type Layout } from "../../storage/data-directory/index.js";
 import { historyOf, ownContentOf, type Recovery } from "./judge.js";
 import { readDatabase, type DatabaseContent } from "./read-database.js";
 import type { DirectoryFacts } from "./read-directory.js";
@@ -31,6 +33,9 @@ const UNFINISHED = ".repairing";
 const FINISHED = ".repaired";
 /** Suffix of files that were replaced. etcd and Walnut ignore them. */
 const ASIDE = ".broken";
+
+/** Suffix of another member's `db` while it is copied. Servers remove `db.tmp*` when they start. */
+const COPY = ".tmp.copy";
 
 /** Size of the entries that are written at once. */
 const BATCH_BYTES = 1024 * 1024;
@@ -56,15 +61,21 @@ export async function repairDirectory(
 ): Promise<string[]> {
   const platform = { disk, clock, log: silentLog };
   const { layout } = facts;
+  const done: string[] = [];
+  // These two steps take their own locks. The directory is no worse after either of them.
+  if (recovery.from === "previous") done.push(await fallBack(platform, facts, recovery));
+  if (recovery.keepsLog && recovery.from !== "without-db") done.push(...(await cutTornEnd(platform, facts, recovery)));
   const locked = await lockFiles(disk, layout);
   try {
-    const done: string[] = [];
-    if (recovery.from === "without-db") return [await moveAside(disk, layout.dbPath)];
-    const received = joinPath(layout.snapDir, receivedName(facts));
+    if (recovery.source !== undefined) await copyMemberDatabase(disk, recovery.source.path, layout);
+    if (recovery.keepsLog) return [...done, ...(await replaceDatabase(disk, facts, recovery))];
     const content =
-      recovery.from === "received" ? contentIn(await readDatabase(platform, received)) : ownContentOf(facts);
+      recovery.from === "received"
+        ? contentIn(await readDatabase(platform, receivedPath(facts)))
+        : (recovery.source?.content ?? ownContentOf(facts));
     await writeLog(platform, facts, recovery, content, options);
     const snapshot = recovery.index === 0 ? undefined : await makeSnapshot(platform, facts, recovery, content!);
+    await disk.makeFolder(layout.snapDir);
     if (snapshot !== undefined) {
       const { index, term } = snapshot.metadata;
       const path = joinPath(layout.snapDir, snapshotName(term, index));
@@ -76,16 +87,8 @@ export async function repairDirectory(
     for (const { name, index } of facts.snapshots) {
       if (index > recovery.reach) done.push(await moveAside(disk, joinPath(layout.snapDir, name)));
     }
-    if (recovery.healedAt !== undefined) {
-      const summary = "walnut doctor repaired the directory";
-      await writeDamagedEnd(disk, layout, { healedAt: recovery.healedAt, summary });
-    }
-    if (recovery.from !== "db" && facts.db.state !== "missing") done.push(await moveAside(disk, layout.dbPath));
-    if (recovery.from === "received") {
-      await disk.rename(received, layout.dbPath);
-      await disk.syncFolder(layout.snapDir);
-      done.push("Installed the database that the leader had sent.");
-    }
+    await markMissingEntries(disk, layout, recovery);
+    done.push(...(await replaceDatabase(disk, facts, recovery)));
     if (await exists(disk, layout.walDir)) done.push(await moveAside(disk, layout.walDir));
     await completeRepair(disk, layout);
     done.push(describeLog(recovery));
@@ -93,6 +96,69 @@ export async function repairDirectory(
   } finally {
     for (const file of locked) await file.close();
   }
+}
+
+async function fallBack(
+  platform: RepairPlatform & { readonly log: Platform["log"] },
+  { layout, previous }: DirectoryFacts,
+  recovery: Recovery,
+): Promise<string> {
+  const database = await openBolt(platform, layout.dbPath, { create: false, txid: previous!.txid });
+  try {
+    await markMissingEntries(platform.disk, layout, recovery); // first, because the damaged transaction may be the only sign of them
+    await database.makeDurable();
+  } finally {
+    await database.close();
+  }
+  return `Set db back to its previous transaction, which has the entries up to ${recovery.index}.`;
+}
+
+async function cutTornEnd(
+  platform: RepairPlatform & { readonly log: Platform["log"] },
+  { layout, start }: DirectoryFacts,
+  recovery: Recovery,
+): Promise<string[]> {
+  if (start?.log.damagedTail === undefined) return [];
+  await markMissingEntries(platform.disk, layout, recovery);
+  const { brokenCopy } = await repairWal(platform, layout.walDir);
+  return [
+    `Cut off the torn end of the log after entry ${start.log.lastIndex}. The segment as it was is in ${brokenCopy}.`,
+  ];
+}
+
+async function markMissingEntries(disk: Disk, layout: Layout, { healedAt }: Recovery): Promise<void> {
+  if (healedAt === undefined) return;
+  await writeDamagedEnd(disk, layout, { healedAt, summary: "walnut doctor repaired the directory" });
+}
+
+async function copyMemberDatabase(disk: Disk, from: string, { snapDir, dbPath }: Layout): Promise<void> {
+  await disk.makeFolder(snapDir);
+  try {
+    if (!(await copyDatabaseFile(disk, from, dbPath + COPY))) {
+      throw new MemberError("DATA_DIR_LOCKED", `${from} is locked: stop the server that uses it`);
+    }
+    const file = await disk.open(dbPath + COPY, "write");
+    try {
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    await disk.removeFile(dbPath + COPY).catch(() => undefined); // the first failure is the one to report
+    throw error;
+  }
+}
+
+/** Puts the state that the recovery begins with in the place of `db`. */
+async function replaceDatabase(disk: Disk, facts: DirectoryFacts, { from, source }: Recovery): Promise<string[]> {
+  const { dbPath, snapDir } = facts.layout;
+  if (from === "db" || from === "previous") return [];
+  const done = facts.db.state === "missing" ? [] : [await moveAside(disk, dbPath)];
+  if (from !== "received" && from !== "member") return done;
+  await disk.rename(source === undefined ? receivedPath(facts) : dbPath + COPY, dbPath);
+  await disk.syncFolder(snapDir);
+  const installed = source === undefined ? "the database that the leader had sent" : `a copy of ${source.path}`;
+  return [...done, `Installed ${installed}.`];
 }
 
 function describeLog({ index, reach }: Recovery): string {
@@ -140,9 +206,9 @@ async function moveAside(disk: Disk, path: string): Promise<string> {
   return `Moved ${path} to ${aside}.`;
 }
 
-function receivedName(facts: DirectoryFacts): string {
+function receivedPath(facts: DirectoryFacts): string {
   const newest = facts.start?.received?.snapshotIndex ?? 0;
-  return `${newest.toString(16).padStart(16, "0")}.snap.db`;
+  return joinPath(facts.layout.snapDir, `${newest.toString(16).padStart(16, "0")}.snap.db`);
 }
 
 function contentIn(reading: Awaited<ReturnType<typeof readDatabase>>): DatabaseContent {

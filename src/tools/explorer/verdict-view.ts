@@ -30,7 +30,11 @@ export function verdictView({ wording }: ExplorerDependencies, { facts, verdict 
     kind: verdict.kind,
     title: titleOf(verdict),
     ...wording.verdict(facts, verdict),
-    waysOut: waysOut(facts, verdict).map(({ template, ...way }) => ({ ...way, commands: template ?? way.commands })),
+    waysOut: waysOut(facts, verdict).map(({ title, loses, commands, template }) => ({
+      title,
+      loses,
+      commands: template ?? commands,
+    })),
   };
 }
 
@@ -38,6 +42,7 @@ function titleOf({ kind, refusal, starts, lost }: Verdict): string {
   if (refusal?.code === "DATA_DIR_LOCKED") return "In use by a server";
   if (kind === "healthy") return "Healthy";
   if (kind === "repairable") return "Starts, and repairs itself";
+  if (kind === "blocked") return "Cannot serve, but nothing is lost";
   const loss =
     lost === null ? "but nothing is lost" : lost.entries === null ? "and data may be lost" : "and data is lost";
   return `${starts ? "Starts" : "Does not start"}, ${loss}`;

@@ -16,6 +16,8 @@ import {
   type DiskEntry,
   type DiskError,
   type DiskFile,
+  type DiskSpace,
+  type Ownership,
   type LockKind,
   type OpenMode,
 } from "../disk.js";
@@ -102,6 +104,19 @@ export class NodeDisk implements Disk {
       if (code === "ENOENT" || code === "ENOTDIR") return undefined;
       throw error;
     }
+  }
+
+  async space(path: string): Promise<DiskSpace> {
+    const { bavail, bsize, blocks, files, ffree } = await call<fs.StatsFs>("statfs", path, (done) =>
+      fs.statfs(path, done),
+    );
+    // Some file systems report no totals, because they have no limit.
+    return { freeBytes: blocks === 0 ? Infinity : bavail * bsize, canCreateFiles: files === 0 || ffree > 0 };
+  }
+
+  async ownership(path: string): Promise<Ownership> {
+    const { uid, gid, mode } = await call<fs.Stats>("stat", path, (done) => fs.stat(path, done));
+    return { uid, gid, mode: mode & 0o777 };
   }
 
   async makeFolder(path: string): Promise<boolean> {

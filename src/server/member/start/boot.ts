@@ -6,6 +6,8 @@
  * - a restart: there is a log; the newest snapshot with a record in the log is loaded, and the log is read from there;
  * - a forced restart (`--force-new-cluster`): the same, and then this member becomes the only one.
  *
+ * A restart that finds `db` damaged is tried again with its previous transaction, if `previous-state/find.ts` allows that.
+ *
  * Invariant: all reasons to reject a directory are checked before anything in it is changed. `db` is opened first, because its lock keeps out a
  * second server; then the snapshot; then the log, the only one that is changed by opening it (a torn end is repaired).
  */
@@ -18,7 +20,7 @@ import {
 } from "../../../storage/data-directory/index.js";
 import { invariant, CodedError, describeError } from "../../../base/errors.js";
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
-import { boltEngine, Backend } from "../../../storage/mvcc/index.js";
+import { boltEngine, Backend, makeBoltEngine } from "../../../storage/mvcc/index.js";
 import {
   compareIds,
   computeClusterId,
@@ -48,6 +50,7 @@ import { checkInitialCluster, checkOptions, type MemberOptions } from "../option
 import { resolvePeerUrls, type Resolved } from "../../../storage/membership/peer-addresses.js";
 import type { PeerTransport } from "../../../storage/membership/peer-transport.js";
 import { SnapshotData } from "../snapshots/snapshot-data.js";
+import { isDatabaseDamage, planFallback, type PreviousState } from "./previous-state/find.js";
 import { gatherStartFacts, snapshotIndexes } from "./start-facts.js";
 import { checkUnused, planStart, type StartPlan } from "./start-plan.js";
 import { checkLearners, storedLearners, versionAtRestart } from "./start-version.js";
@@ -117,13 +120,18 @@ export async function boot(
   const restart = await walExists(platform.disk, layout.walDir);
   const opened: { close(): Promise<void> }[] = [];
   try {
-    if (restart) return await restartMember(platform, options, layout, hooks, opened);
+    if (restart) return await restartOrFallBack(platform, options, layout, hooks, opened);
     const identity = await identify(platform, transport, options);
     return await startMember(platform, options, layout, hooks, opened, identity);
   } catch (error) {
-    for (const resource of opened.reverse()) await resource.close().catch(() => undefined); // the first failure is the one to report
+    await closeAfterFailure(opened);
     throw error;
   }
+}
+
+/** Empties the list. */
+async function closeAfterFailure(opened: { close(): Promise<void> }[]): Promise<void> {
+  for (const resource of opened.splice(0).reverse()) await resource.close().catch(() => undefined); // the first failure is the one to report
 }
 
 // ---- a new member -------------------------------------------------------------------------------------------------
@@ -281,23 +289,47 @@ export async function makeFolderWithParents(disk: Disk, folder: string): Promise
 
 // ---- a restart ----------------------------------------------------------------------------------------------------
 
-async function restartMember(
+async function restartOrFallBack(
   platform: Platform,
   options: MemberOptions,
   layout: Layout,
   hooks: BootHooks,
   opened: { close(): Promise<void> }[],
 ): Promise<Booted> {
+  try {
+    return await restartMember(platform, options, layout, hooks, opened);
+  } catch (error) {
+    if (!(error instanceof CodedError) || !isDatabaseDamage(String(error.code))) throw error;
+    await closeAfterFailure(opened);
+    const previous = await planFallback(platform, layout, options.segmentBytes);
+    if (previous === undefined) throw error;
+    platform.log.warn("the newest transaction of db is damaged: using the previous one, and applying the log again", {
+      "consistent-index": previous.facts.consistentIndex,
+      error,
+    });
+    return restartMember(platform, options, layout, hooks, opened, previous);
+  }
+}
+
+/** @param previous the state of `db` to use instead of the newest one */
+async function restartMember(
+  platform: Platform,
+  options: MemberOptions,
+  layout: Layout,
+  hooks: BootHooks,
+  opened: { close(): Promise<void> }[],
+  previous?: PreviousState,
+): Promise<Booted> {
   const { disk, log } = platform;
   const { segmentBytes } = options;
   const snapshots = new SnapshotStore({ disk, log }, layout.snapDir, { timings: hooks.timings.snapshots });
   const db = new OpenDb(platform, options, layout, hooks);
   opened.push(db);
-  if (((await disk.stat(layout.dbPath))?.size ?? 0) > 0) await db.open(); // its lock keeps other servers out of the directory
+  if (((await disk.stat(layout.dbPath))?.size ?? 0) > 0) await db.open(previous?.txid); // its lock keeps other servers out of the directory
   const stored = db.backend === undefined ? undefined : databaseFacts(db.backend);
   const history = await readHistory(platform, layout.walDir, { segmentBytes, chunkBytesMax: START_CHUNK_BYTES });
   let zerosFrom = db.backend === undefined ? undefined : history.end; // only the lock keeps others from writing meanwhile
-  const gathered = await gatherStartFacts(platform, layout, history, stored);
+  const gathered = await gatherStartFacts(platform, layout, history, stored, previous?.abandoned);
   const plan = planStart(gathered.facts);
   const version = versionAtRestart(options.emulate, gathered.facts, plan);
   if (!options.forceNewCluster) checkLearners(options, version, storedLearners(gathered.facts, plan));
@@ -315,7 +347,6 @@ async function restartMember(
   }
   for (const { name, error } of gathered.damaged) {
     log.warn("failed to read a snap file", { path: joinPath(layout.snapDir, name), error });
-    await snapshots.setAside(name);
   }
   if (plan.database === "received") {
     await db.close();
@@ -368,6 +399,7 @@ async function restartMember(
     },
   });
   opened.push(wal);
+  for (const { name } of gathered.damaged) await snapshots.setAside(name);
   await snapshots.clean(); // removes partial files left by a crash
   const state = forced ?? stateOf(contents);
   const forcedAt = lastForcedIndex(state.entries, state.hardState.commit);
@@ -523,8 +555,8 @@ class OpenDb {
     this.#hooks = hooks;
   }
 
-  async open(): Promise<Backend> {
-    this.backend = await openBackend(this.#platform, this.#options, this.#layout, this.#hooks);
+  async open(txid?: number): Promise<Backend> {
+    this.backend = await openBackend(this.#platform, this.#options, this.#layout, this.#hooks, txid);
     return this.backend;
   }
 
@@ -540,20 +572,27 @@ export async function adoptDatabase(disk: Disk, layout: Layout, received: string
   await disk.syncFolder(layout.snapDir);
 }
 
+/** @param txid the transaction to continue from, if not the newest */
 export async function openBackend(
   platform: Platform,
   options: MemberOptions,
   layout: Layout,
   hooks: BootHooks,
+  txid?: number,
 ): Promise<Backend> {
   try {
-    return await Backend.open(platform, layout.dbPath, {
-      engine: boltEngine,
-      batchIntervalMs: options.batchIntervalMs,
-      batchWritesMax: options.batchWritesMax,
-      onFailure: hooks.onBackendFailure,
-      onCommit: hooks.timings.onCommit,
-    });
+    return await Backend.open(
+      platform,
+      layout.dbPath,
+      {
+        engine: boltEngine,
+        batchIntervalMs: options.batchIntervalMs,
+        batchWritesMax: options.batchWritesMax,
+        onFailure: hooks.onBackendFailure,
+        onCommit: hooks.timings.onCommit,
+      },
+      txid === undefined ? boltEngine : makeBoltEngine({ txid }),
+    );
   } catch (error) {
     if (error instanceof CodedError && (error.code === "BOLT_LOCKED" || error.code === "DISK_LOCKED")) {
       throw new MemberError(

@@ -18,12 +18,16 @@ export interface GatheredFacts {
 
 type FactsPlatform = Pick<Platform, "disk" | "clock" | "log">;
 
-/** @param db the facts of `db`; undefined when it is missing or empty */
+/**
+ * @param db the facts of `db`; undefined when it is missing or empty
+ * @param abandoned set when these are the facts of its previous transaction
+ */
 export async function gatherStartFacts(
   platform: FactsPlatform,
   layout: Layout,
   log: LogHistory,
   db: DatabaseFacts | undefined,
+  abandoned?: StartFacts["abandoned"],
 ): Promise<GatheredFacts> {
   const store = new SnapshotStore(platform, layout.snapDir, { readOnly: true });
   const consistentIndex = db?.consistentIndex ?? 0;
@@ -68,6 +72,7 @@ export async function gatherStartFacts(
     unrecorded: unrecorded.map(snapshotFacts),
     ownSnapshot,
     db,
+    abandoned,
     received,
   };
   return { facts, snapshots, damaged };

@@ -7,6 +7,7 @@
  * - A log that begins at entry 1 needs neither snapshot nor database: everything can be applied again. A log that `snapshot restore` made is
  *   an exception, because the restored keys are only in `db`.
  * - So a `db` that is missing, empty or older than the newest snapshot is no reason to refuse while the log has the entries.
+ * - For the same reason, a `db` whose newest transaction is damaged continues from the one before, unless the log may lack entries that it had.
  * - In a cluster of 3.7 the record of a snapshot in the log is enough. Without its file, the members are those of the database.
  */
 import type { DatabaseFacts, Layout } from "../../../storage/data-directory/index.js";
@@ -53,6 +54,8 @@ export interface StartFacts {
   readonly ownSnapshot: number;
   /** Undefined for a missing or empty file. */
   readonly db: DatabaseFacts | undefined;
+  /** Set when `db` is the state before a damaged transaction. `consistentIndex` is that of the damaged one; undefined if it is unreadable. */
+  readonly abandoned?: { readonly consistentIndex: number | undefined } | undefined;
   /** The database that a leader sent with the newest snapshot, if it was not installed yet. */
   readonly received: (DatabaseFacts & { readonly snapshotIndex: number }) | undefined;
 }
@@ -205,9 +208,10 @@ function missingBase(
     );
   }
   if (db === undefined || db.isBlank) {
+    const first = Math.max(log.ranges.at(-1)?.low ?? index + 1, log.restoredAt + 1);
     return new MemberError(
       "DB_MISSING",
-      `database file (${layout.dbPath}) of the backend is missing, and the log cannot replace it: it has no keys from before entry ${index + 1}`,
+      `database file (${layout.dbPath}) of the backend is missing, and the log cannot replace it: it has no keys from before entry ${first}`,
     );
   }
   return new MemberError(
@@ -265,12 +269,17 @@ function checkSameHistory(layout: Layout, log: LogHistory, { consistentIndex, te
  * @throws MemberError `LOG_BEHIND_DB` in a single-member cluster, where no other member has the entries
  */
 function judgeEnd(
-  { layout, log, ownSnapshot }: StartFacts,
-  consistentIndex: number,
+  { layout, log, ownSnapshot, abandoned }: StartFacts,
+  startIndex: number,
   memberCount: number,
 ): Pick<StartPlan, "end" | "damagedEnd"> {
   const { lastIndex, damagedTail: tail } = log;
+  const consistentIndex = Math.max(startIndex, abandoned?.consistentIndex ?? 0);
   const known = Math.max(consistentIndex, ownSnapshot);
+  if (abandoned !== undefined && memberCount < 2 && tail?.kind === "cut-record") {
+    const found = `${tail.segment} was cut off, and the damaged transaction of ${layout.dbPath} may have had later entries`;
+    throw new MemberError("LOG_BEHIND_DB", found);
+  }
   const end = judgeLogEnd({ lastIndex, torn: tail !== undefined, consistentIndex: known, memberCount });
   if (end === "whole") return { end, damagedEnd: undefined };
   if (end === "torn") {

@@ -1,0 +1,112 @@
+/** What the entries around an index of the log can change, as far as that follows from their requests alone. */
+import { crc32c } from "../../../../base/crc32c.js";
+import type { Platform } from "../../../../base/platform/index.js";
+import {
+  Compare_CompareResult as CompareResult,
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RequestOp,
+  type TxnRequest,
+} from "../../../../base/proto/generated/etcdserverpb/kv.js";
+import { EntryType, type Entry } from "../../../../base/proto/raft.js";
+import { decodeRaftRequest } from "../../../../base/proto/raft-request.js";
+import { scanWal } from "../../../../storage/wal/index.js";
+
+/** A put by the checksums of its key and value. `value` is undefined where it keeps the old one. */
+export interface PutEffect {
+  readonly key: number;
+  readonly value: number | undefined;
+}
+
+/** The possible effects of one entry. */
+export interface EntryEffects {
+  /** Of a transaction, those of all branches. */
+  readonly puts: readonly PutEffect[];
+  readonly deletes: readonly Pick<DeleteRangeRequest, "key" | "rangeEnd">[];
+  readonly lease?: { readonly id: bigint; readonly change: "grant" | "revoke" };
+  /** Set if it certainly puts a key: `always`, or if a key (by its checksum) has this mod revision, as Kubernetes asks for. */
+  readonly writes?: "always" | { readonly key: number; readonly modRevision: number };
+}
+
+/** The entries that can change keys or leases, in order. */
+export interface LogEffects {
+  /** The last ones up to the index. */
+  readonly applied: readonly EntryEffects[];
+  readonly later: readonly EntryEffects[];
+}
+
+/** Entries up to the index that are read. */
+export const APPLIED_ENTRIES_MAX = 4096;
+
+/** @throws WalError; WireError for an entry that is no request */
+export async function readEffects(
+  platform: Pick<Platform, "disk" | "clock">,
+  folder: string,
+  index: number,
+): Promise<LogEffects> {
+  const fromIndex = Math.max(0, index - APPLIED_ENTRIES_MAX);
+  const found: { readonly index: number; readonly effects: EntryEffects }[] = [];
+  let last = 0;
+  for await (const record of scanWal(platform, folder, { fromIndex })) {
+    if (record.kind !== "entry") continue;
+    const { entry } = record;
+    // Entries before a gap, such as a leader's snapshot leaves, are not the last ones that were applied.
+    if (entry.index > last + 1 && last < index) found.length = 0;
+    last = entry.index;
+    while ((found.at(-1)?.index ?? 0) >= entry.index) found.pop(); // a new leader has replaced them
+    const effects = entry.index > fromIndex ? effectsOf(entry) : undefined;
+    if (effects !== undefined) found.push({ index: entry.index, effects });
+  }
+  if (last < index) found.length = 0;
+  return {
+    applied: found.filter((each) => each.index <= index).map(({ effects }) => effects),
+    later: found.filter((each) => each.index > index).map(({ effects }) => effects),
+  };
+}
+
+function effectsOf({ type, data }: Entry): EntryEffects | undefined {
+  if (type !== EntryType.normal || data.length === 0) return undefined;
+  const decoded = decodeRaftRequest(data);
+  if (decoded.kind !== "v3") return undefined;
+  const { put, deleteRange, txn, leaseGrant, leaseRevoke } = decoded.request;
+  if (put !== undefined) return { puts: [putEffect(put)], deletes: [], ...(isPlain(put) ? { writes: "always" } : {}) };
+  if (deleteRange !== undefined) return { puts: [], deletes: [rangeOf(deleteRange)] };
+  if (txn !== undefined) return txnEffects(txn);
+  if (leaseGrant !== undefined) return { puts: [], deletes: [], lease: { id: leaseGrant.ID, change: "grant" } };
+  return leaseRevoke && { puts: [], deletes: [], lease: { id: leaseRevoke.ID, change: "revoke" } };
+}
+
+function txnEffects(txn: TxnRequest): EntryEffects {
+  const requests = requestsIn(txn);
+  const puts = requests.flatMap((each) => (each.$case === "requestPut" ? [putEffect(each.value)] : []));
+  const deletes = requests.flatMap((each) => (each.$case === "requestDeleteRange" ? [rangeOf(each.value)] : []));
+  const isSimple = txn.success.every(({ request }) => request?.$case === "requestPut" && isPlain(request.value));
+  const [compare, ...more] = txn.compare;
+  if (!isSimple || txn.success.length === 0 || more.length > 0) return { puts, deletes };
+  if (compare === undefined) return { puts, deletes, writes: "always" };
+  const { result, key, rangeEnd, targetUnion } = compare;
+  if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || targetUnion?.$case !== "modRevision") {
+    return { puts, deletes };
+  }
+  return { puts, deletes, writes: { key: crc32c(0, key), modRevision: targetUnion.value } };
+}
+
+function requestsIn({ success, failure }: TxnRequest): NonNullable<RequestOp["request"]>[] {
+  return [...success, ...failure].flatMap(({ request }) =>
+    request?.$case === "requestTxn" ? requestsIn(request.value) : (request ?? []),
+  );
+}
+
+/** Whether it depends on neither a lease nor an existing key. */
+function isPlain({ lease, ignoreValue, ignoreLease }: PutRequest): boolean {
+  return lease === 0n && !ignoreValue && !ignoreLease;
+}
+
+function putEffect({ key, value, ignoreValue }: PutRequest): PutEffect {
+  return { key: crc32c(0, key), value: ignoreValue ? undefined : crc32c(0, value) };
+}
+
+/** A copy, because the bytes of an entry are valid only until the next one is read. */
+function rangeOf({ key, rangeEnd }: DeleteRangeRequest): EntryEffects["deletes"][number] {
+  return { key: Uint8Array.from(key), rangeEnd: Uint8Array.from(rangeEnd) };
+}

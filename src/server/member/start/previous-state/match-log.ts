@@ -1,0 +1,63 @@
+/**
+ * Decides whether the keys of a state are those at its consistent index. Pure.
+ *
+ * If a later commit has overwritten only some pages, the keys are ahead of the index, and entries would be applied twice; or they are behind it,
+ * and entries would be skipped. The log does not have revisions, so the newest revisions are paired with the last applied entries, backwards,
+ * until one is found that no later entry can have made.
+ */
+import { compareBytes, equalBytes } from "../../../../base/bytes.js";
+import type { EntryEffects, LogEffects } from "./entry-effects.js";
+import type { StoredChange, StoredChanges } from "./stored-changes.js";
+
+/** False also where it cannot be told. */
+export function matchesLog(stored: StoredChanges, log: LogEffects): boolean {
+  return !hasLaterLeases(stored, log) && matchesKeys(stored, log);
+}
+
+function matchesKeys(stored: StoredChanges, { applied, later }: LogEffects): boolean {
+  let end = applied.length;
+  for (const [position, change] of [...stored.changes].reverse().entries()) {
+    let at = end - 1;
+    for (; at >= 0 && !mayMake(applied[at]!, change); at--) {
+      if (mustHaveWritten(applied[at]!, stored, position === 0)) return false;
+    }
+    if (!later.some((entry) => mayMake(entry, change))) return true;
+    if (at < 0) return false;
+    end = at;
+  }
+  // Without a revision after the compaction, no later entry has left a trace.
+  if (!stored.isWholeHistory) return stored.changes.length === 0;
+  return !applied.slice(0, end).some((entry) => mustHaveWritten(entry, stored, stored.changes.length === 0));
+}
+
+function mayMake({ puts, deletes, lease }: EntryEffects, change: StoredChange): boolean {
+  if (change.kind === "put") {
+    return puts.some(({ key, value }) => key === change.key && (value === undefined || value === change.value));
+  }
+  return lease?.change === "revoke" || deletes.some((range) => contains(range, change.key));
+}
+
+function contains({ key: from, rangeEnd }: EntryEffects["deletes"][number], key: Uint8Array): boolean {
+  if (rangeEnd.length === 0) return equalBytes(from, key);
+  const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
+  return compareBytes(key, from) >= 0 && (isOpen || compareBytes(key, rangeEnd) < 0);
+}
+
+/** @param isAfterLastChange whether the entry has met the keys as they are now */
+function mustHaveWritten({ writes }: EntryEffects, stored: StoredChanges, isAfterLastChange: boolean): boolean {
+  if (writes === undefined || stored.mayRejectWrites) return false;
+  if (writes === "always") return true;
+  return isAfterLastChange && (stored.modRevisions.get(writes.key) ?? 0) === writes.modRevision;
+}
+
+/** Whether the state shows the first thing that later entries do to some lease. */
+function hasLaterLeases({ leases }: StoredChanges, { later }: LogEffects): boolean {
+  if (leases === undefined) return false;
+  const seen = new Set<bigint>();
+  for (const { lease } of later) {
+    if (lease === undefined || seen.has(lease.id)) continue;
+    seen.add(lease.id);
+    if (leases.has(lease.id) === (lease.change === "grant")) return true;
+  }
+  return false;
+}

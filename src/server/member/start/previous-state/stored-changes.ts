@@ -1,0 +1,103 @@
+/** Reads what `matchesLog` needs of a state of `db`, and checks every row on the way. */
+import { crc32c, crc32cSpan } from "../../../../base/crc32c.js";
+import type { Clock } from "../../../../base/platform/index.js";
+import { runInSlices } from "../../../../base/platform/slices.js";
+import { StoredPair } from "../../../../base/proto/fast/stored-pair.js";
+import { Lease } from "../../../../base/proto/generated/leasepb/lease.js";
+import { decodeKeyValue } from "../../../../base/proto/index.js";
+import { utf8FromText } from "../../../../base/text.js";
+import type { ReadTransaction } from "../../../../storage/bolt/index.js";
+import { Page } from "../../../../storage/bolt/page.js";
+import { databasePoint, tableOf } from "../../../../storage/data-directory/index.js";
+import { scanBucket } from "../../../../storage/mvcc/bucket-scan.js";
+import {
+  BUCKETS,
+  isTombstoneKey,
+  mainOf,
+  readStoredRevision,
+  revisionBytes,
+  subOf,
+} from "../../../../storage/mvcc/index.js";
+import { APPLIED_ENTRIES_MAX, type LogEffects } from "./entry-effects.js";
+
+/** The first change of a revision. `key` and `value` of a put are checksums. */
+export type StoredChange =
+  | { readonly kind: "put"; readonly key: number; readonly value: number }
+  | { readonly kind: "delete"; readonly key: Uint8Array };
+
+/** The end of a state's history. */
+export interface StoredChanges {
+  /** One for each of the last revisions after the compaction, in order. */
+  readonly changes: readonly StoredChange[];
+  /** Whether these are all revisions that there ever were. */
+  readonly isWholeHistory: boolean;
+  /** Of the keys that applied entries compare, by checksum; none for a key that does not exist. */
+  readonly modRevisions: ReadonlyMap<number, number>;
+  /** Undefined while the leases are in the page of the consistent index, and so are of the same transaction. */
+  readonly leases: ReadonlySet<bigint> | undefined;
+  /** Whether any write may have been rejected, by an alarm or for lack of permission. */
+  readonly mayRejectWrites: boolean;
+}
+
+/** Undefined if a revision after the compaction is missing. @throws MvccError, WireError, BoltError for a damaged row */
+export async function readStoredChanges(
+  clock: Clock,
+  path: string,
+  read: ReadTransaction,
+  { applied }: LogEffects,
+): Promise<StoredChanges | undefined> {
+  const table = tableOf(read);
+  const { revision, compactRevision } = databasePoint(read);
+  const compared = new Set(applied.flatMap(({ writes }) => (typeof writes === "object" ? [writes.key] : [])));
+  const modRevisions = await checkRows(clock, path, read, compactRevision, compared);
+  if (modRevisions === undefined) return undefined;
+  const from = Math.max(1, compactRevision, revision - APPLIED_ENTRIES_MAX) + 1;
+  const changes: StoredChange[] = [];
+  table.forEach(BUCKETS.key, revisionBytes(from, 0), undefined, (row, stored) => {
+    if (subOf(row) > 0) return;
+    const { key, value } = decodeKeyValue(stored);
+    if (isTombstoneKey(row)) changes.push({ kind: "delete", key: Uint8Array.from(key) });
+    else changes.push({ kind: "put", key: crc32c(0, key), value: crc32c(0, value) });
+  });
+  const leases = new Set<bigint>();
+  table.forEach(BUCKETS.lease, undefined, undefined, (_, stored) => void leases.add(Lease.decode(stored).ID));
+  const leaseRoot = read.bucket(utf8FromText(BUCKETS.lease))?.rootPage();
+  const hasLeasePages = leaseRoot instanceof Page && leaseRoot.id > 0;
+  return {
+    changes,
+    isWholeHistory: from === 2,
+    modRevisions,
+    leases: hasLeasePages ? leases : undefined,
+    mayRejectWrites: table.keys(BUCKETS.alarm).length > 0 || table.keys(BUCKETS.authUsers).length > 0,
+  };
+}
+
+/** Returns the mod revisions of the keys in `compared`; undefined if a row is missing. */
+async function checkRows(
+  clock: Clock,
+  path: string,
+  read: ReadTransaction,
+  compactRevision: number,
+  compared: ReadonlySet<number>,
+): Promise<Map<number, number> | undefined> {
+  const modRevisions = new Map<number, number>();
+  const rows = read.bucket(utf8FromText(BUCKETS.key));
+  if (rows === undefined) return undefined;
+  const pair = new StoredPair();
+  const compacted = Math.max(1, compactRevision);
+  const last = { main: compacted, sub: 0, hasGap: false };
+  const scan = scanBucket(rows, (key, keyStart, keyEnd, value, valueStart, valueEnd) => {
+    readStoredRevision(path, key, keyStart, keyEnd, value, valueStart, valueEnd, pair);
+    const [main, sub] = [mainOf(key, keyStart), subOf(key, keyStart)];
+    if (main > compacted) {
+      last.hasGap ||= sub === 0 ? main !== last.main + 1 : main !== last.main || sub !== last.sub + 1;
+      last.main = main;
+      last.sub = sub;
+    }
+    const checksum = compared.size === 0 ? -1 : crc32cSpan(0, pair.bytes, pair.keyStart, pair.keyEnd) >>> 0;
+    if (compared.has(checksum)) modRevisions.set(checksum, isTombstoneKey(key, keyStart, keyEnd) ? 0 : main);
+    return true;
+  });
+  await runInSlices(scan, clock);
+  return last.hasGap ? undefined : modRevisions;
+}

@@ -112,6 +112,7 @@ function readsMember(words: string, result: Cell, unknown: Cell): Row {
 const notArchive = (kind: string): Cell => refuses(kind, ARCHIVE, "--to");
 const VERIFIED = prints(/entries 1 to \d+[^]*revision 3/);
 const RESTORED = prints(/^$/, /is member \w+ of cluster/);
+const UNDAMAGED = prints(/^$/, /has no damaged page/, 1);
 const DEFRAGMENTED = prints(/^$/, /^walnut: the size of \S+ is/);
 const OPENED = (kind: string, versions: string, stderr?: RegExp): Cell =>
   prints(new RegExp(`^${kind}: ${versions}$`), stderr);
@@ -147,6 +148,13 @@ const TABLE: Readonly<Record<string, Row>> = {
   },
   "db check": readsDatabase("SOURCE", /db: consistent/, /snapshots\/\S+\.db: consistent/),
   "db stats": readsDatabase("SOURCE", /^key +2 /m, /^key +1 /m),
+  "db salvage": {
+    ...readsDatabase("SOURCE -o NEW", /^$/, /^$/),
+    directory: UNDAMAGED,
+    db: UNDAMAGED,
+    snapshot: UNDAMAGED,
+    archive: UNDAMAGED,
+  },
   hashkv: { ...readsDatabase("SOURCE", /^\d+, 3, -1\n$/, /^\d+, 2, -1\n$/), missing: NOT_THERE },
   "snapshot status": { ...readsDatabase("SOURCE", /^\w+, 3, /, /^\w+, 2, /), missing: NOT_THERE },
   "snapshot restore": {

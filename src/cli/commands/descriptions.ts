@@ -73,6 +73,11 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   ],
   db: ["Check or describe the database file of a stopped server"],
   "db check": ["Check the consistency of a database file; changes nothing", "walnut db check default.etcd"],
+  "db salvage": [
+    "Write what is left of a damaged snapshot or database file to a new snapshot",
+    "walnut db salvage backup.db -o salvaged.db",
+    "walnut db salvage default.etcd -o salvaged.db --from backup.db --accept-loss",
+  ],
   "db stats": ["Show the size of a database file and of each bucket", "walnut db stats default.etcd"],
   defrag: [
     "Return the free space of database files to the file system",

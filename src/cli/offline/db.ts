@@ -4,12 +4,14 @@ import { boltStats, checkBolt } from "../../storage/bolt/index.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
+import { registerDbSalvage } from "./salvage/db-salvage.js";
 import { databasePath, SOURCE_HELP, sourceAt } from "./source.js";
 
 const EXIT_DAMAGE = 1;
 
-/** Adds `db check` and `db stats`. */
-export function registerDb(program: Command, { platform, exit }: OfflineContext): void {
+/** Adds `db check`, `db stats` and `db salvage`. */
+export function registerDb(program: Command, context: OfflineContext): void {
+  const { platform, exit } = context;
   const db = addCommand(program, "db");
   addCommand(db, "check")
     .argument("<path>", SOURCE_HELP.files)
@@ -19,6 +21,7 @@ export function registerDb(program: Command, { platform, exit }: OfflineContext)
     .action(async (path: string) => {
       await stats(platform, path);
     });
+  registerDbSalvage(db, context);
 }
 
 async function check(platform: NodePlatform, path: string): Promise<number> {
@@ -30,6 +33,7 @@ async function check(platform: NodePlatform, path: string): Promise<number> {
   }
   print(...problems.map(({ code, detail }) => `${code}: ${detail}`));
   print(`${file}: ${problems.length} problems. Restore it from a snapshot, or remove this member and add it again`);
+  print("To keep what is left of it, use walnut doctor for a data directory, and walnut db salvage for a snapshot.");
   return EXIT_DAMAGE;
 }
 

@@ -11,9 +11,10 @@ import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
 import type { MemberDifference } from "./diff-members.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
+import { addCommand, type OfflineContext } from "./offline-command.js";
 import { counted, note, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
+import { withDamageNotes, type ReadingPlatform } from "./salvage/damage-notes.js";
 import { base64, shownKey } from "./shown-key.js";
 import { databasePlace, SOURCE_HELP, sourceOrServerAt } from "./source.js";
 
@@ -46,11 +47,15 @@ export function registerDiff(program: Command, { platform, exit }: OfflineContex
       throw new CommanderError(exitCode === 0 ? 0 : EXIT_FAILED, code, message);
     });
   addClientFlags(command).action(async (a: string, b: string, flags: DiffFlags) => {
-    exit(await withClientErrors(EXIT_FAILED, () => diff(platform, a, b, flags)));
+    exit(
+      await withClientErrors(EXIT_FAILED, () =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => diff(reading, a, b, flags)),
+      ),
+    );
   });
 }
 
-async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
+async function diff(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
   let clients: Clients | undefined;
   const opened: DatabaseFile[] = [];
   try {
@@ -70,7 +75,7 @@ async function diff(platform: NodePlatform, a: string, b: string, flags: DiffFla
   }
 }
 
-async function open(platform: NodePlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
+async function open(platform: ReadingPlatform, source: Source, clients: Clients | undefined): Promise<DatabaseFile> {
   const { openDatabase } = await import("../../tools/database-view/index.js");
   const where = await databasePlace(platform.disk, source, note, clients);
   return withBar("Copying", (show) => openDatabase({ ...platform, sorterLimits: SORTER_LIMITS }, where, show));

@@ -3,9 +3,10 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { PairSource } from "../../tools/database-view/index.js";
 import { isOutputLost } from "../output.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
+import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
+import { withDamageNotes, type ReadingPlatform } from "./salvage/damage-notes.js";
 import { shownKey } from "./shown-key.js";
 import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
@@ -34,7 +35,11 @@ export function registerExport(program: Command, { platform, exit }: OfflineCont
     .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
   addClientFlags(command).action(async (path: string | undefined, flags: ExportFlags) => {
     if (flags.json && flags.format === "yaml") command.error("error: give either --json or --format=yaml, not both");
-    exit(await withClientErrors(EXIT_FAILED, () => exportKeys(platform, path, flags)));
+    exit(
+      await withClientErrors(EXIT_FAILED, () =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => exportKeys(reading, path, flags)),
+      ),
+    );
   });
 }
 
@@ -45,7 +50,7 @@ function parseRevision(text: string): number {
   return revision;
 }
 
-async function exportKeys(platform: NodePlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
+async function exportKeys(platform: ReadingPlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
   const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   const { openPairs } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;

@@ -6,8 +6,9 @@ import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { readerOfValues } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
+import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, writeSlowly } from "./print.js";
+import { withDamageNotes, type ReadingPlatform } from "./salvage/damage-notes.js";
 import { withScratch } from "./scratch.js";
 import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "./source.js";
 
@@ -28,16 +29,16 @@ export function registerHistory(program: Command, { platform, exit }: OfflineCon
     .option("--json", "print a JSON object for each version", false)
     .option("--show-secrets", "print the values of Kubernetes Secrets, which are masked by default", false)
     .action(async (dir: string, key: string, flags: HistoryFlags) => {
-      exit(await history(platform, dir, key, flags));
+      exit(await withDamageNotes(platform, EXIT_FAILED, (reading) => history(reading, dir, key, flags)));
     });
 }
 
-async function history(platform: NodePlatform, dir: string, key: string, flags: HistoryFlags): Promise<number> {
+async function history(platform: ReadingPlatform, dir: string, key: string, flags: HistoryFlags): Promise<number> {
   const { historyLines, logSourceOf, readKeyHistory, readStoredHistory } = await import("../../tools/history/index.js");
   const d = { ...platform, timesOf: fileTimes };
   const source = await sourceAt(d.disk, dir);
   const file = maybeDatabaseFile(source);
-  const viewOf = (path: string): Promise<DbView> => openView(d.disk, path);
+  const viewOf = (path: string): Promise<DbView> => openView(d.disk, path, platform);
   const found =
     file === undefined
       ? await withScratch("Reading", async (options) => {

@@ -12,8 +12,9 @@ import type { ExplorerPlace } from "../../tools/explorer/index.js";
 import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { LOCAL_TIME } from "./local-time.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
+import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
+import { withDamageNotes, type ReadingPlatform } from "./salvage/damage-notes.js";
 import { shownKey } from "./shown-key.js";
 import { SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
@@ -36,7 +37,11 @@ export function registerOpen(program: Command, { platform, exit }: OfflineContex
     .option("--port <port>", "port of 127.0.0.1 to listen on; 0 for any free one", parsePort, 0)
     .option("--browser", "open the page in the default browser", false);
   addClientFlags(command).action(async (path: string | undefined, flags: OpenFlags) => {
-    exit(await withClientErrors(EXIT_FAILED, () => open(platform, path, flags)));
+    exit(
+      await withClientErrors(EXIT_FAILED, () =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => open(reading, path, flags)),
+      ),
+    );
   });
 }
 
@@ -46,7 +51,7 @@ function parsePort(text: string): number {
   return port;
 }
 
-async function open(platform: NodePlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
+async function open(platform: ReadingPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
   const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   if (source.kind !== "server") {
     if (source.kind === "archive" && (await maybeDatabaseOf(platform.disk, source)) !== undefined) {
@@ -69,7 +74,7 @@ async function open(platform: NodePlatform, path: string | undefined, flags: Ope
 }
 
 /** Serves the page until the process is interrupted. */
-async function serve(platform: NodePlatform, place: ExplorerPlace, { port, browser }: OpenFlags): Promise<number> {
+async function serve(platform: ReadingPlatform, place: ExplorerPlace, { port, browser }: OpenFlags): Promise<number> {
   const { Explorer, serveExplorer } = await import("../../tools/explorer/index.js");
   const { verdictParts } = await import("./doctor-report.js");
   const scratch = await mkdtemp(join(tmpdir(), "walnut-"));

@@ -7,9 +7,10 @@ import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../tools/da
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../commands/go-text.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
-import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
+import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
+import { withDamageNotes, type ReadingPlatform } from "./salvage/damage-notes.js";
 import { base64, shownKey } from "./shown-key.js";
 import { databasePlace, SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
@@ -34,7 +35,11 @@ export function registerSizes(program: Command, { platform, exit }: OfflineConte
     .option("--depth <number>", "divide keys at this slash instead of where the sizes are", parseDepth)
     .option("--json", "print a JSON object for each line, with keys in base64", false);
   addClientFlags(command).action(async (path: string | undefined, flags: SizesFlags) => {
-    exit(await withClientErrors(EXIT_FAILED, () => sizes(platform, path, flags)));
+    exit(
+      await withClientErrors(EXIT_FAILED, () =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => sizes(reading, path, flags)),
+      ),
+    );
   });
 }
 
@@ -45,7 +50,7 @@ function parseDepth(text: string): number {
   return depth;
 }
 
-async function sizes(platform: NodePlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
+async function sizes(platform: ReadingPlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
   const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
   const { adviseOnSizes, measureSizes, openDatabase } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;

@@ -5,8 +5,9 @@ import type { DatabasePlace } from "../../tools/database-view/index.js";
 import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
-import type { Disk } from "../../base/platform/disk.js";
+import type { Disk, DiskFile } from "../../base/platform/disk.js";
 import type { Clients } from "./client-flags.js";
+import type { ReadingPlatform } from "./salvage/damage-notes.js";
 
 /** Help for the argument, by what the command needs. */
 export const SOURCE_HELP = {
@@ -80,10 +81,21 @@ export async function databasePlace(
   return { client: clients!.open(source.given), endpoint: source.given };
 }
 
-/** Opens a database that a running member may have locked: the `viewOf` of a `DbSource`. */
-export async function openView(disk: Disk, path: string): Promise<DbView> {
+/**
+ * Opens a database that a running member may have locked: the `viewOf` of a `DbSource`.
+ *
+ * @param reading for a command that goes on with what is left of a damaged one
+ */
+export async function openView(disk: Disk, path: string, reading?: ReadingPlatform): Promise<DbView> {
   const { cloneFile, openStable } = await import("../../tools/database-view/stable-file.js");
   const { oneFileDisk } = await import("../../tools/database-view/one-file-disk.js");
   const { file } = await openStable(path, { disk, temporaryFolder: tmpdir(), clone: cloneFile });
-  return { disk: oneFileDisk(file), close: () => file.close() };
+  const viewOfFile = (opened: DiskFile): DbView => ({ disk: oneFileDisk(opened), close: () => opened.close() });
+  const salvage = async (error: unknown): Promise<DbView | undefined> => {
+    const { isDamage, maybeSalvage } = await import("../../tools/database-view/salvaged-file.js");
+    const copy =
+      reading && isDamage(error) && (await maybeSalvage({ ...reading, temporaryFolder: tmpdir() }, path, file));
+    return copy ? viewOfFile(copy) : undefined;
+  };
+  return { ...viewOfFile(file), salvage };
 }

@@ -249,7 +249,8 @@ function isPlainLeaf(page: TreePage): boolean {
   return true;
 }
 
-function checkRange(
+/** @throws BoltError `BOLT_PAGE_ORDER` unless the keys of the page are in `[low, high)`; a root has no `low` */
+export function checkRange(
   origin: PageOrigin,
   page: TreePage,
   low: Uint8Array | undefined,

@@ -98,7 +98,7 @@ async function copyInSlices(
 }
 
 /** Writes an empty free list and the meta pages, and makes the file durable. */
-async function finishFile(
+export async function finishFile(
   file: DiskFile,
   pages: PageAppender,
   root: number,

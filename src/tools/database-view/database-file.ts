@@ -27,6 +27,7 @@ import { type KeyHistory, KeySorter, type SorterLimits } from "./key-sorter.js";
 import { oneFileDisk } from "./one-file-disk.js";
 import { hasPrefix, type PairOptions, type PairSource } from "./pair-source.js";
 import { type LocatedRow, maybeOffsetOf, readRows } from "./row-reader.js";
+import { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.js";
 import type { StableFile } from "./stable-file.js";
 
 /** When a key was changed. */
@@ -66,6 +67,30 @@ export interface DatabaseFileDependencies {
   readonly temporaryFolder: string;
   /** See `KeySorter`. */
   readonly sorterLimits?: SorterLimits;
+  /** With it, a damaged file is read as far as that is possible. Without it, damage is an error. */
+  readonly onDamage?: OnDamage;
+}
+
+/** An open bolt file. */
+interface Opened {
+  readonly file: DiskFile;
+  readonly database: BoltDatabase;
+  readonly read: ReadTransaction;
+}
+
+/** @throws BoltError, also for damage in the pages that `databasePoint` reads */
+async function openPages(d: DatabaseFileDependencies, name: string, file: DiskFile): Promise<Opened> {
+  const options = { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES };
+  const database = await openBolt({ ...d, disk: oneFileDisk(file) }, name, options);
+  const read = database.beginRead();
+  try {
+    databasePoint(read);
+    return { file, database, read };
+  } catch (error) {
+    read.end();
+    await database.close();
+    throw error;
+  }
 }
 
 const BATCH_VERSIONS = 1_000;
@@ -92,26 +117,18 @@ export class DatabaseFile implements PairSource {
   /** Whether this is a copy of a database that a running server has open. */
   readonly isInUse: boolean;
   readonly #d: DatabaseFileDependencies;
-  readonly #file: DiskFile;
-  readonly #database: BoltDatabase;
-  readonly #read: ReadTransaction;
+  /** The original, and after it the copy of what is left of it, once damage was found. The last one is read. */
+  readonly #opened: Opened[];
+  #salvaging: Promise<boolean> | undefined;
   readonly #sorters = new Set<KeySorter>();
   readonly #collector = new BufferCollector();
 
-  private constructor(
-    d: DatabaseFileDependencies,
-    name: string,
-    { file, isInUse }: StableFile,
-    database: BoltDatabase,
-    read: ReadTransaction,
-  ) {
+  private constructor(d: DatabaseFileDependencies, name: string, isInUse: boolean, opened: Opened) {
     this.#d = d;
     this.name = name;
-    this.#file = file;
     this.isInUse = isInUse;
-    this.#database = database;
-    this.#read = read;
-    const point = databasePoint(read);
+    this.#opened = [opened];
+    const point = databasePoint(opened.read);
     this.compactRevision = point.compactRevision;
     this.revision = point.revision;
     this.applied = { consistentIndex: point.consistentIndex, term: point.term };
@@ -124,15 +141,42 @@ export class DatabaseFile implements PairSource {
    * @throws BoltError for a file that is not a database, or damaged
    */
   static async open(d: DatabaseFileDependencies, name: string, stable: StableFile): Promise<DatabaseFile> {
-    const { file } = stable;
+    const { file, isInUse } = stable;
     try {
-      const options = { readOnly: true, loadFreeList: false, cacheBytes: CACHE_BYTES };
-      const database = await openBolt({ ...d, disk: oneFileDisk(file) }, name, options);
-      return new DatabaseFile(d, name, stable, database, database.beginRead());
+      return new DatabaseFile(d, name, isInUse, await openPages(d, name, file));
     } catch (error) {
-      await file.close();
-      throw error;
+      let copy: DiskFile | undefined;
+      try {
+        if (isDamage(error)) copy = await maybeSalvage(d, name, file);
+      } finally {
+        await file.close();
+      }
+      if (copy === undefined) throw error;
+      const { onDamage: _, ...strict } = d;
+      return DatabaseFile.open(strict, name, { file: copy, isInUse });
     }
+  }
+
+  get #read(): ReadTransaction {
+    return this.#opened.at(-1)!.read;
+  }
+
+  get #file(): DiskFile {
+    return this.#opened.at(-1)!.file;
+  }
+
+  /** Goes on with what is left of the file. Returns false if that is not wanted, or not possible. */
+  #salvage(onProgress?: OnProgress): Promise<boolean> {
+    return (this.#salvaging ??= (async (): Promise<boolean> => {
+      const copy = await maybeSalvage(this.#d, this.name, this.#file, onProgress);
+      if (copy !== undefined) this.#opened.push(await openPages(this.#d, this.name, copy));
+      return copy !== undefined;
+    })());
+  }
+
+  /** After this the failed read can be repeated. @param read the transaction in which it failed @throws the error otherwise */
+  async #recoverFrom(error: unknown, read: ReadTransaction, onProgress?: OnProgress): Promise<void> {
+    if (!isDamage(error) || read !== this.#opened[0]!.read || !(await this.#salvage(onProgress))) throw error;
   }
 
   /** All stored versions from a revision on, in the order of the revisions. */
@@ -145,9 +189,25 @@ export class DatabaseFile implements PairSource {
 
   /** The same, without decoding what is stored. */
   async *rows(from = 0): AsyncGenerator<readonly VersionRow[]> {
+    const read = this.#read;
+    let last: VersionRow | undefined;
+    try {
+      for (const batch of this.#rowsFrom(revisionBytes(from, 0))) {
+        last = batch.at(-1);
+        yield batch;
+      }
+    } catch (error) {
+      await this.#recoverFrom(error, read);
+      yield* this.#rowsFrom(
+        last === undefined ? revisionBytes(from, 0) : revisionBytes(last.modRevision, last.sub + 1),
+      );
+    }
+  }
+
+  *#rowsFrom(from: Uint8Array): Generator<readonly VersionRow[]> {
     const bucket = this.#read.bucket(KEY_BUCKET);
     if (bucket === undefined) return;
-    let next: Uint8Array | undefined = revisionBytes(from, 0);
+    let next: Uint8Array | undefined = from;
     while (next !== undefined) {
       const start: Uint8Array = next;
       const batch: VersionRow[] = [];
@@ -185,6 +245,20 @@ export class DatabaseFile implements PairSource {
     const { revision = this.revision } = options;
     if (revision > this.revision) throw futureError(revision, this.revision);
     if (revision < this.compactRevision) throw compactedError(revision, this.compactRevision);
+    const read = this.#read;
+    try {
+      yield* this.#sortedHistories(options, revision, onProgress);
+    } catch (error) {
+      await this.#recoverFrom(error, read, onProgress); // all pages are read before the first history is returned
+      yield* this.#sortedHistories(options, revision, onProgress);
+    }
+  }
+
+  async *#sortedHistories(
+    options: PairOptions,
+    revision: number,
+    onProgress: OnProgress,
+  ): AsyncGenerator<readonly KeyHistory[]> {
     const sorter = new KeySorter(this.#d.disk, this.#d.temporaryFolder, this.#d.sorterLimits);
     this.#sorters.add(sorter);
     try {
@@ -239,20 +313,27 @@ export class DatabaseFile implements PairSource {
   }
 
   /** Size of the file, of its buckets and of its free pages, and the damage found. Reads the whole file. */
-  pages(onProgress?: OnProgress): Promise<BoltFileReport> {
-    return boltStats({ disk: oneFileDisk(this.#file), clock: this.#d.clock }, this.name, onProgress);
+  async pages(onProgress?: OnProgress): Promise<BoltFileReport> {
+    const measure = (): Promise<BoltFileReport> =>
+      boltStats({ disk: oneFileDisk(this.#file), clock: this.#d.clock }, this.name, onProgress);
+    const report = await measure();
+    if (report.problems.length === 0 || !(await this.#salvage(onProgress))) return report;
+    return { ...(await measure()), problems: report.problems };
   }
 
   async close(): Promise<void> {
-    this.#read.end();
+    for (const { read } of this.#opened) read.end();
     for (const sorter of this.#sorters) await sorter.close();
-    await this.#database.close();
-    await this.#file.close();
+    for (const { database, file } of this.#opened) {
+      await database.close();
+      await file.close();
+    }
   }
 
   /** Adds versions to the sorter; returns the key of the first one that is left. */
   #collect(sorter: KeySorter, from: Uint8Array, { prefix, revision }: PairOptions): Uint8Array | undefined {
     const pair = new StoredPair();
+    const { pageSize } = this.#opened.at(-1)!.database;
     let [rows, scanned] = [0, 0];
     let next: Uint8Array | undefined;
     this.#read.bucket(KEY_BUCKET)?.forEachLent(from, (bytes, start, end, value, valueStart, valueEnd) => {
@@ -278,7 +359,7 @@ export class DatabaseFile implements PairSource {
         isDeletion,
         stored,
         valueBytes,
-        maybeOffsetOf(bytes, start, this.#database.pageSize),
+        maybeOffsetOf(bytes, start, pageSize),
       );
       return true;
     });

@@ -12,6 +12,7 @@ export { ViewError, type ViewErrorCode } from "./errors.js";
 export type { KeyHistory, SorterLimits } from "./key-sorter.js";
 export { type Advice, type AdviceTarget, adviseOnSizes } from "./size-advice.js";
 export { FILE_PARTS, type FileParts } from "./file-parts.js";
+export { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.js";
 export { measureSizes, type SizesOptions, type SizesReport } from "./sizes.js";
 export type { KeyAmount, PrefixPart } from "./prefix-sizes.js";
 export { type DatabasePlace, openDatabase, openPairs, type ViewDependencies } from "./open.js";

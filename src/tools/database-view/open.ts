@@ -8,6 +8,7 @@ import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import { DatabaseFile } from "./database-file.js";
 import type { SorterLimits } from "./key-sorter.js";
 import { type PairOptions, type PairSource } from "./pair-source.js";
+import type { OnDamage } from "./salvaged-file.js";
 import { ServerPairs } from "./server-pairs.js";
 import { fetchSnapshot } from "./server-snapshot.js";
 import { type CloneFile, cloneFile, openStable } from "./stable-file.js";
@@ -23,6 +24,8 @@ export interface ViewDependencies {
   readonly clone?: CloneFile;
   /** Limits of memory, for tests. */
   readonly sorterLimits?: SorterLimits;
+  /** With it, a damaged file is read as far as that is possible. Without it, damage is an error. */
+  readonly onDamage?: OnDamage;
 }
 
 /** Where a database is. A path may be that of any source with a database (`tools/inspect/source.ts`). */

@@ -6,7 +6,7 @@
  */
 import { rm } from "node:fs/promises";
 import { copyDatabaseFile, isInUse } from "../../storage/data-directory/index.js";
-import { type DatabaseFile, openDatabase } from "../database-view/index.js";
+import { type DatabaseFile, isDamage, maybeSalvage, openDatabase } from "../database-view/index.js";
 import { changedTooFast, cloneFile } from "../database-view/stable-file.js";
 import { logSourceOf, type LogSource } from "../history/index.js";
 import { databaseOf, maybeDatabaseFile, maybeDatabaseOf, maybeLogOf, type FoundLog } from "../inspect/source-parts.js";
@@ -63,6 +63,10 @@ export class DataSource {
     return joinPath(this.folder, "copy.db");
   }
 
+  get #salvagedPath(): string {
+    return joinPath(this.folder, "salvaged.db");
+  }
+
   /** Where the log and the database can be read. Copies the database of a running member. */
   async files(onProgress: OnProgress): Promise<SourceFiles> {
     if (this.#copied !== undefined) return this.#copied;
@@ -90,19 +94,44 @@ export class DataSource {
       this.#snapshot ??= await openDatabase(d, this.place, onCopy);
       return work(this.#snapshot);
     }
-    const { db } = await this.files(onProgress);
-    const database = await openDatabase(d, { path: db ?? this.place.path }, onCopy);
+    const { log, db = this.place.path } = await this.files(onProgress);
+    const { onDamage: _, ...strict } = d; // otherwise each view would salvage the file again
+    const workOn = async (path: string): Promise<Value> => {
+      const database = await openDatabase(strict, { path }, onCopy);
+      try {
+        return await work(database);
+      } finally {
+        await database.close();
+      }
+    };
     try {
-      return await work(database);
+      return await workOn(db);
+    } catch (error) {
+      const path = this.#salvagedPath;
+      if (!isDamage(error) || db === path || !(await this.#salvage(db, onProgress))) throw error;
+      this.#copied = { log: log && { ...log, db: path }, db: path };
+      return workOn(path);
+    }
+  }
+
+  /** Writes what is left of a damaged database to `#salvagedPath`; returns false if that is not possible. */
+  async #salvage(db: string, onProgress: OnProgress): Promise<boolean> {
+    const file = await this.#d.disk.open(db, "read");
+    const show = (done: number, total: number): void => onProgress("Reading the damaged database", done, total);
+    const d = { ...this.#d, temporaryFolder: this.folder };
+    try {
+      const copy = await maybeSalvage(d, db, file, show, this.#salvagedPath);
+      await copy?.close();
+      return copy !== undefined;
     } finally {
-      await database.close();
+      await file.close();
     }
   }
 
   /** Removes copies, so that the next view shows the present state. */
   async forget(): Promise<void> {
     this.#copied = undefined;
-    await rm(this.#copyPath, { force: true });
+    for (const path of [this.#copyPath, this.#salvagedPath]) await rm(path, { force: true });
     const snapshot = this.#snapshot;
     this.#snapshot = undefined;
     await snapshot?.close();

@@ -1,5 +1,6 @@
 /** What the explorer needs from the program that starts it. */
 import type { Client } from "../../client/index.js";
+import type { OnDamage } from "../database-view/index.js";
 import type { TimeText } from "../history/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import type { Verdict } from "../doctor/judge.js";
@@ -19,6 +20,8 @@ export interface ExplorerDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly wording: Wording;
+  /** With it, the views show what is left of a damaged database. */
+  readonly onDamage?: OnDamage;
 }
 
 /** What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */

@@ -97,6 +97,10 @@ async function withRead<Value>(
   const view = await viewOf?.(db);
   try {
     return await withDatabaseFile({ ...d, disk: view?.disk ?? d.disk }, db, work);
+  } catch (error) {
+    const rest = await view?.salvage?.(error);
+    if (rest === undefined) throw error;
+    return await withRead(d, { db, viewOf: () => Promise.resolve(rest) }, work);
   } finally {
     await view?.close();
   }

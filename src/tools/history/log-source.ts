@@ -11,6 +11,8 @@ import type { Arrival } from "./arrivals.js";
 export interface DbView {
   /** Has the database under its original path. */
   readonly disk: Disk;
+  /** What is left of the database, after reading it has failed with `error`; undefined if that does not help. */
+  salvage?(error: unknown): Promise<DbView | undefined>;
   close(): Promise<void>;
 }
 

@@ -130,7 +130,7 @@ class UnattachedKeys {
 const CHUNK_BYTES = mebibytes(1);
 
 /** Appends the SHA-256 with which `snapshot restore` checks the file, and syncs it. */
-async function appendDigest(d: RecoverDependencies, path: string): Promise<void> {
+export async function appendDigest(d: RecoverDependencies, path: string): Promise<void> {
   const file = await d.disk.open(path, "write");
   try {
     const size = await file.size();

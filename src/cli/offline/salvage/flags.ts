@@ -1,0 +1,49 @@
+/** What `doctor` and `db salvage` share: the flag for further sources, and the progress of a salvage. */
+import type { Command } from "commander";
+import type { Disk } from "../../../base/platform/disk.js";
+import { databaseOf } from "../../../tools/inspect/source-parts.js";
+import type { OnSalvageProgress, SalvagePhase } from "../../../tools/salvage/index.js";
+import { openBar, type Bar } from "../progress-bar.js";
+import { sourceAt } from "../source.js";
+
+/** Adds `--from`, whose values are in `from`. */
+export function addFromFlag(command: Command): Command {
+  return command.option(
+    "--from <source>",
+    "a backup, an archive or the directory of another member that fills what a damaged db has lost; may be repeated",
+    (source: string, before: readonly string[] | undefined) => [...(before ?? []), source],
+  );
+}
+
+/** The database of each source. @throws SourceError */
+export async function sourceDatabases(disk: Disk, given: readonly string[] = []): Promise<string[]> {
+  const paths: string[] = [];
+  for (const each of given) paths.push((await databaseOf(disk, await sourceAt(disk, each))).path);
+  return paths;
+}
+
+const TITLES: Readonly<Record<SalvagePhase, string>> = {
+  walk: "Reading the tree",
+  scan: "Scanning other pages",
+  sources: "Reading the sources",
+  log: "Reading the log",
+  keys: "Checking the keys",
+  replay: "Applying the log",
+  write: "Writing",
+};
+
+/** Shows a progress bar for each phase while `work` runs. */
+export async function withSalvageBars<Value>(work: (onProgress: OnSalvageProgress) => Promise<Value>): Promise<Value> {
+  let shown: { readonly phase: SalvagePhase; readonly bar: Bar | undefined } | undefined;
+  try {
+    return await work((phase, done, total) => {
+      if (shown?.phase !== phase) {
+        shown?.bar?.close();
+        shown = { phase, bar: openBar(TITLES[phase]) };
+      }
+      shown.bar?.show(done, total);
+    });
+  } finally {
+    shown?.bar?.close();
+  }
+}

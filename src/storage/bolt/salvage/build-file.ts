@@ -1,0 +1,46 @@
+/** Writes a new bolt file from keys that come in ascending order. Memory use does not grow with the file. */
+import { compareBytes } from "../../../base/bytes.js";
+import { invariant } from "../../../base/errors.js";
+import { bytesFromLatin1 } from "../../../base/text.js";
+import { mebibytes } from "../../../base/units.js";
+import type { DiskFile } from "../../../base/platform/disk.js";
+import { finishFile } from "../compact.js";
+import { SEQUENCE_ZERO } from "../format.js";
+import { PageAppender } from "../page-appender.js";
+import { TreeBuilder } from "../tree-builder.js";
+
+/** Keys with their values, in ascending order. Each is copied before the next one is requested. */
+export type SortedPairs = Iterable<readonly [key: Uint8Array, value: Uint8Array]>;
+
+const PENDING_BYTES_MAX = mebibytes(1);
+
+/**
+ * Fills an empty file and syncs it.
+ *
+ * @param buckets by their names in latin1
+ * @throws DiskError
+ */
+export async function buildFile(
+  file: DiskFile,
+  pageSize: number,
+  buckets: ReadonlyMap<string, SortedPairs>,
+): Promise<void> {
+  const pages = new PageAppender(file, pageSize, false);
+  try {
+    const root = new TreeBuilder(pages);
+    for (const name of [...buckets.keys()].sort()) {
+      const tree = new TreeBuilder(pages);
+      let last: Uint8Array | undefined;
+      for (const [key, value] of buckets.get(name)!) {
+        invariant(last === undefined || compareBytes(last, key) < 0, "the keys of a bucket ascend");
+        last = key.slice();
+        tree.add(key, 0, key.length, value, 0, value.length);
+        if (pages.pendingBytes >= PENDING_BYTES_MAX) await pages.written();
+      }
+      root.addBucket(bytesFromLatin1(name), tree.finishNested(SEQUENCE_ZERO));
+    }
+    await finishFile(file, pages, root.finish(), {});
+  } finally {
+    await pages.idle();
+  }
+}

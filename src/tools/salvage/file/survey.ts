@@ -1,0 +1,177 @@
+/** Finds what a damaged file still has: the newest state with a readable root, the state before it, and the leaves that belong to neither. */
+import { latin1FromBytes } from "../../../base/text.js";
+import { ELEMENT_BYTES } from "../../../storage/bolt/format.js";
+import { PageSet } from "../../../storage/bolt/free-list.js";
+import type { Page } from "../../../storage/bolt/page.js";
+import type { DamagedFile } from "../../../storage/bolt/salvage/damaged-file.js";
+import { BUCKETS, type Revision } from "../../../storage/mvcc/index.js";
+import { SalvageError } from "../errors.js";
+import type { Pace } from "../pace.js";
+import { after, END, FIRST, hasOnlyRows, isBefore, revisionOf, type Stretch } from "../row.js";
+import { pageOf, readRoot, readState, type Gap, type PageDamage, type Root, type State } from "./state.js";
+import { isTableRow } from "./table.js";
+
+/** A leaf of the bucket `key` that only a scan finds: one below a damaged branch, or a free one. */
+export interface Orphan extends Stretch {
+  readonly page: number;
+  /** Bytes of its rows. */
+  readonly bytes: number;
+}
+
+/**
+ * Which state was found:
+ *
+ * - `newest`: that of the last transaction
+ * - `unproven`: probably that one, but a meta page is damaged
+ * - `earlier`: an earlier one
+ * - `none`: none. All rows are in orphans, and the small buckets are lost
+ */
+export type Age = "newest" | "unproven" | "earlier" | "none";
+
+export interface Survey {
+  readonly state: State;
+  readonly age: Age;
+  /** The state of the other meta page; read only if `state` is damaged. */
+  readonly previous: State | undefined;
+  readonly orphans: readonly Orphan[];
+  /** Whether a free list shows that no orphan is outdated. */
+  readonly areOrphansCurrent: boolean;
+  /** Whether every page outside the trees was readable, so that all leaves below a damaged branch are among the orphans. */
+  readonly areOrphansComplete: boolean;
+  /** Leaves that are whole but for a page of zeros in a value. */
+  readonly blanked: readonly Orphan[];
+  /** Leases in leaves that only a scan finds, by their keys. */
+  readonly strayLeases: ReadonlyMap<string, Uint8Array>;
+  readonly damage: readonly PageDamage[];
+}
+
+/**
+ * @param isContinued whether a log has the entries after a state that has applied `index`
+ * @throws SalvageError `SALVAGE_NOTHING`
+ */
+export async function survey(file: DamagedFile, pace: Pace, isContinued: (index: number) => boolean): Promise<Survey> {
+  const roots = file.metas.map(({ root }) => readRoot(file, root));
+  const damage = [...metaDamage(file), ...roots.slice(0, 1).filter((root) => "detail" in root)];
+  const [first, second] = roots.filter((root) => "tables" in root);
+  const root = first ?? (await scanForRoot(file, pace));
+  let age: Age = root === undefined ? "none" : root === roots[0] && roots.length === 2 ? "newest" : "unproven";
+  if (root !== undefined && roots.length > 0 && root !== roots[0]) age = "earlier";
+  let state = root === undefined ? emptyState(file) : await readState(file, root, pace, "walk");
+  damage.push(...state.damage);
+  let previous =
+    second !== undefined && state.damage.length > 0 ? await readState(file, second, pace, "walk") : undefined;
+  // Damage that only the last transaction has does not matter if the log repeats that transaction.
+  if (previous !== undefined && previous.damage.length < state.damage.length && isContinued(previous.index)) {
+    [state, previous, age] = [previous, undefined, "earlier"];
+  }
+  const free = age === "newest" ? file.freePages(file.metas[0]!) : undefined;
+  const scanned = await scan(state, free, age !== "newest" || state.damage.length > 0, pace);
+  if (age === "none" && scanned.orphans.length === 0) {
+    throw new SalvageError(
+      "SALVAGE_NOTHING",
+      `${file.path} has no readable page with keys: it is no database, or nothing is left of it`,
+    );
+  }
+  const end = endOf(state);
+  if (age === "unproven" && scanned.orphans.some(({ to }) => isBefore(end, to) && to.main > state.revision))
+    age = "earlier";
+  if (age === "earlier" && !isContinued(state.index)) state = withOpenEnd(state, end);
+  return { ...scanned, state, age, previous, damage, areOrphansCurrent: free !== undefined };
+}
+
+function metaDamage({ path, metas }: DamagedFile): PageDamage[] {
+  return [0, 1]
+    .filter((page) => metas.length < 2 && !metas.some(({ txid }) => txid % 2 === page))
+    .map((page) => ({ page, bucket: null, detail: `${path} page ${page}: the meta page is damaged` }));
+}
+
+/** Every transaction writes a new root page, and the old ones stay until their pages are used again. */
+async function scanForRoot(file: DamagedFile, pace: Pace): Promise<Root | undefined> {
+  let best: Root | undefined;
+  for (const { id, page } of file.scan(new PageSet(0))) {
+    if (pace.isDue()) await pace.pause("scan", id, file.pages);
+    if (page === undefined || !page.leaf || page.count === 0 || !page.isBucketAt(0)) continue;
+    const root = readRoot(file, id);
+    if (!("tables" in root)) continue;
+    const order =
+      best === undefined
+        ? 1
+        : root.index - best.index || root.scheduled - best.scheduled || root.finished - best.finished;
+    if (order > 0) best = root;
+  }
+  return best;
+}
+
+/** Nothing is known of compactions either, so every row may have been removed by one. */
+function emptyState(file: DamagedFile): State {
+  const marks = { index: 0, term: 0, scheduled: Infinity, finished: 0, revision: 1 };
+  const gaps = [{ from: FIRST, to: END, position: 0, pages: [] }];
+  return {
+    ...marks,
+    file,
+    tables: new Map(),
+    leaves: [],
+    gaps,
+    leafDepth: undefined,
+    damage: [],
+    used: new PageSet(0),
+  };
+}
+
+/** The revision after the last row that can be reached. */
+function endOf({ file, leaves }: State): Revision {
+  const last = leaves.at(-1);
+  if (last === undefined) return FIRST;
+  const page = pageOf(file, last);
+  return after(revisionOf(page.keyAt(page.count - 1)));
+}
+
+/** An earlier state lacks the newest rows. A commit never divides a revision. */
+function withOpenEnd(state: State, end: Revision): State {
+  if (state.gaps.at(-1)?.to === END) return state;
+  const from = end === FIRST ? FIRST : { main: end.main + 1, sub: 0 };
+  const gap: Gap = { from, to: END, position: state.leaves.length, pages: [] };
+  return { ...state, gaps: [...state.gaps, gap] };
+}
+
+async function scan(
+  { file, used, damage, tables }: State,
+  free: PageSet | undefined,
+  isNeeded: boolean,
+  pace: Pace,
+): Promise<Pick<Survey, "orphans" | "blanked" | "areOrphansComplete" | "strayLeases">> {
+  const [orphans, blanked]: [Orphan[], Orphan[]] = [[], []];
+  const strayLeases = new Map<string, Uint8Array>();
+  const needsLeases = tables.get(BUCKETS.lease)?.isWhole !== true;
+  const known = new Set(damage.map(({ page }) => page));
+  let areOrphansComplete = file.metas.length > 0;
+  for (const { id, page, hasBlankPart } of isNeeded ? file.scan(used) : []) {
+    if (pace.isDue()) await pace.pause("scan", id, file.pages);
+    if (free?.has(id) === true) continue;
+    if (page !== undefined && (!page.leaf || page.count === 0 || page.isBucketAt(0))) continue;
+    if (page !== undefined && hasOnlyRows(page)) {
+      (hasBlankPart ? blanked : orphans).push(orphanOf(page));
+      if (hasBlankPart) areOrphansComplete = false;
+    } else if (page !== undefined && isOfTable(page)) {
+      if (needsLeases) addLeases(page, strayLeases);
+    } else if (!known.has(id)) areOrphansComplete = false;
+  }
+  return { orphans, blanked, areOrphansComplete, strayLeases };
+}
+
+function orphanOf(page: Page): Orphan {
+  let bytes = 0;
+  for (let i = 0; i < page.count; i++) bytes += ELEMENT_BYTES + page.keyAt(i).length + page.valueAt(i).length;
+  return { page: page.id, from: revisionOf(page.keyAt(0)), to: after(revisionOf(page.keyAt(page.count - 1))), bytes };
+}
+
+function isOfTable(page: Page): boolean {
+  return Object.values(BUCKETS).some((name) => isTableRow(name, page.keyAt(0), page.valueAt(0)));
+}
+
+function addLeases(page: Page, leases: Map<string, Uint8Array>): void {
+  for (let i = 0; i < page.count; i++) {
+    const [key, value] = [page.keyAt(i), page.valueAt(i)];
+    if (isTableRow(BUCKETS.lease, key, value)) leases.set(latin1FromBytes(key), value.slice());
+  }
+}

@@ -1,0 +1,19 @@
+/**
+ * Saves what is left of a damaged `db` or snapshot (docs/tools/salvage.md).
+ *
+ *   const report = await withSalvage(platform, { path, log, sources }, async (salvage) => {
+ *     if (salvage.report.loss === null) await salvage.write(target);
+ *     return salvage.report;
+ *   });
+ *
+ * `file/` finds the rows that pages still have, `log/` makes others from the log, `keys/` decides what each key gets, and `tables.ts` mends the
+ * other buckets. `plan.ts` has the order of these steps.
+ */
+export { SalvageError, type SalvageErrorCode } from "./errors.js";
+export type { PageDamage } from "./file/state.js";
+export type { SalvageLog } from "./log/requests.js";
+export type { OnSalvageProgress, SalvagePhase } from "./pace.js";
+export type { Fate, KeyLoss, LostRevisions, SalvageLoss, SalvageReport, TableLoss } from "./report.js";
+export { damageLines, lossLines, lossSummary, salvageJson, salvageLines } from "./report-text.js";
+export { withSalvage, type Salvage, type SalvageDependencies, type SalvageOptions } from "./salvage.js";
+export type { KnownCluster } from "./tables.js";

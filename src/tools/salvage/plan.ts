@@ -1,0 +1,146 @@
+/** Works out the new database from a surveyed file, its log and its donors, and what that loses. Writes nothing. */
+import { bytesFromLatin1 } from "../../base/text.js";
+import type { SortedPairs } from "../../storage/bolt/salvage/build-file.js";
+import { META_KEYS } from "../../storage/data-directory/index.js";
+import { BUCKETS, revisionBytes } from "../../storage/mvcc/index.js";
+import { KnownRows } from "./file/known-rows.js";
+import { pageOf, type State } from "./file/state.js";
+import type { Survey } from "./file/survey.js";
+import { Doubts } from "./keys/doubts.js";
+import { HoleFiller } from "./keys/fill-holes.js";
+import type { Ledger } from "./keys/ledger.js";
+import { newRows } from "./keys/new-rows.js";
+import { PendingEntries } from "./keys/pending-entries.js";
+import { LogFacts } from "./log/log-facts.js";
+import type { Logged, RequestReader } from "./log/requests.js";
+import { findSpans } from "./log/spans.js";
+import type { Pace } from "./pace.js";
+import { FATES, LISTED_KEYS_MAX, type Fate, type KeyLoss, type SalvageLoss, type SalvageReport } from "./report.js";
+import { END, rowsOf } from "./row.js";
+import { reachableRows } from "./sources.js";
+import { NewTables, type KnownCluster } from "./tables.js";
+
+export interface PlanInput {
+  readonly found: Survey;
+  /** Other states of the same history. */
+  readonly donors: readonly State[];
+  /** The part of the log that meets the state. */
+  readonly log: RequestReader | undefined;
+  /** Whether the log has every entry after the state. */
+  readonly isContinued: boolean;
+  readonly cluster: KnownCluster | undefined;
+  readonly pace: Pace;
+}
+
+export interface Plan {
+  readonly report: SalvageReport;
+  /** All keys with a fate; the report has only the first ones. */
+  losses(): Iterable<KeyLoss>;
+  /** @param isForReading keeps every version that was found, although a server could not use such a history */
+  buckets(isForReading: boolean): Map<string, SortedPairs>;
+}
+
+export async function makePlan(input: PlanInput): Promise<Plan> {
+  const { found, donors, log, pace } = input;
+  const { state } = found;
+  const tables = new NewTables(found, donors);
+  const facts = await LogFacts.read(log, state.index, !tables.isWhole(BUCKETS.lease));
+  const rows = committedRows(found, donors, facts);
+  const holes = [];
+  for (const item of rows.readGaps()) if ("isHole" in item) holes.push(item);
+  const spans = log === undefined || holes.length === 0 ? [] : await findSpans(log, state, rows, holes);
+  const isRestricted = tables.isRestricted || facts.hasSwitched;
+  const mayBeRejected = (): boolean => isRestricted;
+  const filler = new HoleFiller(state, rows, {
+    mayBeRejected,
+    hasLease: (id) => tables.hasLease(id),
+    compacted: state.scheduled,
+  });
+  await filler.run(spans, pace);
+  const { ledger } = filler;
+  await settleDoubts(input, ledger, tables, mayBeRejected);
+  tables.mend(facts, ledger.leases.values(), input.cluster);
+  if ((found.age === "earlier" || found.age === "unproven") && !input.isContinued) {
+    const text = `The last transaction ${found.age === "earlier" ? "is" : "may be"} lost, with its changes of keys, leases, users and roles.`;
+    tables.losses.push({ bucket: BUCKETS.meta, text });
+  }
+  const isExact = ledger.inexactUntil === 0 && tables.losses.length === 0 && ledger.losses().next().done === true;
+  if (!isExact && log !== undefined) {
+    const pending = new PendingEntries(ledger, tables.losses.length === 0);
+    await log.visit(state.index + 1, (logged) => pending.see(logged));
+  }
+  const compactAt = compactionOf(state, ledger);
+  const loss = isExact
+    ? null
+    : lossOf(ledger, tables, compactAt !== undefined && compactAt !== state.scheduled ? compactAt : null);
+  return {
+    report: {
+      damage: found.damage,
+      index: state.index,
+      keyCount: ledger.keyCount,
+      found: filler.found,
+      base: null,
+      loss,
+    },
+    losses: () => ledger.losses(),
+    buckets: (isForReading) => {
+      const at = isForReading && state.scheduled !== Infinity ? undefined : compactAt;
+      if (at !== undefined) {
+        tables.setMeta(META_KEYS.scheduledCompaction, revisionBytes(at, 0));
+        tables.setMeta(META_KEYS.finishedCompaction, revisionBytes(at, 0));
+      }
+      const small = [...tables.buckets].map(([name, table]): [string, SortedPairs] => [name, sortedPairs(table)]);
+      return new Map([...small, [BUCKETS.key, newRows(rows, filler, state, at)]]);
+    },
+  };
+}
+
+function committedRows(found: Survey, donors: readonly State[], facts: LogFacts): KnownRows {
+  const all = new KnownRows(found, donors);
+  const last = found.state.gaps.at(-1);
+  return last?.to === END ? new KnownRows(found, donors, facts.firstUncommitted(all, last.from)) : all;
+}
+
+async function settleDoubts(
+  { found, donors, log, pace }: PlanInput,
+  ledger: Ledger,
+  tables: NewTables,
+  mayBeRejected: (logged: Logged) => boolean,
+): Promise<void> {
+  if (ledger.doubts.size === 0) return;
+  const { state, orphans } = found;
+  const doubts = new Doubts(ledger, state.scheduled);
+  for (const orphan of orphans) {
+    for (const row of rowsOf(pageOf(state.file, orphan), "copy")) doubts.seeRow(row);
+    if (pace.isDue()) await pace.pause("scan", orphan.page, state.file.pages);
+  }
+  for (const donor of donors) {
+    for (const row of reachableRows(donor)) {
+      if (row.main > state.scheduled) break;
+      doubts.seeRow(row);
+      if (pace.isDue()) await pace.pause("sources", row.main, donor.revision);
+    }
+  }
+  await log?.visit(0, (logged) => {
+    if (logged.index <= state.index) doubts.seeEntry(logged, mayBeRejected(logged));
+  });
+  doubts.settle((id) => tables.isWhole(BUCKETS.lease) && !tables.hasLease(id));
+}
+
+/** The revision up to which the history must count as compacted because it is not exact; undefined if it is. */
+function compactionOf({ scheduled }: State, { inexactUntil, revision }: Ledger): number | undefined {
+  if (scheduled === Infinity) return Math.max(inexactUntil, revision);
+  return inexactUntil === 0 ? undefined : Math.max(inexactUntil, scheduled);
+}
+
+function lossOf(ledger: Ledger, { losses, opensAccess }: NewTables, compactedAt: number | null): SalvageLoss {
+  const counts = Object.fromEntries(FATES.map((fate) => [fate, 0])) as Record<Fate, number>;
+  const listed = new Map<Fate, KeyLoss[]>(FATES.map((fate) => [fate, []]));
+  for (const loss of ledger.losses()) if (++counts[loss.fate] <= LISTED_KEYS_MAX) listed.get(loss.fate)!.push(loss);
+  const keys = [...listed.values()].flat().slice(0, LISTED_KEYS_MAX);
+  return { revisions: ledger.lost, counts, keys, tables: losses, opensAccess, compactedAt };
+}
+
+function sortedPairs(rows: ReadonlyMap<string, Uint8Array>): SortedPairs {
+  return [...rows.keys()].sort().map((key) => [bytesFromLatin1(key), rows.get(key)!] as const);
+}

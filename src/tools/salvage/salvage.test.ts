@@ -1,0 +1,220 @@
+/** What a salvage keeps, and what it says, for each kind of damage. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../sim/index.js";
+import { User } from "../../base/proto/generated/authpb/auth.js";
+import {
+  bytesOf,
+  deleteRequest,
+  machineOf,
+  onDb,
+  putRequest,
+  startMember,
+  stopMember,
+  textOf,
+  timePassesUntil,
+  type RunningMember,
+} from "../../server/member/testing/fixture.js";
+import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
+import { checkReport, PAGE, purgeLog, runCampaign, salvageDb } from "./testing/campaign.js";
+import { DB, OPTIONS, serve, type Served } from "./testing/origin.js";
+
+const BACKUP = "/backup.db";
+const name = (prefix: string, i: number): string => `${prefix}/${String(i).padStart(3, "0")}`;
+
+async function fill(running: RunningMember, prefix: string, count: number): Promise<void> {
+  const puts = Array.from({ length: count }, (_, i) =>
+    running.member.writes.put(putRequest(name(prefix, i), "x".repeat(300))),
+  );
+  await timePassesUntil(running, Promise.all(puts));
+}
+
+let made: Promise<{ disk: SimDisk; served: Served }> | undefined;
+
+/** 100 keys `old/`, a backup, the deletion of `old/021`, a compaction, 100 keys `new/`. No free page has a copy of a row. */
+async function aged(): Promise<{ disk: SimDisk; served: Served }> {
+  made ??= (async (): Promise<{ disk: SimDisk; served: Served }> => {
+    const first = await startMember(machineOf(new SimDisk()), OPTIONS);
+    await fill(first, "old", 100);
+    await stopMember(first);
+    const { disk } = first;
+    disk.writeAll(BACKUP, disk.readAll(DB));
+    const running = await startMember(machineOf(disk), OPTIONS);
+    const { writes, maintenance } = running.member;
+    await timePassesUntil(running, writes.deleteRange(deleteRequest("old/021")));
+    await fill(running, "between", 10);
+    await timePassesUntil(running, writes.compact({ revision: 110, physical: true }));
+    await fill(running, "new", 100);
+    await timePassesUntil(running, maintenance.defragment());
+    await stopMember(running);
+    return { disk, served: await serve(disk) };
+  })();
+  return { disk: (await made).disk.copy(), served: (await made).served };
+}
+
+/** Zeroes the pages that `matches`. */
+function zeroPages(disk: SimDisk, matches: (page: Buffer, id: number) => boolean): void {
+  const bytes = Buffer.from(disk.readAll(DB));
+  for (let id = 0; id * PAGE < bytes.length; id++) {
+    const page = bytes.subarray(id * PAGE, (id + 1) * PAGE);
+    if (matches(page, id)) page.fill(0);
+  }
+  disk.writeAll(DB, new Uint8Array(bytes));
+}
+
+const having =
+  (text: string) =>
+  (page: Buffer): boolean =>
+    page.includes(text);
+
+const keysWith = ({ loss }: SalvageReport, fate: string): string[] =>
+  loss!.keys.filter((each) => each.fate === fate).map(({ key }) => textOf(key));
+
+test("a lost leaf from before the compaction loses only its own keys, and no other key is in doubt", async () => {
+  const { disk, served } = await aged();
+  await purgeLog(disk, 1);
+  zeroPages(disk, having("old/020"));
+  const report = await salvageDb(disk, { log: undefined });
+  const after = await serve(disk);
+  const lost = [...served.keys].filter(([key]) => !after.keys.has(key)).map(([, { modRevision }]) => modRevision);
+  assert.ok(lost.length > 0 && lost.length <= 12);
+  assert.deepEqual(report.loss!.revisions, [{ low: Math.min(...lost), high: Math.max(...lost), areKeysNamed: false }]);
+  assert.deepEqual(report.loss!.keys, []);
+  assert.deepEqual([report.keyCount, after.revision], [after.keys.size, served.revision]);
+});
+
+test("a lost leaf from after the compaction puts every older key in doubt, and marks the history as compacted", async () => {
+  const { disk, served } = await aged();
+  zeroPages(disk, having("new/050"));
+  const report = await salvageDb(disk, { log: undefined });
+  const stale = keysWith(report, "stale");
+  assert.ok(stale.includes("old/000") && stale.includes("new/000") && !stale.includes("new/099"));
+  assert.equal(report.loss!.compactedAt, report.loss!.revisions[0]!.high);
+  assert.ok(checkReport(report, served, await serve(disk)) > 0);
+  assert.match(JSON.stringify(salvageJson(report)), /{"key":"old\/000","fate":"stale","revision":2}/);
+});
+
+for (const key of ["new/050", "new/099"]) {
+  test(`the log gives back the leaf of ${key} with the same hash`, async () => {
+    const { disk, served } = await aged();
+    await purgeLog(disk, 0.01);
+    zeroPages(disk, having(key));
+    const report = await salvageDb(disk);
+    assert.equal(report.loss, null);
+    assert.ok(report.found.inLog > 0);
+    assert.deepEqual(await serve(disk), served);
+  });
+}
+
+test("the revision does not go back when the last leaf is lost", async () => {
+  const { disk, served } = await aged();
+  zeroPages(disk, having("new/099"));
+  await salvageDb(disk, { log: undefined });
+  assert.ok((await serve(disk)).revision >= served.revision);
+});
+
+const NOTHING_LOST: Readonly<Record<string, (page: Buffer, id: number) => boolean>> = {
+  "both meta pages": (_, id) => id < 2,
+  "the branch of the keys": (page) => page.readUint16LE(8) === 1,
+};
+
+for (const [what, matches] of Object.entries(NOTHING_LOST)) {
+  test(`without ${what} a scan finds everything`, async () => {
+    const { disk, served } = await aged();
+    await purgeLog(disk, 1);
+    zeroPages(disk, matches);
+    assert.equal((await salvageDb(disk)).loss, null);
+    assert.deepEqual(await serve(disk), served);
+  });
+}
+
+test("a key that was deleted after a backup comes back from it only with a warning", async () => {
+  const { disk, served } = await aged();
+  zeroPages(disk, having("old/020"));
+  const report = await salvageDb(disk, { log: undefined, sources: [BACKUP] });
+  const after = await serve(disk);
+  assert.deepEqual(
+    [...after.keys.keys()].filter((key) => !served.keys.has(key)),
+    ["old/021"],
+  );
+  assert.equal(checkReport(report, served, after), 1);
+  assert.ok(keysWith(report, "revived").includes("old/021"));
+});
+
+test("a backup that the log continues loses nothing", async () => {
+  const { disk, served } = await aged();
+  await purgeLog(disk, 0.01);
+  zeroPages(disk, having("old/020"));
+  const { base, loss } = await salvageDb(disk, { sources: [BACKUP] });
+  assert.deepEqual([base, loss], [BACKUP, null]);
+  assert.deepEqual(await serve(disk), served);
+});
+
+test("another member's db fills a gap exactly, although it is damaged elsewhere", async () => {
+  const { disk, served } = await aged();
+  const whole = disk.readAll(DB);
+  zeroPages(disk, having("new/050"));
+  disk.writeAll("/other.db", disk.readAll(DB));
+  disk.writeAll(DB, whole);
+  zeroPages(disk, having("old/020"));
+  assert.equal((await salvageDb(disk, { log: undefined, sources: ["/other.db"] })).loss, null);
+  assert.deepEqual(await serve(disk), served);
+});
+
+test("a source with another history, and a file that is no database, are refused", async () => {
+  const { disk } = await aged();
+  const other = await startMember(machineOf(new SimDisk()), OPTIONS);
+  await fill(other, "foreign", 10);
+  await stopMember(other);
+  disk.writeAll("/foreign.db", other.disk.readAll(DB));
+  disk.writeAll("/text", bytesOf("text ".repeat(9000)));
+  const salvage = (path: string, ...sources: string[]): Promise<void> =>
+    withSalvage(machineOf(disk).platform, { path, sources }, () => undefined);
+  await assert.rejects(salvage(DB, "/foreign.db"), {
+    code: "SALVAGE_SOURCE",
+    message: /10 of the revisions in both are different/,
+  });
+  await assert.rejects(salvage(DB, "/text"), { code: "SALVAGE_SOURCE" });
+  await assert.rejects(salvage("/text"), { code: "SALVAGE_NOTHING" });
+  assert.deepEqual(disk.openHandles(), []);
+});
+
+async function withUsers(): Promise<SimDisk> {
+  const { disk } = await aged();
+  await onDb(disk, (table) => {
+    table.put("auth", bytesOf("authEnabled"), Uint8Array.of(1));
+    for (const user of ["root", ...Array.from({ length: 60 }, (_, i) => name("user", i))]) {
+      const row = { ...User.decode(new Uint8Array(0)), name: bytesOf(user), password: bytesOf("h".repeat(200)) };
+      table.put("authUsers", bytesOf(user), User.encode(row).finish());
+    }
+  });
+  return disk;
+}
+
+const isAuthOn = (disk: SimDisk): Promise<boolean> =>
+  onDb(disk, (table) => table.get("auth", bytesOf("authEnabled"))?.[0] === 1);
+
+test("authentication stays on when users are lost", async () => {
+  const disk = await withUsers();
+  zeroPages(disk, (page) => page.readUint16LE(8) === 2 && page.includes("user/000"));
+  const { loss } = await salvageDb(disk);
+  assert.equal(loss!.opensAccess, false);
+  assert.match(lossLines(loss!).join("\n"), /Users may be lost.* root is lost/);
+  assert.equal(await isAuthOn(disk), true);
+});
+
+test("without any list of the buckets the keys are found, and the first line says that authentication is off", async () => {
+  const disk = await withUsers();
+  zeroPages(disk, having("authUsers"));
+  const { loss, keyCount } = await salvageDb(disk);
+  assert.equal(keyCount, 209);
+  assert.equal(loss!.opensAccess, true);
+  assert.match(lossLines(loss!)[0]!, /^AUTHENTICATION IS OFF/);
+  assert.equal(await isAuthOn(disk), false);
+});
+
+test("after random damage every key that differs is in the report", async () => {
+  const outcomes = { cases: 0, lossless: 0, fromLog: 0, differences: 0 };
+  await runCampaign(2, 12, outcomes);
+  assert.ok(outcomes.lossless > 0 && outcomes.differences > 0, JSON.stringify(outcomes));
+});

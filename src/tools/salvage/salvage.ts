@@ -1,0 +1,211 @@
+/** Makes a new database from a damaged one. The damaged file and all sources are only read. */
+import { utf8FromText } from "../../base/text.js";
+import { parentPath, type DiskFile } from "../../base/platform/index.js";
+import { publishFile } from "../../base/platform/publish.js";
+import { buildFile, type SortedPairs } from "../../storage/bolt/salvage/build-file.js";
+import { DamagedFile } from "../../storage/bolt/salvage/damaged-file.js";
+import { BUCKETS, mainOf } from "../../storage/mvcc/index.js";
+import { replay, type ReplayDependencies } from "../replay/replay.js";
+import { SalvageError } from "./errors.js";
+import type { State } from "./file/state.js";
+import { survey, type Survey } from "./file/survey.js";
+import { rangeAround, RequestReader, type SalvageLog } from "./log/requests.js";
+import { Pace, type OnSalvageProgress } from "./pace.js";
+import { makePlan, type Plan } from "./plan.js";
+import type { SalvageReport } from "./report.js";
+import { keyLossJson } from "./report-text.js";
+import { findBase, readSource } from "./sources.js";
+import type { KnownCluster } from "./tables.js";
+
+export type SalvageDependencies = ReplayDependencies;
+
+export interface SalvageOptions {
+  /** Path of the damaged `db` or snapshot. It has a shared lock meanwhile, so no server can start on it. */
+  readonly path: string;
+  /** The log of the same member. */
+  readonly log?: SalvageLog | undefined;
+  /** Paths of further databases of the same cluster: backups, or the `db` of stopped members. */
+  readonly sources?: readonly string[] | undefined;
+  /** Used only if the file has lost its members. */
+  readonly cluster?: KnownCluster | undefined;
+  /** The log is applied up to this entry, which must be committed. By default a server does that when it starts. */
+  readonly upTo?: number | undefined;
+  readonly onProgress?: OnSalvageProgress | undefined;
+}
+
+/** Valid while the `work` of `withSalvage` runs. */
+export interface Salvage {
+  readonly report: SalvageReport;
+  /** Writes the new database. It appears under `path` complete and durable, or not at all. */
+  write(path: string): Promise<void>;
+  /** Fills an empty file with every version that was found, for tools that only read. */
+  writeForReading(file: DiskFile): Promise<void>;
+  /** Writes a JSON line for each key with a fate to a new file `NAME.lost.jsonl`, and returns its path; null if there is no such key. */
+  writeKeys(name: string): Promise<string | null>;
+}
+
+const TEMPORARY = ".tmp";
+const KEY_LIST = ".lost.jsonl";
+const LINES_PER_WRITE = 4_096;
+
+/**
+ * Reads the file and works out what can be saved; `work` decides whether that is written.
+ *
+ * @throws SalvageError; DiskError
+ */
+export async function withSalvage<Value>(
+  d: SalvageDependencies,
+  options: SalvageOptions,
+  work: (salvage: Salvage) => Value | Promise<Value>,
+): Promise<Value> {
+  const files: DiskFile[] = [];
+  const open = async (path: string): Promise<DiskFile> => {
+    const file = await d.disk.open(path, "read");
+    files.push(file);
+    if (file.tryLock("database-shared")) return file;
+    throw new SalvageError(
+      "SALVAGE_IN_USE",
+      `a server has ${path} open: stop it, or name a file from \`walnut snapshot save\``,
+    );
+  };
+  try {
+    const { path, log, cluster } = options;
+    const pace = new Pace(d.clock, options.onProgress);
+    const found = await surveyFile(await open(path), options, pace);
+    const sources: State[] = [];
+    for (const source of options.sources ?? [])
+      sources.push(await readSource(await open(source), found.state, cluster, pace));
+    const { state, previous } = found;
+    const base = log && findBase(sources, log, state.index);
+    const range = log && rangeAround(log, state.index);
+    const plan = await makePlan({
+      found,
+      donors: previous === undefined ? sources : [previous, ...sources],
+      log: range && new RequestReader(d, log.walFolder, range, pace),
+      isContinued: isContinued(log, state.index),
+      cluster,
+      pace,
+    });
+    return await work(new PlannedSalvage(d, plan, state, plan.report.loss === null ? undefined : base, options, pace));
+  } finally {
+    for (const file of files) await file.close();
+  }
+}
+
+function isContinued(log: SalvageLog | undefined, index: number): boolean {
+  return (
+    log !== undefined && index >= log.history.restoredAt && rangeAround(log, index)?.high === log.history.lastIndex
+  );
+}
+
+async function surveyFile(file: DiskFile, { path, log }: SalvageOptions, pace: Pace): Promise<Survey> {
+  const found = await survey(new DamagedFile(file, path, await file.size()), pace, (index) => isContinued(log, index));
+  if (found.age !== "none" || log === undefined) return found;
+  // It is not known how far the file had applied the log. The new one counts as having applied all of it, so that no entry is applied twice.
+  const { lastIndex, termAt } = log.history;
+  return { ...found, state: { ...found.state, index: lastIndex, term: termAt(lastIndex) ?? 0 } };
+}
+
+class PlannedSalvage implements Salvage {
+  readonly report: SalvageReport;
+  readonly #d: SalvageDependencies;
+  readonly #plan: Plan;
+  readonly #state: State;
+  readonly #log: SalvageLog | undefined;
+  readonly #pace: Pace;
+
+  /** @param base a source that replaces the plan */
+  constructor(
+    d: SalvageDependencies,
+    plan: Plan,
+    state: State,
+    base: State | undefined,
+    { log, upTo = 0 }: SalvageOptions,
+    pace: Pace,
+  ) {
+    this.#d = d;
+    this.#plan = plan;
+    this.#state = state;
+    this.#log = log;
+    this.#pace = pace;
+    // etcd refuses a database from before the newest snapshot.
+    const wanted = Math.max(upTo, log?.history.snapshots.at(-1)?.index ?? 0);
+    const from = base?.index ?? state.index;
+    const reach = log === undefined || from < log.history.restoredAt ? 0 : (rangeAround(log, from)?.high ?? 0);
+    const index = Math.max(state.index, from, Math.min(wanted, reach));
+    const replayed = base && { keyCount: null, found: { inPages: 0, inLog: 0 }, base: base.file.path, loss: null };
+    this.report = { ...plan.report, index, ...replayed };
+  }
+
+  async write(path: string): Promise<void> {
+    const { disk } = this.#d;
+    const build = (target: string): Promise<void> =>
+      publishFile(disk, target + TEMPORARY, target, (file) => this.#build(file, false));
+    const { base, index } = this.report;
+    if (base === null && index === this.#state.index) return build(path);
+    const [own, replayed] = [`${path}${TEMPORARY}.base`, path + TEMPORARY];
+    try {
+      if (base === null) await build(own);
+      await this.#replay(base ?? own, replayed);
+      await disk.rename(replayed, path);
+      await disk.syncFolder(parentPath(path));
+    } finally {
+      for (const each of [own, replayed]) await disk.removeFile(each).catch(() => undefined); // usually it does not exist
+    }
+  }
+
+  async #replay(base: string, database: string): Promise<void> {
+    const { index } = this.report;
+    const replayed = await replay(this.#d, {
+      walFolder: this.#log!.walFolder,
+      base,
+      database,
+      to: { index },
+      committedTo: index,
+      onProgress: ({ bytesDone, bytesTotal }) => this.#pace.report("replay", bytesDone, bytesTotal),
+    });
+    if (replayed.reached) return;
+    throw new SalvageError(
+      "SALVAGE_SOURCE",
+      `the log continues ${base} only to entry ${replayed.index}, not to ${index}: salvage without this source`,
+    );
+  }
+
+  writeForReading(file: DiskFile): Promise<void> {
+    return this.#build(file, true);
+  }
+
+  #build(file: DiskFile, isForReading: boolean): Promise<void> {
+    const buckets = this.#plan.buckets(isForReading);
+    buckets.set(BUCKETS.key, this.#withProgress(buckets.get(BUCKETS.key)!));
+    return buildFile(file, this.#state.file.pageSize, buckets);
+  }
+
+  *#withProgress(rows: SortedPairs): SortedPairs {
+    const { revision } = this.#state;
+    for (const row of rows) {
+      if (this.#pace.isDue()) this.#pace.report("write", Math.min(mainOf(row[0]), revision), revision);
+      yield row;
+    }
+  }
+
+  async writeKeys(name: string): Promise<string | null> {
+    if ((this.report.loss?.keys.length ?? 0) === 0) return null;
+    const { disk } = this.#d;
+    let path = name + KEY_LIST;
+    for (let i = 2; (await disk.stat(path)) !== undefined; i++) path = `${name}.${i}${KEY_LIST}`;
+    await publishFile(disk, path + TEMPORARY, path, async (file) => {
+      let [lines, size]: [string[], number] = [[], 0];
+      const flush = async (): Promise<void> => {
+        const bytes = utf8FromText(lines.join(""));
+        await file.write([bytes], size);
+        [lines, size] = [[], size + bytes.length];
+      };
+      for (const loss of this.#plan.losses()) {
+        if (lines.push(`${JSON.stringify(keyLossJson(loss))}\n`) === LINES_PER_WRITE) await flush();
+      }
+      if (lines.length > 0) await flush();
+    });
+    return path;
+  }
+}

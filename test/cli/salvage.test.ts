@@ -1,0 +1,109 @@
+/** The commands on a database with a zeroed page (docs/tools/salvage.md). */
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { until } from "../../src/base/testing/until.js";
+import { utf8FromText } from "../../src/base/text.js";
+import { Walnut } from "../../src/server/embed/index.js";
+import { CommandRunner, type CommandOutput } from "../support/command-runner.js";
+
+const KEYS = 100;
+const PAGE = 4096;
+const DB = "member/snap/db";
+const DAMAGED =
+  /is damaged\. This output is of what can still be read[^]*page \d+[^]*last written in revisions \d+ to \d+/;
+
+const folder = mkdtempSync(join(tmpdir(), "walnut-salvage-"));
+const runner = new CommandRunner(folder);
+const run = (line: string): Promise<CommandOutput> => runner.start(line.split(" ")).ended;
+let keptCount: number;
+
+/** Returns the number of keys in the page. */
+function zeroPageOf(key: string, path: string): number {
+  const bytes = readFileSync(join(folder, path));
+  const start = Math.floor(bytes.indexOf(key) / PAGE) * PAGE;
+  const count = bytes.readUint16LE(start + 10);
+  writeFileSync(join(folder, path), bytes.fill(0, start, start + PAGE));
+  return count;
+}
+
+/** `data` was restored from `backup.db`, so its log has none of the keys. `damaged.db` lacks the same page. */
+before(async () => {
+  const server = await Walnut.start({ dataDir: join(folder, "first"), member: { segmentBytes: 64 * 1024 } });
+  try {
+    const plain = {
+      value: utf8FromText("x".repeat(300)),
+      lease: 0n,
+      prevKv: false,
+      ignoreValue: false,
+      ignoreLease: false,
+    };
+    await Promise.all(
+      Array.from({ length: KEYS }, (_, i) => server.member.put({ ...plain, key: utf8FromText(`key/${100 + i}`) })),
+    );
+    for (const command of ["defrag", "snapshot save backup.db"]) {
+      assert.equal((await run(`${command} --endpoints=${server.clientUrls[0]!}`)).code, 0);
+    }
+  } finally {
+    await server.stop();
+  }
+  assert.equal((await run("snapshot restore backup.db --data-dir data")).code, 0);
+  cpSync(join(folder, "backup.db"), join(folder, "damaged.db"));
+  keptCount = KEYS - zeroPageOf("key/150", "damaged.db");
+  zeroPageOf("key/150", `data/${DB}`);
+});
+
+after(async () => {
+  await runner.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const exportedCount = ({ stdout }: CommandOutput): number => stdout.split("\n").length - 1;
+
+test("export, sizes, diff and history show what is readable, name the damage, and fail", async () => {
+  const exported = await run("export data");
+  assert.equal(exportedCount(exported), keptCount);
+  const expected: readonly [CommandOutput, RegExp, number][] = [
+    [exported, /key\/199/, 1],
+    [await run("sizes damaged.db"), new RegExp(`${keptCount} keys`), 1],
+    [await run("diff backup.db damaged.db"), /key\/150/, 2],
+    [await run("history damaged.db key/199"), /xxx/, 1],
+    [await run("history data key/199"), /xxx/, 1],
+  ];
+  for (const [{ stdout, stderr, code }, shown, expectedCode] of expected) {
+    assert.match(stdout, shown);
+    assert.match(stderr, DAMAGED);
+    assert.equal(code, expectedCode);
+  }
+});
+
+test("open lists the readable keys, names the damage, and fails when it ends", async () => {
+  const { output, ended } = runner.start(["open", "damaged.db"]);
+  await until(() => output.stdout.includes("Ctrl-C"), "the address");
+  const answer = await fetch(
+    `${output.stdout.split("\n")[0]!}api/keys?key=${Buffer.from("key/").toString("base64url")}`,
+  )
+    .then((response) => response.text())
+    .finally(() => runner.interrupt());
+  assert.match(answer, /key\/199/);
+  assert.equal((await ended).code, 1);
+  assert.match(output.stderr, DAMAGED);
+});
+
+test("db salvage writes a snapshot that can be restored, but a loss must be accepted", async () => {
+  const refused = await run("db salvage damaged.db -o saved.db");
+  assert.match(refused.stdout, new RegExp(`keeps ${keptCount} keys[^]*Nothing was written`));
+  assert.deepEqual([refused.code, existsSync(join(folder, "saved.db"))], [4, false]);
+  assert.equal((await run("db salvage damaged.db -o saved.db --accept-loss")).code, 0);
+  assert.match(
+    readFileSync(join(folder, "saved.db.lost.jsonl"), "utf8"),
+    /^{"key":"key\/100","fate":"stale","revision":2}$/m,
+  );
+  assert.equal((await run("snapshot restore saved.db --data-dir saved")).code, 0);
+  assert.equal(exportedCount(await run("export saved")), keptCount);
+  assert.match((await run("db salvage damaged.db -o saved.db")).stderr, /SALVAGE_OUTPUT_EXISTS/);
+  assert.match((await run("db salvage damaged.db -o whole.db --from first")).stdout, /Nothing is lost/);
+  assert.equal((await run("diff backup.db whole.db")).code, 0);
+});

@@ -1,5 +1,6 @@
 /** The commands on a database with a zeroed page (docs/tools/salvage.md). */
 import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -106,4 +107,45 @@ test("db salvage writes a snapshot that can be restored, but a loss must be acce
   assert.match((await run("db salvage damaged.db -o saved.db")).stderr, /SALVAGE_OUTPUT_EXISTS/);
   assert.match((await run("db salvage damaged.db -o whole.db --from first")).stdout, /Nothing is lost/);
   assert.equal((await run("diff backup.db whole.db")).code, 0);
+});
+
+test("doctor says what a salvage loses, and --fix carries it out only with --accept-loss", async () => {
+  cpSync(join(folder, "data"), join(folder, "lossy"), { recursive: true });
+  const refused = await run("doctor lossy --fix");
+  assert.match(
+    refused.stdout,
+    new RegExp(`changed nothing[^]*A salvage keeps ${keptCount} keys[^]*lossy --fix --accept-loss`),
+  );
+  assert.equal(refused.code, 4);
+  const fixed = await run("doctor lossy --fix --accept-loss --json");
+  const { verdict, salvage } = JSON.parse(fixed.stdout) as { verdict: string; salvage: { keyCount: number } };
+  assert.deepEqual([fixed.code, verdict, salvage.keyCount], [0, "healthy", keptCount]);
+  assert.deepEqual(readFileSync(join(folder, `lossy/${DB}.broken`)), readFileSync(join(folder, `data/${DB}`)));
+  assert.ok(existsSync(join(folder, "lossy/member/db.lost.jsonl")));
+  assert.equal(exportedCount(await run("export lossy")), keptCount);
+});
+
+test("with a backup in --from, the printed command loses nothing", async () => {
+  cpSync(join(folder, "data"), join(folder, "filled"), { recursive: true });
+  const { stdout, code } = await run("doctor filled --from backup.db");
+  assert.equal(code, 3, stdout);
+  assert.equal((await run(/walnut (doctor .* --fix)$/m.exec(stdout)![1]!)).code, 0);
+  assert.equal(exportedCount(await run("export filled")), KEYS);
+});
+
+test("a member of a larger cluster is not salvaged in place, but the printed commands make a new cluster", async () => {
+  const peers = "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
+  await run(
+    `snapshot restore backup.db --data-dir a --name a ${peers} --initial-advertise-peer-urls=http://127.0.0.1:1`,
+  );
+  zeroPageOf("key/150", `a/${DB}`);
+  const { stdout } = await run("doctor a --fix --accept-loss --json");
+  const { done, waysOut } = JSON.parse(stdout) as { done: string[]; waysOut: { action: string; commands: string[] }[] };
+  assert.deepEqual([done, waysOut.map(({ action }) => action)], [[], ["replace-member", "salvage-new-cluster"]]);
+  for (const line of waysOut[1]!.commands) {
+    if (line.startsWith("walnut ")) assert.equal((await run(line.slice("walnut ".length))).code, 0, line);
+    else execSync(line);
+  }
+  assert.equal((await run("doctor a")).code, 0);
+  assert.equal(exportedCount(await run("export a")), keptCount);
 });

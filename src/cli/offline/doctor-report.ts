@@ -6,6 +6,7 @@ import {
   historyOf,
   identityOf,
   isEtcdStuck,
+  lossAfter,
   membersOf,
   ownContentOf,
   ownerOf,
@@ -14,6 +15,7 @@ import {
 } from "../../tools/doctor/judge.js";
 import type { DirectoryFacts } from "../../tools/doctor/read-directory.js";
 import { describeLoss, type WayOut } from "../../tools/doctor/ways-out.js";
+import { damageLines, salvageJson, salvageLines } from "../../tools/salvage/index.js";
 import { humanBytes } from "../commands/go-text.js";
 import { counted } from "./print.js";
 
@@ -42,6 +44,7 @@ export function verdictJson(facts: DirectoryFacts, verdict: Verdict, ways: reado
     verdict: verdict.kind,
     conditions: verdict.conditions,
     lost: verdict.lost,
+    salvage: facts.salvage === undefined ? null : salvageJson(facts.salvage.report),
     waysOut: ways,
   };
 }
@@ -129,7 +132,8 @@ function factLines(facts: DirectoryFacts): FactLine[] {
   });
   line("snapshots", names.length === 0 ? "none" : names.join(", "));
   line("db", describeDatabase(facts));
-  if (db.state === "damaged") line("", db.refusal.detail);
+  if (facts.salvage !== undefined) for (const text of damageLines(facts.salvage.report)) line("", text);
+  else if (db.state === "damaged") line("", db.refusal.detail);
   if (facts.previous !== undefined) {
     const { revision, facts: stored } = facts.previous.content;
     line("", `its previous transaction is whole: consistent index ${stored.consistentIndex}, revision ${revision}`);
@@ -166,8 +170,22 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
   else if (kind === "repairable") lines.push(`Walnut starts, and repairs the directory: ${repairs(facts, verdict)}.`);
   else if (repairsItself(verdict))
     lines.push(`The files need a repair, which Walnut makes when it starts: ${repairs(facts, verdict)}.`);
-  lines.push(...verdict.conditions.map(describeCondition), describeLost(facts, verdict));
+  lines.push(
+    ...verdict.conditions.map(describeCondition),
+    ...(maybeDescribeSalvage(facts, verdict) ?? [describeLost(facts, verdict)]),
+  );
   return kind === "repairable" ? [...lines, ...etcdAdvice(facts, verdict)] : lines;
+}
+
+/** In place of `describeLost`, if a salvage decides what is lost. */
+function maybeDescribeSalvage(facts: DirectoryFacts, verdict: Verdict): string[] | undefined {
+  const { recovery, memberCount } = verdict;
+  if (recovery?.from !== "salvage") return undefined;
+  const { report } = facts.salvage!;
+  const lost = memberCount > 1 ? null : lossAfter(facts, recovery.reach);
+  const lines = salvageLines(report);
+  if (report.loss !== null) lines.push("With --from BACKUP, a salvage may lose less.");
+  return lost === null && report.loss !== null ? lines : [...lines, describeLost(facts, { ...verdict, lost })];
 }
 
 function describeLost(

@@ -14,7 +14,8 @@ import { directoryPathOf } from "../../tools/inspect/source-parts.js";
 import { addClusterFlags } from "../cluster-doctor/flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
-import { openBar } from "./progress-bar.js";
+import { withBar } from "./progress-bar.js";
+import { addFromFlag, sourceDatabases, withSalvageBars } from "./salvage/flags.js";
 import { withScratchFile } from "./scratch-file.js";
 import { sourceAt } from "./source.js";
 
@@ -35,6 +36,7 @@ interface DoctorOptions {
   readonly json: boolean;
   readonly fix: boolean;
   readonly acceptLoss: boolean;
+  readonly from?: readonly string[];
 }
 
 /** Adds `doctor`. */
@@ -45,7 +47,7 @@ export function registerDoctor(program: Command, { platform, exit }: OfflineCont
     .option("--json", "print a JSON object for each directory", false)
     .option("--fix", "repair the directory if nothing is lost by it; the old files are kept", false)
     .option("--accept-loss", "with --fix: also repair a directory that has lost data", false);
-  addClusterFlags(command).action(async (dirs: string[], options: DoctorOptions) => {
+  addClusterFlags(addFromFlag(command)).action(async (dirs: string[], options: DoctorOptions) => {
     if (dirs.length > 0) exit(await doctor(platform, dirs, options));
     else exit(await (await import("../cluster-doctor/run.js")).doctorOfCluster(options));
   });
@@ -53,6 +55,9 @@ export function registerDoctor(program: Command, { platform, exit }: OfflineCont
 
 /** What `--fix` has done, by directory. */
 type Done = Map<string, string[]>;
+
+/** The salvages that `--fix` has carried out, by directory: their reports are still wanted when the directory is healthy. */
+type Salvaged = Map<string, NonNullable<Examined["facts"]["salvage"]>>;
 
 type Unreadable = TogetherOptions["unreadable"][number];
 
@@ -62,6 +67,8 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
     return EXIT_FAILED;
   }
   const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
+  const sources = await sourceDatabases(platform.disk, options.from);
+  const salvaged: Salvaged = new Map();
   const examined: Examined[] = [];
   const unreadable: Unreadable[] = [];
   const done: Done = new Map();
@@ -69,17 +76,21 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
   let hasFailed = false;
   const fixOrKeep = async (each: Examined): Promise<Examined> => {
     try {
-      return await fix(platform, each, options.acceptLoss, done);
+      const after = await fix(platform, each, options.acceptLoss, done, sources);
+      const { facts, verdict } = each;
+      if (verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
+        salvaged.set(facts.directory, facts.salvage!);
+      return after;
     } catch (error) {
       noteFailure(error);
       hasFailed = true;
-      return read(platform, each.facts.directory, walDir);
+      return read(platform, each.facts.directory, walDir, sources);
     }
   };
   try {
     for (const dir of dirs) {
       try {
-        const found = await read(platform, directoryPathOf(await sourceAt(platform.disk, dir)), walDir);
+        const found = await read(platform, directoryPathOf(await sourceAt(platform.disk, dir)), walDir, sources);
         if (examined.every(({ facts }) => facts.directory !== found.facts.directory)) examined.push(found);
       } catch (error) {
         const code = noteFailure(error);
@@ -102,7 +113,7 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
     }
   } finally {
     // Last, because the commands for one directory depend on the others. Also after a bug, because `--fix` may have moved files.
-    await report(judged, done, hasFailed, options);
+    await report(judged, done, salvaged, hasFailed, options);
   }
   if (unreadable.length > 0 || hasFailed) return EXIT_FAILED;
   return Math.max(...judged.examined.map(({ verdict }) => exitCodeOf(verdict)));
@@ -132,6 +143,7 @@ async function compare(
 async function report(
   { examined, clusters }: JudgedTogether,
   allDone: Done,
+  salvaged: Salvaged,
   hasFailed: boolean,
   options: DoctorOptions,
 ): Promise<void> {
@@ -149,7 +161,14 @@ async function report(
     if (options.json) {
       const together = cluster === undefined ? {} : { together: clusterJson(cluster) };
       const fixed = options.fix ? { done, notFixed } : {};
-      print(JSON.stringify({ ...verdictJson(facts, verdict, ways), ...together, ...fixed }));
+      const salvage = salvaged.get(facts.directory);
+      print(
+        JSON.stringify({
+          ...verdictJson(salvage === undefined ? facts : { ...facts, salvage }, verdict, ways),
+          ...together,
+          ...fixed,
+        }),
+      );
       continue;
     }
     if (position > 0) print("");
@@ -159,32 +178,48 @@ async function report(
   if (!options.json) for (const cluster of clusters) print("", ...clusterText(cluster));
 }
 
-async function read(platform: NodePlatform, dir: string, walDir: string | undefined): Promise<Examined> {
+async function read(
+  platform: NodePlatform,
+  dir: string,
+  walDir: string | undefined,
+  sources: readonly string[],
+): Promise<Examined> {
   const { judge } = await import("../../tools/doctor/judge.js");
   const { readDirectory } = await import("../../tools/doctor/read-directory.js");
-  const bar = openBar("Reading");
-  try {
-    const facts = await readDirectory(platform, dir, {
+  const { withSalvageFacts } = await import("../../tools/doctor/salvage/read-salvage.js");
+  const found = await withBar("Reading", (show) =>
+    readDirectory(platform, dir, {
       walDir,
       onProgress: (_, done, total) => {
-        if (total > 0) bar?.show(done, total);
+        if (total > 0) show(done, total);
       },
-    });
-    return { facts, verdict: judge(facts) };
-  } finally {
-    bar?.close();
-  }
+    }),
+  );
+  const facts = await withSalvageBars((onProgress) => withSalvageFacts(platform, found, { sources, onProgress }));
+  return { facts, verdict: judge(facts) };
 }
 
 /** Returns the same object if nothing was changed. */
-async function fix(platform: NodePlatform, before: Examined, acceptLoss: boolean, done: Done): Promise<Examined> {
+async function fix(
+  platform: NodePlatform,
+  before: Examined,
+  acceptLoss: boolean,
+  done: Done,
+  sources: readonly string[],
+): Promise<Examined> {
   const { fixDirectory } = await import("../../tools/doctor/fix.js");
   const { keepOwner } = await import("./keep-owner.js");
   const { directory, walDir } = before.facts;
-  return fixDirectory(platform, before, {
-    acceptLoss,
-    examine: () => read(platform, directory, walDir),
-    keepOwner: ({ layout, fileSystem }) => keepOwner(layout, fileSystem.owner),
-    onDone: (sentence) => done.set(directory, [...(done.get(directory) ?? []), sentence]),
-  });
+  return withSalvageBars((onSalvageProgress, closeBar) =>
+    fixDirectory(platform, before, {
+      acceptLoss,
+      onSalvageProgress,
+      examine: () => {
+        closeBar();
+        return read(platform, directory, walDir, sources);
+      },
+      keepOwner: ({ layout, fileSystem }) => keepOwner(layout, fileSystem.owner),
+      onDone: (sentence) => done.set(directory, [...(done.get(directory) ?? []), sentence]),
+    }),
+  );
 }

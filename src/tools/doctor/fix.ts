@@ -1,9 +1,11 @@
 /** Everything that `--fix` does to one directory, in the order in which one step makes the next one possible. */
 import type { Platform } from "../../base/platform/index.js";
+import type { OnSalvageProgress } from "../salvage/index.js";
 import type { Examined } from "./clusters.js";
 import { conditionOf } from "./conditions.js";
 import type { DirectoryFacts } from "./read-directory.js";
 import { completeRepair, repairDirectory, type RepairOptions } from "./repair.js";
+import { completeSalvage, installSalvage } from "./salvage/install.js";
 
 export interface FixOptions extends RepairOptions {
   readonly acceptLoss: boolean;
@@ -13,10 +15,11 @@ export interface FixOptions extends RepairOptions {
   readonly keepOwner: (facts: DirectoryFacts) => boolean;
   /** Called with a sentence for each change, also if a later step fails. */
   readonly onDone: (sentence: string) => void;
+  readonly onSalvageProgress?: OnSalvageProgress;
 }
 
-/** An interrupted repair, temporary files, the damage, and what etcd needs after that. */
-const STEPS_MAX = 4;
+/** An interrupted repair, temporary files, a salvage, other damage, and what etcd needs after that. */
+const STEPS_MAX = 5;
 
 /** Returns the directory as it is afterwards. @throws as `repairDirectory` */
 export async function fixDirectory(
@@ -48,7 +51,8 @@ async function nextStep(
   options: FixOptions,
 ): Promise<string[]> {
   const { disk } = platform;
-  if (await completeRepair(disk, facts.layout)) return ["Completed a repair that had been interrupted."];
+  if ((await completeRepair(disk, facts.layout)) || (await completeSalvage(disk, facts.layout)))
+    return ["Completed a repair that had been interrupted."];
   const { recovery, lost, conditions } = verdict;
   if (conditionOf(conditions, "disk-full") !== undefined) {
     const { leftovers } = facts.fileSystem;
@@ -56,5 +60,6 @@ async function nextStep(
     return leftovers.map((path) => `Removed ${path}, a temporary file of the server.`);
   }
   if (recovery === undefined || (lost !== null && !options.acceptLoss)) return [];
+  if (recovery.from === "salvage") return installSalvage(platform, facts, options.onSalvageProgress);
   return repairDirectory(platform, facts, recovery, options);
 }

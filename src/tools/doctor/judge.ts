@@ -19,6 +19,7 @@ import {
   type StartFacts,
   type StartPlan,
 } from "../../server/member/start/start-plan.js";
+import { lossSummary } from "../salvage/index.js";
 import { findConditions, type Condition } from "./conditions.js";
 import type { DatabaseContent, Refusal } from "./read-database.js";
 import { refusalOf, type DirectoryFacts } from "./read-directory.js";
@@ -43,9 +44,9 @@ export interface Loss {
 export interface Recovery {
   /**
    * The state to begin with: `db`, its `previous` transaction, a database that a leader sent (`received`), the `db` of another `member`, or the
-   * empty state (`log`). `without-db`: `db` is moved aside, and the next start makes it from the log.
+   * empty state (`log`). `without-db`: `db` is moved aside, and the next start makes it from the log. `salvage`: what is left of a damaged `db`.
    */
-  readonly from: "db" | "previous" | "received" | "member" | "log" | "without-db";
+  readonly from: "db" | "previous" | "received" | "member" | "log" | "without-db" | "salvage";
   /** Whether the log stays, but for a torn end. Otherwise a new one begins at `index`. */
   readonly keepsLog: boolean;
   /** For `member`: its `db`, and the directories that were compared to choose it. */
@@ -124,7 +125,7 @@ function judgeFiles(facts: DirectoryFacts): Verdict {
   if (IS_INTACT.test(refusal.code)) {
     return { ...common, kind: refusal.code === "DATA_DIR_LOCKED" ? "healthy" : "rebuildable", lost: null };
   }
-  const recovery = findRecovery(facts, refusal, memberCount);
+  const recovery = orSalvage(facts, findRecovery(facts, refusal, memberCount), memberCount);
   const lost = findLoss(facts, recovery, memberCount);
   return { ...common, recovery, lost, kind: lost === null ? "rebuildable" : "lossy" };
 }
@@ -282,6 +283,16 @@ function findRecovery(facts: DirectoryFacts, refusal: Refusal, memberCount: numb
   return best;
 }
 
+/** A salvage, if it keeps more entries than `other`. With a loss, a member of a larger cluster would differ from the others. */
+function orSalvage(facts: DirectoryFacts, other: Recovery | undefined, memberCount: number): Recovery | undefined {
+  if (facts.salvage === undefined) return other;
+  const { index, loss } = facts.salvage.report;
+  if (memberCount > 1 && (loss !== null || identityOf(facts).cluster === null)) return other;
+  const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
+  if (other !== undefined && other.reach >= reach) return other;
+  return { from: "salvage", keepsLog: true, index, reach, healedAt: undefined };
+}
+
 /** Whether `db` was replaced by that of another cluster. Where the log was replaced, `db` is the member's own. */
 export function isDatabaseForeign(facts: DirectoryFacts, refusal: Refusal | undefined): boolean {
   if (contentOf(facts) !== ownContentOf(facts)) return true;
@@ -321,7 +332,10 @@ function isCutOff({ start }: DirectoryFacts): boolean {
 
 function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberCount: number): Loss | null {
   if (memberCount > 1) return null; // a majority of the members has every entry that was acknowledged
-  if (recovery !== undefined) return lossAfter(facts, recovery.reach);
+  if (recovery !== undefined) {
+    const keys = recovery.from === "salvage" ? facts.salvage!.report.loss : null;
+    return lossAfter(facts, recovery.reach) ?? (keys && { entries: null, reason: lossSummary(keys) });
+  }
   const end = lastKnownIndex(facts);
   const low = historyOf(facts)?.ranges[0]?.low ?? 1;
   const log = low > 1 ? `the log begins at entry ${low}` : "the log does not have all keys";

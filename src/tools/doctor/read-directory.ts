@@ -14,6 +14,7 @@ import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/m
 import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
 import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import { readAlarms } from "./read-alarms.js";
+import type { SalvageReport } from "../salvage/index.js";
 import { readDatabase, type DatabaseContent, type DatabaseReading, type Refusal } from "./read-database.js";
 import { readFileSystem, type FileSystemFacts } from "./read-file-system.js";
 import { readLoggedMembers } from "./read-members.js";
@@ -71,6 +72,8 @@ export interface DirectoryFacts {
   readonly loggedMembers: readonly Member[];
   /** What a start decides with; undefined when it fails before. */
   readonly start: StartFacts | undefined;
+  /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
+  readonly salvage?: { readonly report: SalvageReport; readonly sources: readonly string[] };
   /** An unreadable file `damaged-end`. */
   readonly marker: Refusal | undefined;
 }

@@ -198,7 +198,7 @@ async function exists(disk: Disk, path: string): Promise<boolean> {
 }
 
 /** Renames a file or a folder to an unused name. */
-async function moveAside(disk: Disk, path: string): Promise<string> {
+export async function moveAside(disk: Disk, path: string): Promise<string> {
   let aside = path + ASIDE;
   for (let i = 2; await exists(disk, aside); i++) aside = `${path}.${i}${ASIDE}`;
   await disk.rename(path, aside);

@@ -9,6 +9,7 @@ import type { Member } from "../../storage/membership/member.js";
 import { conditionOf } from "./conditions.js";
 import type { Recovery, Verdict } from "./judge.js";
 import type { DirectoryFacts } from "./read-directory.js";
+import { fromFlags, newClusterWays, salvageLoss } from "./salvage/ways.js";
 import { restoreWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
@@ -47,7 +48,7 @@ function damageWays(facts: DirectoryFacts, verdict: Verdict, inferred: Member | 
   const repairs = repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
   if (memberCount <= 1) return [...repairs, ...restoreWays(facts, verdict)];
-  return hasQuorum ? [...repairs, replaceWay(facts, inferred)] : repairs;
+  return [...repairs, ...(hasQuorum ? [replaceWay(facts, inferred)] : []), ...newClusterWays(facts, verdict)];
 }
 
 /** @param mayHaveLeader whether the other members may be running with a leader */
@@ -57,8 +58,15 @@ function repairWays(facts: DirectoryFacts, { recovery, plan, lost }: Verdict, ma
   const { source } = recovery;
   const check =
     source === undefined ? checkCommand(facts) : `walnut doctor ${source.compared.map(shellPath).join(" ")}`;
-  const commands = [`${check} --fix${lost === null ? "" : " --accept-loss"}`];
-  const way = { action: "fix", title: titleOf(recovery), ...stateLoss(lost), commands } as const;
+  const isSalvage = recovery.from === "salvage";
+  const keys = isSalvage ? facts.salvage!.report.loss : null;
+  const commands = [`${check}${isSalvage ? fromFlags(facts) : ""} --fix${lost === null ? "" : " --accept-loss"}`];
+  const way = {
+    action: "fix",
+    title: titleOf(recovery),
+    ...(keys === null ? stateLoss(lost) : salvageLoss(facts, keys, recovery.reach)),
+    commands,
+  } as const;
   if (!isBehind || !mayHaveLeader) return [way];
   return [changeLeaderWay(facts, commands), { ...way, title: `${way.title}, while the other members are stopped` }];
 }
@@ -67,6 +75,8 @@ function titleOf({ from, keepsLog, source }: Recovery): string {
   switch (from) {
     case "previous":
       return "Set db back to its previous transaction: the next start applies the later entries from the log";
+    case "salvage":
+      return "Salvage db: write a new one with everything that can be found";
     case "member":
       return `Replace db with a copy of ${source!.path}`;
     case "received":

@@ -1,6 +1,7 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
 import { judge, type Verdict } from "../doctor/judge.js";
 import { readDirectory, type DirectoryFacts } from "../doctor/read-directory.js";
+import { withSalvageFacts } from "../doctor/salvage/read-salvage.js";
 import { waysOut } from "../doctor/ways-out.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
 import type { VerdictView } from "./views.js";
@@ -18,9 +19,12 @@ export async function examine(
   walDir: string | undefined,
   onProgress: OnProgress,
 ): Promise<Examined> {
-  const facts = await readDirectory(d, path, {
+  const found = await readDirectory(d, path, {
     walDir,
     onProgress: (what, done, total) => onProgress(what === "db" ? "Reading the keys" : "Reading the log", done, total),
+  });
+  const facts = await withSalvageFacts(d, found, {
+    onProgress: (_, done, total) => onProgress("Reading the damaged database", done, total),
   });
   return { facts, verdict: judge(facts) };
 }

@@ -68,6 +68,7 @@ async function salvageTo(platform: NodePlatform, given: string, flags: SalvageFl
       ...damageLines(report),
       "",
       ...salvageLines(report),
+      ...(report.loss === null ? ["Nothing is lost."] : []),
       "",
       ...(isWritten ? nextSteps(flags.output, keyList) : NOT_WRITTEN),
     );

@@ -32,18 +32,23 @@ const TITLES: Readonly<Record<SalvagePhase, string>> = {
   write: "Writing",
 };
 
-/** Shows a progress bar for each phase while `work` runs. */
-export async function withSalvageBars<Value>(work: (onProgress: OnSalvageProgress) => Promise<Value>): Promise<Value> {
+/** Shows a progress bar for each phase while `work` runs. It calls `closeBar` before it shows another one. */
+export async function withSalvageBars<Value>(
+  work: (onProgress: OnSalvageProgress, closeBar: () => void) => Promise<Value>,
+): Promise<Value> {
   let shown: { readonly phase: SalvagePhase; readonly bar: Bar | undefined } | undefined;
-  try {
-    return await work((phase, done, total) => {
-      if (shown?.phase !== phase) {
-        shown?.bar?.close();
-        shown = { phase, bar: openBar(TITLES[phase]) };
-      }
-      shown.bar?.show(done, total);
-    });
-  } finally {
+  const closeBar = (): void => {
     shown?.bar?.close();
+    shown = undefined;
+  };
+  const onProgress: OnSalvageProgress = (phase, done, total) => {
+    if (shown?.phase !== phase) closeBar();
+    shown ??= { phase, bar: openBar(TITLES[phase]) };
+    shown.bar?.show(done, total);
+  };
+  try {
+    return await work(onProgress, closeBar);
+  } finally {
+    closeBar();
   }
 }

@@ -8,8 +8,11 @@ const BACKUP = "BACKUP";
 
 export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const fromDb = isDatabaseForeign(facts, verdict.refusal) ? [] : restoreDatabase(facts, verdict);
-  if (verdict.lost === null || (verdict.lost.entries === null && verdict.recovery !== undefined)) return fromDb;
-  const reach = verdict.recovery?.reach ?? 0;
+  // Any backup may have more than a salvage that loses keys.
+  const recovery =
+    verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null ? undefined : verdict.recovery;
+  if (verdict.lost === null || (verdict.lost.entries === null && recovery !== undefined)) return fromDb;
+  const reach = recovery?.reach ?? 0;
   return [...recoverFromBackup(facts, reach), ...fromDb, restoreBackup(facts, reach)];
 }
 

@@ -3,13 +3,14 @@ import type { IndexRange } from "../../../storage/wal/index.js";
 import type { Loss } from "../judge.js";
 
 /** From the smallest loss to the largest. */
-const LOSS_KINDS = ["nothing", "history", "possible", "entries", "since-backup"] as const;
+const LOSS_KINDS = ["nothing", "history", "possible", "keys", "entries", "since-backup"] as const;
 
 /**
  * What is lost, for programs:
  *
  * - `history` no key, but old revisions or old entries of the log
  * - `possible` writes that no file shows, if there were any
+ * - `keys` what a salvage of `db` reports
  * - `entries` the writes of these entries
  * - `since-backup` all writes after the backup
  */
@@ -29,6 +30,7 @@ export type WayAction =
   | "restore-backup"
   | "force-new-cluster"
   | "new-cluster"
+  | "salvage-new-cluster"
   | "change-owner"
   | "change-version"
   | "free-space"

@@ -1,0 +1,54 @@
+/**
+ * Replaces a damaged `db` with its salvage. The log stays as it is.
+ *
+ * Invariants: the new file and the list of keys are durable before the old file is renamed; an interrupted replacement is completed by the next.
+ */
+import { joinPath, type Disk } from "../../../base/platform/index.js";
+import type { Layout } from "../../../storage/data-directory/index.js";
+import { lossLines, withSalvage, type OnSalvageProgress, type SalvageDependencies } from "../../salvage/index.js";
+import type { DirectoryFacts } from "../read-directory.js";
+import { moveAside } from "../repair.js";
+import { salvageOptionsOf } from "./options.js";
+
+/** Suffix of the new file while it is written, under which a server removes it, and when it is complete. */
+const UNFINISHED = ".tmp.salvage";
+const FINISHED = ".salvaged";
+
+/** @returns what was done and what is lost, as lines @throws SalvageError, DiskError; the old `db` is then still in place */
+export function installSalvage(
+  d: SalvageDependencies,
+  facts: DirectoryFacts,
+  onProgress?: OnSalvageProgress,
+): Promise<string[]> {
+  const { disk } = d;
+  const { layout } = facts;
+  return withSalvage(
+    d,
+    { ...salvageOptionsOf(facts), sources: facts.salvage?.sources, onProgress },
+    async (salvage) => {
+      const { keyCount, base, loss } = salvage.report;
+      await salvage.write(layout.dbPath + UNFINISHED);
+      const keyList = await salvage.writeKeys(joinPath(layout.memberDir, "db"));
+      await disk.rename(layout.dbPath + UNFINISHED, layout.dbPath + FINISHED);
+      await disk.syncFolder(layout.snapDir);
+      const moved = await moveAside(disk, layout.dbPath);
+      await completeSalvage(disk, layout);
+      return [
+        moved,
+        base === null
+          ? `Wrote a new db with ${keyCount} ${keyCount === 1 ? "key" : "keys"}.`
+          : `Wrote a new db from ${base} and the log.`,
+        ...(loss === null ? [] : lossLines(loss)),
+        ...(keyList === null ? [] : [`All these keys are listed in ${keyList}.`]),
+      ];
+    },
+  );
+}
+
+/** Completes a salvage that was interrupted between its last two steps. Returns whether there was one. */
+export async function completeSalvage(disk: Disk, { dbPath, snapDir }: Layout): Promise<boolean> {
+  if ((await disk.stat(dbPath)) !== undefined || (await disk.stat(dbPath + FINISHED)) === undefined) return false;
+  await disk.rename(dbPath + FINISHED, dbPath);
+  await disk.syncFolder(snapDir);
+  return true;
+}

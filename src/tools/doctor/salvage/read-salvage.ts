@@ -1,0 +1,38 @@
+/** Finds out what a salvage of a damaged `db` would keep, where nothing else brings everything back. Changes nothing. */
+import { SalvageError, withSalvage, type SalvageDependencies, type SalvageOptions } from "../../salvage/index.js";
+import { isDatabaseForeign, judge, lastKnownIndex } from "../judge.js";
+import type { DirectoryFacts } from "../read-directory.js";
+import { salvageOptionsOf } from "./options.js";
+
+/**
+ * The facts with `salvage`, if one is needed and possible.
+ *
+ * @throws SalvageError for a source that cannot be used
+ */
+export async function withSalvageFacts(
+  d: SalvageDependencies,
+  facts: DirectoryFacts,
+  { sources = [], onProgress }: Pick<SalvageOptions, "sources" | "onProgress"> = {},
+): Promise<DirectoryFacts> {
+  if (!needsSalvage(facts)) return facts;
+  const others = sources.filter((path) => path !== facts.layout.dbPath);
+  try {
+    const report = await withSalvage(
+      d,
+      { ...salvageOptionsOf(facts), sources: others, onProgress },
+      (salvage) => salvage.report,
+    );
+    return report.damage.length === 0 ? facts : { ...facts, salvage: { report, sources: others } };
+  } catch (error) {
+    if (error instanceof SalvageError && error.code === "SALVAGE_NOTHING") return facts;
+    throw error;
+  }
+}
+
+function needsSalvage(facts: DirectoryFacts): boolean {
+  const { db } = facts;
+  if (db.state !== "damaged" || db.refusal.code === "DATA_DIR_UNUSABLE") return false;
+  const { starts, refusal, recovery } = judge(facts);
+  if (starts || refusal?.code === "DATA_DIR_NEWER" || isDatabaseForeign(facts, refusal)) return false;
+  return recovery === undefined || recovery.reach < lastKnownIndex(facts);
+}

@@ -21,6 +21,10 @@ test("the printed commands have the user, no password, and no flag that conflict
   assert.ok(stdout.includes(disarm), stdout);
   assert.match(stdout, /^The commands ask for the password, unless ETCDCTL_PASSWORD is set\.$/m);
   assert.doesNotMatch(stdout, /top-secret/);
+
+  const [node, ...first] = walnut().command as [string, ...string[]];
+  const sizes = await run(node, [...first, "sizes", ...args]);
+  assert.ok(sizes.stdout.includes(disarm.slice(disarm.indexOf("walnut"))), sizes.stdout + sizes.stderr);
 });
 
 test("a wrong command line ends with 1, before any connection", async () => {

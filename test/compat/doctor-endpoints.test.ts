@@ -46,7 +46,7 @@ test("the printed steps end NOSPACE and a lost quorum of etcd", { skip: skipReas
       ...urls,
       ...files,
       "--client-cert-auth",
-      "--quota-backend-bytes=24000000",
+      "--quota-backend-bytes=4000000",
       ...CHEAP_PASSWORDS,
       ...more,
     ];
@@ -104,13 +104,16 @@ test("the printed steps end NOSPACE and a lost quorum of etcd", { skip: skipReas
   });
 
   await t.test("NOSPACE", async () => {
-    const value = "x".repeat(1_400_000);
+    // Small values leave few free pages, so that the history must go.
+    const puts = Array.from({ length: 100 }, (_, i) => `put key${i} ${"x".repeat(8000)}\n`).join("");
     await eventually("the quota to be reached", WITHIN_MS, async () => {
-      const { stderr } = await etcdctl(["put", "report"], value);
+      const { stderr } = await etcdctl(["txn"], `\n${puts}\n\n`);
       return stderr.includes("database space exceeded") || `there is space: ${stderr}`;
     });
     const { steps } = await finding("alarm-nospace", tls(own));
-    for (const command of steps.flatMap(({ commands }) => commands)) await mustSucceed(paste(command));
+    const commands = steps.flatMap((step) => step.commands);
+    assert.match(commands.join("\n"), /^.* compaction .*\n(.* defrag .*\n){3}.* alarm disarm .*\n.* sizes .*$/);
+    for (const command of commands) await mustSucceed(paste(command));
     await mustSucceed(etcdctl(["put", "greeting", "hello"]));
   });
 

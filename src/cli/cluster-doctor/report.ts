@@ -51,7 +51,8 @@ export function reportText(facts: ClusterFacts, report: ClusterReport, { width, 
 }
 
 function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): string[] {
-  if (!isKnown(state)) return [name || "-", id, clientUrls[0] ?? "-", name === "" ? "not started" : "no answer"];
+  if (!isKnown(state))
+    return [name || "-", id, clientUrls[0] ?? "-", clientUrls.length === 0 ? "not started" : "no answer"];
   const role = state.isLeader ? "leader" : isLearner ? "learner" : state.hasLeader ? "follower" : "no leader";
   return [name || "-", id, state.endpoint, role, state.version, String(state.appliedIndex), humanBytes(state.dbBytes)];
 }

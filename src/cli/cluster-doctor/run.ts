@@ -1,11 +1,10 @@
 /** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/tools/doctor-endpoints.md). */
-import { resolve } from "node:path";
 import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
 import { type ClusterVerdict, type Connection, judgeCluster, variableOf } from "../../tools/cluster-doctor/index.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
 import { cleanEnvironment } from "../environment.js";
-import { globalsOf, withClientErrors } from "../offline/client-flags.js";
+import { flagsToRepeat, globalsOf, withClientErrors } from "../offline/client-flags.js";
 import { print } from "../offline/print.js";
 import type { ClusterFlags } from "./flags.js";
 import { reportJson, reportText } from "./report.js";
@@ -21,7 +20,7 @@ export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
     const endpoints = parseEndpoints(flags.endpoints ?? "");
     const { client } = await globalsOf({ ...flags, endpoints: undefined });
     const facts = await gatherFacts({ ...client, endpoints }, flags.skip);
-    const report = judgeCluster(facts, connectionOf({ ...flags }, client.user?.name));
+    const report = judgeCluster(facts, connectionOf({ ...flags }));
     const width = process.stdout.isTTY && process.stdout.columns > 0 ? process.stdout.columns : Infinity;
     if (flags.json) print(JSON.stringify(reportJson(facts, report)));
     else print(...reportText(facts, report, { width, hint: secretHint({ ...flags }) }));
@@ -38,24 +37,10 @@ function parseEndpoints(text: string): string[] {
   return endpoints;
 }
 
-/** The flags to repeat in printed commands: without secrets, and with paths that are right in any folder. */
-function connectionOf(given: Flags, user: string | undefined): Connection {
-  const path = (value: unknown): unknown => (typeof value === "string" ? resolve(value) : undefined);
-  const values = {
-    cacert: path(given["cacert"]),
-    cert: path(given["cert"]),
-    key: path(given["key"]),
-    "insecure-skip-tls-verify": given["insecureSkipTlsVerify"],
-    user: given["user"] === undefined ? undefined : user,
-    "dial-timeout": given["dialTimeout"],
-    "command-timeout": given["commandTimeout"],
-  };
-  const flags = Object.entries(values).filter((entry): entry is [string, string] => typeof entry[1] === "string");
+function connectionOf(given: Flags): Connection {
   const environment = cleanEnvironment();
-  return {
-    flags: Object.fromEntries(flags),
-    variables: GLOBAL_FLAGS.map(({ name }) => name).filter((name) => environment[variableOf(name)] !== undefined),
-  };
+  const variables = GLOBAL_FLAGS.map(({ name }) => name).filter((name) => environment[variableOf(name)] !== undefined);
+  return { flags: flagsToRepeat(given), variables };
 }
 
 /** How the commands get a secret that was on the command line. */

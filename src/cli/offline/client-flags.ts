@@ -1,4 +1,5 @@
 /** Lets an offline command read a running server, too: the flags for a connection, with the names and variables of the client's commands. */
+import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { escapeLines } from "../../base/control-characters.js";
 import type { Client } from "../../client/index.js";
@@ -26,6 +27,22 @@ export function addClientFlags(command: Command): Command {
     command.addOption(option.helpGroup("Flags for a running server:"));
   }
   return command;
+}
+
+/** The flags of a command line that printed commands need, too, by name: without secrets, and with paths that are right in any folder. */
+export function flagsToRepeat(given: Readonly<Record<string, unknown>>): Record<string, string> {
+  const text = (name: string): string | undefined => (typeof given[name] === "string" ? given[name] : undefined);
+  const path = (name: string): string | undefined => text(name) && resolve(text(name)!);
+  const values = {
+    cacert: path("cacert"),
+    cert: path("cert"),
+    key: path("key"),
+    "insecure-skip-tls-verify": text("insecureSkipTlsVerify"),
+    user: text("user")?.split(":")[0],
+    "dial-timeout": text("dialTimeout"),
+    "command-timeout": text("commandTimeout"),
+  };
+  return Object.fromEntries(Object.entries(values).flatMap(([name, value]) => (value ? [[name, value]] : [])));
 }
 
 /** Creates clients with the values of the flags. */

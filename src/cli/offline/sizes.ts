@@ -6,7 +6,7 @@ import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
 import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../tools/database-view/index.js";
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../commands/go-text.js";
-import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
+import { addClientFlags, clientsOf, flagsToRepeat, withClientErrors } from "./client-flags.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
 import { withBar } from "./progress-bar.js";
@@ -43,6 +43,11 @@ export function registerSizes(program: Command, { platform, exit }: OfflineConte
   });
 }
 
+function connectionFlags(endpoints: string, flags: SizesFlags): string {
+  const all = Object.entries({ endpoints, ...flagsToRepeat({ ...flags }) });
+  return all.map(([name, value]) => `--${name}=${shellWord(value)}`).join(" ");
+}
+
 function parseDepth(text: string): number {
   const depth = Number(text);
   if (!/^\d+$/.test(text) || depth < 1 || depth > 16)
@@ -67,7 +72,7 @@ async function sizes(platform: ReadingPlatform, path: string | undefined, flags:
       const report = await withBar("Reading", (onProgress) => measureSizes(database, { ...options, onProgress }));
       const isDirectory = dataDirOfDb(database.name) !== undefined;
       const advice = adviseOnSizes(report, {
-        endpointFlag: named.kind === "server" ? `--endpoints=${shellWord(named.given)}` : "",
+        endpointFlag: named.kind === "server" ? connectionFlags(named.given, flags) : "",
         stoppedPath: isDirectory && !database.isInUse ? path : undefined,
       });
       print(...(json ? jsonLines(database.name, report, advice) : textLines(database.name, report, advice)));

@@ -98,9 +98,9 @@ export class ClusterView {
   }
 }
 
-/** The name of a member, or its ID if it has none. */
-export function nameOf({ name, id }: MemberFacts): string {
-  return name === "" ? id : name;
+/** The name of a member, or else its endpoint or its ID. */
+export function nameOf({ name, id, state }: MemberFacts): string {
+  return name || (isKnown(state) ? state.endpoint : id);
 }
 
 /** For example `m1, m2 and m3`. */

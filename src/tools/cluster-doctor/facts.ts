@@ -57,9 +57,10 @@ export interface ClusterFacts {
 /** A member, whether it answers or not. */
 export interface MemberFacts {
   readonly id: string;
-  /** Empty if it has never started, or if the member list is unknown. */
+  /** Empty if it was added and has not started yet, or if the member list is unknown. */
   readonly name: string;
   readonly peerUrls: readonly string[];
+  /** Empty until it has started. */
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
   readonly state: MemberState | Unknown;

@@ -63,7 +63,12 @@ const VERDICTS: readonly (readonly [string, ClusterFacts, ClusterVerdict, ...fin
   ["nobody answers", facts([], { listProblem: "no member answers" }), "critical", "no-answer"],
   ["the member list is unknown", facts([{}, {}], { listProblem: "permission denied" }), "incomplete"],
   ["the login has failed", facts([{}], { loginProblem: "no answer in time" }), "incomplete"],
-  ["a member has never started", third({ member: { name: "", state: DENIED } }), "warning", "member-not-started a3"],
+  [
+    "a member has never started",
+    third({ member: { clientUrls: [], state: DENIED } }),
+    "warning",
+    "member-not-started a3",
+  ],
   [
     "an endpoint is down",
     facts([{}], { strayEndpoints: [{ endpoint: "x:1", answer: DENIED }] }),

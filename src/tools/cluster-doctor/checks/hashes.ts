@@ -77,8 +77,8 @@ function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
   const compare = step("See which keys differ", ...diffs);
   const common = { code: "members-differ", severity: "critical" } as const;
   const start = `The members have different data: ${what}.`;
-  const agreeing = good.filter(({ isLearner }) => !isLearner).length;
-  if (cluster.facts.listProblem !== null || agreeing < cluster.majority) {
+  const agreeing = good.filter(({ isLearner }) => !isLearner);
+  if (cluster.facts.listProblem !== null || agreeing.length < cluster.majority) {
     const summary = `${start} No majority of the voters is known to agree.`;
     const decide = step("Decide whose data is right, and replace the other members; or restore a backup");
     return { ...common, members: idsOf(groups.flat()), summary, steps: [compare, decide] };
@@ -89,15 +89,14 @@ function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
     summary: `${start} A majority agrees, so replace ${namesOf(odd)}.`,
     steps: [
       ...(odd.some(({ isLearner }) => isLearner) ? [] : [compare]),
-      ...replace(cluster, odd[0]!, cluster.contacts(odd)),
+      ...replace(cluster, odd[0]!, agreeing[0]!, cluster.contacts(odd)),
     ],
   };
 }
 
 /** One member at a time: a cluster accepts only one learner. */
-function replace(cluster: ClusterView, member: Answering, contacts: readonly Answering[]): Step[] {
+function replace(cluster: ClusterView, member: Answering, good: Answering, contacts: readonly Answering[]): Step[] {
   const name = nameOf(member);
-  const [good] = contacts as [Answering];
   const file = `before-replacing-${member.id}.db`;
   const handOver = step("Move the leadership away from it", cluster.command(["move-leader", good.id], [member]));
   return [

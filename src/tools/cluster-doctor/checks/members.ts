@@ -22,7 +22,7 @@ export function checkMembers(cluster: ClusterView): Outcome {
 const why = ({ state }: MemberFacts): string => (state as Unknown).unknown;
 
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
-  if (member.name === "") return neverStarted(cluster, member);
+  if (member.clientUrls.length === 0) return neverStarted(cluster, member);
   return cluster.isConnected(member) ? isUnreachable(cluster, member) : isDown(cluster, member);
 }
 
@@ -66,16 +66,16 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
 }
 
 function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
+  // Only the members of a new cluster have a name before their first start.
+  const how = member.name === "" ? " with an empty data directory and --initial-cluster-state=existing" : "";
   const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
   return {
     code: "member-not-started",
     severity: "warning",
     members: [member.id],
-    summary: `Member ${member.id} (${member.peerUrls.join(", ")}) was added, but has never started.`,
+    summary: `Member ${nameOf(member)} (${member.peerUrls.join(", ")}) has never started.`,
     steps: [
-      cluster.checkAgain(
-        "Start it with an empty data directory and --initial-cluster-state=existing. Then check again",
-      ),
+      cluster.checkAgain(`Start it${how}. Then check again`),
       ...(cluster.serving.length === 0 ? [] : [step("Or, if it was added by mistake, remove it", remove)]),
     ],
   };
@@ -102,11 +102,12 @@ function isStray(cluster: ClusterView, { endpoint, answer }: StrayEndpoint): Pro
 /** A learner may be a standby on purpose, so one that keeps up is only a note. `checkLag` reports the others. */
 export function checkLearners(cluster: ClusterView): Outcome {
   const learners = cluster.facts.members.filter(({ isLearner }) => isLearner);
+  const none = cluster.facts.listProblem === null ? "none" : "";
   const ready = cluster.answering.filter(
     (member) => member.isLearner && member.state.hasLeader && entriesBehind(cluster, member) <= LAG_ENTRIES_MAX,
   );
   return {
-    seen: learners.length === 0 ? "none" : `${counted(learners.length, "learner")}: ${namesOf(learners)}`,
+    seen: learners.length === 0 ? none : `${counted(learners.length, "learner")}: ${namesOf(learners)}`,
     findings: cluster.serving.length === 0 ? [] : ready.map((member) => canBePromoted(cluster, member)),
     gaps: cluster.gaps(undefined, learners),
   };

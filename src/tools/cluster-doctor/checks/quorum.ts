@@ -69,10 +69,11 @@ function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
     facts.listProblem === null
       ? `Start ${namesOf(down)}, or repair the network; the cluster recovers by itself with ${counted(majority - answeringVoters.length, "more voter")}`
       : "Start the members that are down, or repair the network; the cluster then recovers by itself";
-  const among = facts.listProblem === null ? "" : " of those in --endpoints, so name all members there";
+  const among =
+    facts.listProblem === null ? ` (${best.state.endpoint})` : ", of those in --endpoints (name all members there)";
   const summary =
     `The quorum is lost: ${seen}, and there is no leader. Writes and linearizable reads fail. ` +
-    `The best survivor is ${nameOf(best)} (${best.state.endpoint})${among}: it has committed entry ${best.state.commitIndex}, revision ${best.state.revision}.` +
+    `The best survivor is ${nameOf(best)}${among}: it has committed entry ${best.state.commitIndex}, revision ${best.state.revision}.` +
     (suspects(cluster).includes(best) ? " Its data may be corrupt: prefer a recent backup." : "") +
     (hidden.length === 0 ? "" : ` There may be more entries on ${namesOf(hidden)}, running without an answer.`);
   const steps = [cluster.checkAgain(`${start}. ${IF_NO_START}. Then check again`), ...newCluster(cluster, best)];

@@ -57,7 +57,7 @@ test("one endpoint leads to all members, everything is checked, and nothing is w
   // The leader of a new cluster writes its version by itself.
   while (cluster.leader.running!.member.cluster.clusterVersion() === undefined) await cluster.advance(100);
   const before = await client.status(url);
-  const report = await examine([cluster.urls[1]!]);
+  const report = await examine([cluster.urls[1]!.replace("http://", "")]);
   assert.deepEqual([codesOf(report), gapsOf(report)], [[], []]);
   assert.deepEqual(
     report.facts.members.map(({ name, state }) => [name, isKnown(state) && state.endpoint]),
@@ -90,7 +90,7 @@ test("without a quorum the survivor is found, also where nobody can log in", asy
   for (const method of ["Authenticate", "Range"]) cluster.refuseCalls(method);
   const report = await examine([survivor!.url], { user });
   assert.deepEqual(codesOf(report), ["quorum-lost", "no-leader"]);
-  assert.ok(report.findings[0]!.summary.includes(`(${survivor!.url})`), report.findings[0]!.summary);
+  assert.ok(report.findings[0]!.summary.includes(`survivor is ${survivor!.url},`), report.findings[0]!.summary);
   assert.notEqual(report.facts.loginProblem, null);
 });
 

@@ -7,6 +7,7 @@
  *   timeouts, whatever the members do and however many there are.
  */
 import { wallNow } from "../../../base/platform/node/real-time.js";
+import { usesTls } from "../../../client/http-page.js";
 import type { ClientOptions } from "../../../client/index.js";
 import {
   type CertificateFacts,
@@ -36,7 +37,7 @@ interface Sampled {
  * @throws LoginError for a wrong name or password. What a member does is a fact, never an error.
  */
 export async function gatherFacts(client: ClientOptions, skipped: readonly CheckName[] = []): Promise<ClusterFacts> {
-  const endpoints = [...new Set(client.endpoints)];
+  const endpoints = [...new Set(client.endpoints.map((endpoint) => asUrl(endpoint, client)))];
   const login = await logIn({ ...client, endpoints }); // 1 timeout
   const probes: EndpointProbe[] = [];
   const visitAll = async (urls: readonly string[]): Promise<[string, Visit | Unknown][]> => {
@@ -68,6 +69,12 @@ export async function gatherFacts(client: ClientOptions, skipped: readonly Check
   } finally {
     for (const probe of probes) probe.close();
   }
+}
+
+/** For the printed commands: `walnut diff` takes an address without a scheme for a path. */
+function asUrl(endpoint: string, client: ClientOptions): string {
+  if (/^unixs?:|:\/\//.test(endpoint)) return endpoint;
+  return `${usesTls(endpoint, client) ? "https" : "http"}://${endpoint}`;
 }
 
 /** Asks again, now all members at the same time. */
@@ -151,7 +158,7 @@ async function certificatesOf(
   client: ClientOptions,
   skipped: readonly CheckName[],
 ): Promise<CertificateFacts[]> {
-  const started = (member: Listed): boolean => member.name !== "";
+  const started = (member: Listed): boolean => member.clientUrls.length > 0;
   const peerUrls = roster.members.filter(started).flatMap((member) => member.peerUrls);
   const lists = await Promise.all([
     readClientCertificates(skipped.includes("certificates") ? [] : [...visits.keys()], client),

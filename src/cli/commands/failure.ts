@@ -1,5 +1,6 @@
 /** Errors of commands: etcdctl's message and exit code, and what to do next. */
 import { describeError } from "../../base/errors.js";
+import { urlAsPathFault } from "../../base/url-as-path.js";
 import { LoginError, SessionError, UnreachableError } from "../../client/index.js";
 
 /** etcdctl's exit codes. */
@@ -34,6 +35,13 @@ export function badArguments(sentence: string, options?: ErrorOptions): CommandF
 /** For commands without arguments. @throws CommandFailure with the sentence if there are any */
 export function rejectArguments(args: readonly string[], sentence: string): void {
   if (args.length > 0) throw badArguments(sentence);
+}
+
+/** Returns a path that was given. @param where its flag or argument @throws CommandFailure for a URL */
+export function localPath(where: string, text: string): string {
+  const fault = urlAsPathFault(text);
+  if (fault !== undefined) throw badArguments(`${where}: ${fault}`);
+  return text;
 }
 
 const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [

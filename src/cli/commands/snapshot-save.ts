@@ -5,7 +5,7 @@ import type { Client } from "../../client/index.js";
 import { NodeDisk } from "../../base/platform/node/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
 import type { CommandIo } from "./command-io.js";
-import { CommandFailure, ExitCode } from "./failure.js";
+import { CommandFailure, ExitCode, localPath } from "./failure.js";
 import { humanBytes } from "./go-text.js";
 import { startProgress } from "./progress.js";
 
@@ -28,7 +28,7 @@ export async function saveSnapshot(
   io: CommandIo,
 ): Promise<string> {
   let version: string | undefined;
-  const final = resolve(path);
+  const final = resolve(localPath("<filename>", path));
   const temporary = `${final}.part`;
   const disk = new NodeDisk();
   const progress = startProgress(io, "snapshot {bar} {percentage}% | {done} of {size}");

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { ClientOptions } from "../../client/index.js";
 import { describeError } from "../../base/errors.js";
-import { badArguments } from "./failure.js";
+import { badArguments, localPath } from "./failure.js";
 
 type Tls = NonNullable<ClientOptions["tls"]>;
 
@@ -33,9 +33,12 @@ export async function readTls(flags: TlsFlags): Promise<Tls | undefined> {
   }
   // It takes a while to load, and most commands need none.
   const { pemBlocks, readPair, trustedFrom } = await import("../../net/tls/index.js");
-  const pair = cert === "" ? undefined : { cert: read(cert), key: read(key) };
+  const pair =
+    cert === ""
+      ? undefined
+      : { cert: read(localPath("the certificate", cert)), key: read(localPath("the private key", key)) };
   if (pair !== undefined) assertUsable(() => readPair(pair.cert, pair.key));
-  const ca = cacert === "" ? undefined : read(cacert);
+  const ca = cacert === "" ? undefined : read(localPath("the CA certificates", cacert));
   if (ca !== undefined) assertUsable(() => trustedFrom(pemBlocks(ca)));
   return { anyServer, ...pair, ...(ca === undefined ? {} : { ca }), ...(serverName === "" ? {} : { serverName }) };
 }

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { type ArchiveFlags, type FetchFlags, parseTime, type VerifyFlags } from "./archive-flags.js";
 import { addClientFlags } from "./client-flags.js";
 import { addCommand, type OfflineContext, parseIndex } from "./offline-command.js";
+import { rejectUrl } from "./path-flags.js";
 
 /** Adds `archive run`, which is also `archive` without a second word, `archive verify` and `archive fetch`. */
 export function registerArchive(program: Command, { exit }: OfflineContext): void {
@@ -45,7 +46,8 @@ export function registerArchive(program: Command, { exit }: OfflineContext): voi
     .requiredOption("--restore-command <command>", "gets a file back: %f is its name, %p the path to write it to")
     .option("--all", "also fetch what only points before the newest snapshot need")
     .option("--index <index>", "fetch what is needed to recover the state after this entry, and later ones", parseIndex)
-    .action(async (path: string, flags: FetchFlags) => {
+    .action(async (path: string, flags: FetchFlags, command: Command) => {
+      rejectUrl(command, "<folder>", path);
       const { fetchFiles } = await import("./fetch-archive.js");
       await fetchFiles(path, flags);
     });

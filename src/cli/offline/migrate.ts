@@ -4,7 +4,7 @@ import { nodePlatform } from "../../base/platform/node/index.js";
 import { hasV2Content, migrateStorage } from "../../tools/restore/index.js";
 import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../base/versions/index.js";
 import type { Run } from "../commands/command-context.js";
-import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
 import { quoteText } from "../commands/go-text.js";
 import { parseInteger64 } from "../commands/kv-requests.js";
 import { findDataDir, whenUnlocked, withPlainErrors } from "./file-access.js";
@@ -48,8 +48,9 @@ function parseTarget(text: string): string {
 export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, walDir }) => {
   const given = requiredFlags({ "data-dir": dataDir });
   const platform = nodePlatform({ log: { level: "warn" } });
+  const separate = walDir ? resolve(localPath("--wal-dir", walDir)) : undefined;
   const directory = await withPlainErrors(findDataDir(platform.disk, given["data-dir"]));
-  const found = hasV2Content(platform, directory, walDir ? resolve(walDir) : undefined);
+  const found = hasV2Content(platform, directory, separate);
   if (await withPlainErrors(found)) throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
   io.out("No custom content found in v2store.\n");
 };

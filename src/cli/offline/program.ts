@@ -12,6 +12,7 @@ import { registerHistory } from "./history.js";
 import { registerLog } from "./log.js";
 import { emptyProgram, offlinePlatform, type RegisterCommands } from "./offline-command.js";
 import { registerOpen } from "./open.js";
+import { rejectUrlsInFlags } from "./path-flags.js";
 import { note } from "./print.js";
 import { registerRecover } from "./recover.js";
 import { registerSizes } from "./sizes.js";
@@ -55,6 +56,7 @@ export function offlineProgram(exit: (code: number) => void): Command {
   const program = emptyProgram().addOption(emulateOption());
   // The version also decides how a command connects to a running server.
   program.hook("preAction", (_, command) => void command.setOptionValue("emulate", program.getOptionValue("emulate")));
+  program.hook("preAction", (_, command) => rejectUrlsInFlags(command));
   for (const register of COMMANDS) register(program, context);
   return program;
 }

@@ -7,7 +7,7 @@ import type { Disk } from "../../base/platform/disk.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { restoreSnapshot, snapshotStatus } from "../../tools/restore/index.js";
 import type { Run } from "../commands/command-context.js";
-import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";
 import { findDatabaseFile, withPlainErrors } from "./file-access.js";
 import { requiredFlags } from "./file-flags.js";
@@ -30,7 +30,8 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   if (bumpRevision > 0 !== (flags.markCompacted === true)) {
     throw new CommandFailure(ExitCode.badArguments, "--mark-compacted required if --revision-bump > 0");
   }
-  const dataDir = resolve(flags.dataDir || `${flags.name}.etcd`);
+  const dataDir = resolve(localPath("--data-dir", flags.dataDir || `${flags.name}.etcd`));
+  const walDir = flags.walDir ? resolve(localPath("--wal-dir", flags.walDir)) : undefined;
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findSnapshotFile(platform.disk, snapshot));
   const { memberId, clusterId } = await withPlainErrors(
@@ -39,7 +40,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
       {
         snapshot: file,
         dataDir,
-        walDir: flags.walDir === undefined || flags.walDir === "" ? undefined : resolve(flags.walDir),
+        walDir,
         name: flags.name,
         initialCluster: flags.initialCluster,
         initialClusterToken: flags.initialClusterToken,

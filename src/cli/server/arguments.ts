@@ -8,6 +8,7 @@
  * Invariant: values are returned in their canonical form (`0x10` is `16`, `T` is `true`), so that they can be compared as text.
  */
 import { CodedError } from "../../base/errors.js";
+import { urlAsPathFault } from "../../base/url-as-path.js";
 import { closestWord } from "../closest-word.js";
 import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
 import { withoutEditorMarks } from "../environment.js";
@@ -162,11 +163,27 @@ export function checked(name: FlagName, value: string, source: Source): string {
   const reject = (why: string): never => {
     throw new ArgumentError("FLAG_INVALID", `${source.where}: "${value}" is ${why}`, source);
   };
+  for (const path of pathsIn(name, text)) localPath(path, source);
   const { choices, max } = flag;
   if (choices !== undefined && !(flag.isSeveral ? text.split(",") : [text]).every((word) => choices.includes(word))) {
     return reject(`neither ${choices.join(" nor ")}`);
   }
   return max !== undefined && Number(text) > max ? reject(`over ${max}`) : text;
+}
+
+/** The paths in the value of a flag. */
+function pathsIn(name: FlagName, text: string): string[] {
+  // The logger of etcd reads `file://` itself.
+  if (name === "log-outputs") return text.split(",").filter((output) => !output.startsWith("file://"));
+  if (name === "auth-token") return text.match(/(?<=,(?:pub|priv)-key=)[^,]*/g) ?? [];
+  return /-(dir|file)$|^discovery-(cert|key|cacert)$/.test(name) ? [text] : [];
+}
+
+/** Returns a path that was set. @throws ArgumentError for a URL */
+export function localPath(text: string, source: Source): string {
+  const fault = urlAsPathFault(text, "give a path on this machine");
+  if (fault !== undefined) throw new ArgumentError("FLAG_INVALID", `${source.where}: ${fault}`, source);
+  return text;
 }
 
 function canonical(kind: ReturnType<typeof flagDescription>["kind"], value: string, source: Source): string {

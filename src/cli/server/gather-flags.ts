@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import { cleanEnvironment, type Environment } from "../environment.js";
-import { ArgumentError, parseEnvironment, type GivenFlags, type Warning } from "./arguments.js";
+import { ArgumentError, localPath, parseEnvironment, type GivenFlags, type Warning } from "./arguments.js";
 import { decodeConfigText } from "./config-text.js";
 import { flagDescription, SERVER_FLAGS, variableOf, type FlagName } from "./flags.js";
 import { warningsOfSettings } from "./ignored-settings.js";
@@ -39,6 +39,7 @@ function fromFlags(commandLine: GivenFlags, environment: Environment): Gathered 
 
 /** As in etcd, the file replaces flags and variables, except here those that etcd does not have. */
 async function fromFile(path: string, commandLine: GivenFlags, environment: Environment): Promise<Gathered> {
+  localPath(path, { where: "ETCD_CONFIG_FILE" }); // the flag has been checked
   const { parseConfigFile } = await import("./config-file.js"); // loading the YAML parser takes a tenth of a start
   const file = parseConfigFile(decodeConfigText(read(path), path), path);
   const applies = (name: FlagName): boolean => flagDescription(name).isOwn === true && !file.given.has(name);

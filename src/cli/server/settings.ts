@@ -11,7 +11,7 @@ import type { LogRotation } from "../../base/platform/node/index.js";
 import { defaultOptions, type MemberOptions } from "../../server/member/options.js";
 import { type TlsVersion, versionsProblem } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
-import { ArgumentError, type GivenFlags } from "./arguments.js";
+import { ArgumentError, localPath, type GivenFlags } from "./arguments.js";
 import { autoCompactionOf } from "./compaction-settings.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
@@ -70,7 +70,9 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
       ? []
       : parseUrls(text(name) === "" ? flagDescription(name).default : text(name), name, use);
   const name = text("name");
-  const dataDir = resolve(given.get("data-dir") || `${name}.etcd`);
+  const dataDir = resolve(
+    given.get("data-dir") || localPath(`${name}.etcd`, { where: "--data-dir, by default NAME.etcd" }),
+  );
   const peerUrls = urls("initial-advertise-peer-urls", "advertise");
   if (given.has("listen-client-urls") && !given.has("advertise-client-urls")) {
     throw new ArgumentError(

@@ -3,6 +3,7 @@
  * serve when there is one.
  */
 import { resolve } from "node:path";
+import { urlAsPathFault } from "../../base/url-as-path.js";
 import { profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../api/index.js";
 import type { Credentials } from "../auth/index.js";
 import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../credentials/index.js";
@@ -23,7 +24,7 @@ import {
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { WalnutOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
-import { usesGeneratedCertificate } from "./tls.js";
+import { throwInvalidOptions, usesGeneratedCertificate } from "./tls.js";
 
 const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
 
@@ -79,6 +80,10 @@ export class Surroundings {
     };
     checkClientPorts(clientOptions);
     checkPeerPort({ listenPeerUrls, peerTls });
+    for (const path of [options.dataDir, options.member?.walDir ?? ""]) {
+      const fault = urlAsPathFault(path, "give dataDir and walDir as paths on this machine");
+      if (fault !== undefined) throwInvalidOptions(fault);
+    }
     const dataDir = resolve(options.dataDir);
     const metrics = new PrometheusMetrics({
       features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },

@@ -1,0 +1,119 @@
+/** No flag and no argument takes a URL for a path. */
+import assert from "node:assert/strict";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { Command } from "commander";
+import { urlAsPathFault } from "../../src/base/url-as-path.js";
+import { processIo, registerClientCommands } from "../../src/cli/commands/index.js";
+import { offlineProgram } from "../../src/cli/offline/program.js";
+import { parseArguments } from "../../src/cli/server/arguments.js";
+import { parseConfigFile } from "../../src/cli/server/config-file.js";
+import { flagDescription, SERVER_FLAGS, variableOf, type FlagName } from "../../src/cli/server/flags.js";
+import { gatherFlags } from "../../src/cli/server/gather-flags.js";
+import { settingsOf } from "../../src/cli/server/settings.js";
+import { Walnut } from "../../src/server/embed/index.js";
+import { CommandRunner } from "../support/command-runner.js";
+
+const URL = "s3://bucket/etcd";
+/** A socket in the working directory, which is empty. */
+const NO_SERVER = "unix://none:0";
+const REFUSAL = /s3:\/\/bucket\/etcd\S* is a URL, not a path: /;
+
+const folder = mkdtempSync(join(tmpdir(), "walnut-url-"));
+const runner = new CommandRunner(folder);
+after(async () => {
+  await runner.close();
+  rmSync(folder, { recursive: true });
+});
+
+/** The words that a command needs. `PATH` is a path; its flags for paths are found in its help. */
+const WORDS: Readonly<Record<string, string>> = {
+  "archive run": "PATH --to PATH",
+  "archive fetch": "PATH --restore-command false",
+  diff: "PATH PATH",
+  history: "PATH key",
+  recover: "PATH --to end --output PATH",
+  undo: "PATH --index 1",
+  "snapshot save": `PATH --endpoints ${NO_SERVER}`,
+  "snapshot restore": "PATH --data-dir PATH",
+  "snapshot status": "PATH",
+  hashkv: "PATH",
+  defrag: "--data-dir PATH",
+  migrate: "--data-dir PATH --target-version 3.5",
+  "check v2store": "--data-dir PATH",
+  "make-mirror": `${NO_SERVER} --endpoints ${NO_SERVER} --dest-cacert PATH`,
+};
+
+function* commandsOf(parent: Command, path = ""): Generator<[name: string, command: Command]> {
+  for (const command of parent.commands) {
+    if (command.commands.length === 0) yield [path + command.name(), command];
+    else yield* commandsOf(command, `${path}${command.name()} `);
+  }
+}
+
+/** A command line for each path of a command, with the URL in its place. */
+function linesOf(name: string, command: Command): string[][] {
+  const words = `${name} ${WORDS[name] ?? "PATH"}`.split(" ");
+  const withUrlAt = (at: number): string[] => words.map((word, i) => (i === at ? URL : word));
+  const flags = command.options
+    .filter(({ flags: usage, long }) => /<(dir|file|folder|path)/.test(usage) && !words.includes(long!))
+    .map(({ long }) => long!);
+  // A certificate is read only with its key, which is read after it.
+  const others = flags.filter((flag) => flag !== "--dest-key");
+  return [
+    ...words.flatMap((word, at) => (word === "PATH" ? [withUrlAt(at)] : [])),
+    ...others.map((flag) => [...words, flag, URL, ...(flag === "--dest-cert" ? ["--dest-key", URL] : [])]),
+  ];
+}
+
+test("each path of each command refuses a URL in one line, and nothing is created", async () => {
+  const client = new Command("walnut");
+  registerClientCommands(client, processIo());
+  const withPaths = [...commandsOf(client)].filter(
+    ([name, command]) =>
+      [command.usage(), ...command.options.map(({ flags }) => flags)].some((text) => /<(dir|file)/.test(text)) ||
+      name in WORDS,
+  );
+  const lines = [...commandsOf(offlineProgram(() => undefined)), ...withPaths].flatMap((each) => linesOf(...each));
+  lines.push(["get", "key", "--endpoints", NO_SERVER, "--cacert", URL]);
+  assert.ok(lines.length > 35, `${lines.length} command lines`);
+  for (const line of lines) {
+    const { code, stdout, stderr } = await runner.start(line).ended;
+    assert.match(stderr, new RegExp(`^.*${REFUSAL.source}.*\n$`), line.join(" "));
+    assert.deepEqual([code !== 0, stdout, readdirSync(folder)], [true, "", []], line.join(" "));
+  }
+});
+
+test("a URL of a server is no place to write to, and `archive` names the way to remote storage", async () => {
+  const http = await runner.start(["archive", "fetch", "http://localhost/a", "--restore-command", "false"]).ended;
+  assert.match(http.stderr, /is a URL, not a path/);
+  const { stderr } = await runner.start(["archive", "data", "--to", URL]).ended;
+  assert.match(stderr, /^error: --to: .*give a local folder, and an --archive-command/);
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+test("each path of the server refuses a URL: as a flag, as a variable, in the file and as an option", async () => {
+  const names = (Object.keys(SERVER_FLAGS) as FlagName[]).filter((name) =>
+    flagDescription(name).help?.startsWith("Path of"),
+  );
+  assert.ok(names.length > 15, names.join());
+  for (const name of [...names, "log-outputs" as const]) {
+    assert.throws(() => parseArguments([`--${name}=${URL}`]), REFUSAL, name);
+    await assert.rejects(gatherFlags(new Map(), { [variableOf(name)]: URL }), REFUSAL, name);
+  }
+  assert.throws(() => parseArguments([`--auth-token=jwt,priv-key=${URL},sign-method=RS256`]), REFUSAL);
+  assert.throws(() => parseConfigFile(`data-dir: ${URL}`, "etcd.yml"), REFUSAL);
+  assert.throws(() => settingsOf(new Map([["name", URL]])), REFUSAL);
+  await assert.rejects(Walnut.start({ dataDir: URL }), REFUSAL);
+  parseArguments(["--log-outputs=stderr,file:///var/log/etcd.log", `--data-dir=./${URL}`]);
+});
+
+test("the error has no password, and paths with a colon are paths", () => {
+  assert.match(urlAsPathFault("https://ann:hunter2@host/db")!, /^https:\/\/ann:\*\*\*@host\/db is a URL/);
+  assert.match(urlAsPathFault("file:///var/lib/etcd")!, /leave out file:\/\//);
+  for (const path of ["backup-14:02.db", "./s3://bucket", "/mnt/s3://bucket", "a:/b"]) {
+    assert.equal(urlAsPathFault(path), undefined, path);
+  }
+});

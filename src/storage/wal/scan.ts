@@ -12,6 +12,7 @@ import { firstNonZero, FrameParser } from "./frames.js";
 import { EntryFields } from "./log-rules.js";
 import { findDamagedTail, listSegments, type ReadDependencies } from "./open.js";
 import { segmentsHolding, type SegmentName } from "./segment-names.js";
+import { maybeOpenSegment } from "./purged-segments.js";
 import { SegmentStream } from "./segment-stream.js";
 
 interface Place {
@@ -38,6 +39,8 @@ export interface ScanOptions {
   /** Segments that end before this index are skipped. */
   readonly fromIndex?: number;
   readonly onProgress?: (progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void;
+  /** Called for a segment that a running server has purged before its turn. Without it, that is an error once records were returned. */
+  readonly onPurged?: (segment: SegmentName) => void;
 }
 
 /** Number of chunks before other work gets a turn. */
@@ -64,7 +67,15 @@ export async function* scanWal(
   /** Offset from which on the last segment is torn, as a start judges it; determined at the first damage there. */
   let tornFrom: number | undefined;
   for (const segment of names) {
-    const file = await disk.open(joinPath(folder, segment.name), "read");
+    const mayBePurged = bytesBefore === 0 || options.onPurged !== undefined;
+    const file = await (mayBePurged
+      ? maybeOpenSegment(disk, folder, segment)
+      : disk.open(joinPath(folder, segment.name), "read"));
+    if (file === undefined) {
+      if (bytesBefore > 0) options.onPurged?.(segment);
+      crc = undefined;
+      continue;
+    }
     const size = await file.size();
     const stream = new SegmentStream(file, segment.name, size, false);
     const isLast = segment === names.at(-1);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
 import { PassingClock } from "../../../base/platform/testing/passing-clock.js";
+import { listSegments } from "../open.js";
 import { segmentName } from "../segment-names.js";
 import { entry, FOLDER, state, valueOf } from "../testing/fixture.js";
 import { LogBuilder } from "../testing/log-builder.js";
@@ -57,15 +58,69 @@ test("a log is read from the segment with the wanted entry, or from the oldest t
   assert.equal(await read(disk), "2/1 3/1");
 });
 
-test("a folder without segments, and a segment that is purged before its turn, are errors", async () => {
+test("a folder without segments is an error, also if they vanish while the log is read", async () => {
   const disk = diskWith(threeSegments());
   const notes = new NotedRecords();
   const d = { disk, clock: new PassingClock() };
   await assert.rejects(new LogReader(d, "/data", notes).read(), { code: "WAL_NOT_FOUND" });
-  notes.onPause = () => disk.removeFile(`${FOLDER}/${segmentName(1, 2)}`).then(() => true);
+  notes.onPause = () => purge(disk, 3).then(() => true);
   await assert.rejects(new LogReader(d, FOLDER, notes).read(), { code: "DISK_NOT_FOUND" });
   assert.equal(notes.take(), BEGUN);
   assert.deepEqual(disk.openHandles(), []);
+});
+
+/** Removes the segments before one, as a server does. */
+async function purge(disk: SimDisk, kept: number): Promise<void> {
+  for (const { name, sequence } of await listSegments(disk, FOLDER)) {
+    if (sequence < kept) await disk.removeFile(`${FOLDER}/${name}`);
+  }
+}
+
+test("reading continues after segments that are purged before their turn", async () => {
+  const damaged = (): SimDisk => {
+    const log = withLongSave().state(state(1, 2)).entry(entry(3));
+    const disk = diskWith(log.segment(4).entry(entry(4)).segment(5).entry(entry(5)));
+    clearSector(disk);
+    return disk;
+  };
+  const [whole, broken] = [diskWith(threeSegments()), damaged()];
+  const notes = new NotedRecords();
+  notes.onPause = () => purge(whole, 2).then(() => true);
+  await new LogReader({ disk: whole, clock: new PassingClock() }, FOLDER, notes).read();
+  assert.equal(notes.take(), `${BEGUN} purged 3/1`);
+
+  let purging: Promise<void> | undefined;
+  notes.onPause = () => Promise.resolve(true);
+  notes.onDamage = () => void (purging = purge(broken, 2));
+  const open = broken.open.bind(broken);
+  broken.open = async (...args) => {
+    await purging;
+    return open(...args);
+  };
+  await new LogReader({ disk: broken, clock: new PassingClock() }, FOLDER, notes).read();
+  assert.equal(notes.take(), `${BEGUN} commit:2 3/1 purged 5/1`);
+  assert.deepEqual([...whole.openHandles(), ...broken.openHandles()], []);
+});
+
+test("a log whose first segment is purged between its listing and its opening begins later", async () => {
+  const disk = diskWith(threeSegments());
+  const open = disk.open.bind(disk);
+  disk.open = (...args) => purge(disk, 1).then(() => open(...args));
+  assert.equal(await read(disk), "2/1 3/1");
+});
+
+test("following continues when the segment that was followed has been purged", async () => {
+  const disk = diskWith(begun());
+  const notes = new NotedRecords();
+  let waits = 0;
+  notes.onPause = () => Promise.resolve(waits < 2);
+  notes.onWait = async () => {
+    if (waits++ > 0) return;
+    threeSegments().onto(disk);
+    await purge(disk, 2);
+  };
+  await new LogReader({ disk, clock: new PassingClock() }, FOLDER, notes).read({ follow: true });
+  assert.equal(notes.take(), `${BEGUN} purged 3/1`);
 });
 
 test("a torn end is not damage; the same sector before a later save is, and the rest is read", async () => {

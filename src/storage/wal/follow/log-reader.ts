@@ -4,12 +4,15 @@
  *
  * At the first damage, `scanWal` takes over, which knows how to continue after it. An invalid record at the end of the last segment may also be one
  * that is being written: it is read again, and reported only if a start of the server would reject it.
+ *
+ * A running server may purge a segment before its turn. Reading then continues with the oldest one that is left.
  */
 import { kibibytes, mebibytes } from "../../../base/units.js";
-import { joinPath, type Clock, type Disk } from "../../../base/platform/index.js";
+import { joinPath, type Clock, type Disk, type DiskFile } from "../../../base/platform/index.js";
 import { WalError } from "../errors.js";
 import { EntryFields } from "../log-rules.js";
 import { listSegments } from "../open.js";
+import { maybeOpenSegment } from "../purged-segments.js";
 import { scanWal, type ScannedRecord } from "../scan.js";
 import { parseSegmentName, segmentsHolding, type SegmentName } from "../segment-names.js";
 import { SegmentReader, type RecordReceiver } from "./segment-reader.js";
@@ -29,6 +32,8 @@ export interface LogReceiver extends RecordReceiver {
   beforeSegment?(segment: SegmentName): Promise<void>;
   onSegment(segment: SegmentName): void;
   onDamage(damage: ScannedDamage): void;
+  /** The server has purged segments while earlier ones were read: their entries are missing before the next one. */
+  onPurged(): void;
   /** Called between chunks, so that output can be written. Returns false to end the reading. */
   onPause(progress: ReadPosition): Promise<boolean>;
   /** Called before each pause in which a running member may append records. */
@@ -61,6 +66,10 @@ export class IgnoringReceiver implements LogReceiver {
     // ignored
   }
 
+  onPurged(): void {
+    // ignored
+  }
+
   onPause(_progress: ReadPosition): Promise<boolean> {
     return Promise.resolve(true);
   }
@@ -80,7 +89,7 @@ const RECORDS_PER_PAUSE = 4096;
 /** Pause between two looks at the log of a running member. */
 const FOLLOW_MS = 200;
 
-type Stop = "end" | "invalid" | "ended by the receiver";
+type Stop = "end" | "invalid" | "purged" | "ended by the receiver";
 
 export class LogReader {
   readonly #disk: Disk;
@@ -90,6 +99,7 @@ export class LogReader {
   /** The position in the current segment. */
   readonly #records: SegmentReader;
   readonly #entry = new EntryFields();
+  #hasBegun = false;
   #bytesBefore = 0;
   #bytesTotal = 0;
 
@@ -105,21 +115,24 @@ export class LogReader {
    * Reads the segments from the one that has the entry `fromIndex`.
    *
    * @param follow continues with what is appended later, until the receiver returns false
-   * @throws WalError `WAL_NOT_FOUND`; DiskError `DISK_NOT_FOUND` if the server has purged a segment before it was read
+   * @throws WalError `WAL_NOT_FOUND`
    */
   async read({ fromIndex = 0, follow = false }: { fromIndex?: number; follow?: boolean } = {}): Promise<void> {
     const all = await listSegments(this.#disk, this.#folder);
     if (all.length === 0) throw new WalError("WAL_NOT_FOUND", `there is no log in ${this.#folder}`);
-    const segments = segmentsHolding(all, fromIndex);
+    let segments = segmentsHolding(all, fromIndex);
     for (const { name } of segments) {
       this.#bytesTotal += (await this.#disk.stat(joinPath(this.#folder, name)))?.size ?? 0;
     }
-    let last = segments.at(-1)!;
-    for (const segment of segments) {
-      const stop = await this.#readFromStart(segment, segment === last);
+    let last = segments[0]!;
+    while (segments.length > 0) {
+      last = segments[0]!;
+      segments = segments.slice(1);
+      const stop = await this.#readFromStart(last, segments.length === 0);
       if (stop === "ended by the receiver") return;
-      if (stop === "end") continue;
-      const end = await this.#skipDamage(segment);
+      if (stop === "purged") segments = await this.#skipPurged(last);
+      if (stop !== "invalid") continue;
+      const end = await this.#skipDamage(last);
       if (end === undefined) return;
       last = end;
       break; // `skipDamage` has read the later segments, too
@@ -128,20 +141,24 @@ export class LogReader {
   }
 
   async #readFromStart(segment: SegmentName, isLast: boolean): Promise<Stop> {
-    await this.#begin(segment);
-    const stop = await this.#readOn(segment, isLast ? "last" : "complete");
+    const stop = await this.#withFile(segment, async (file) => {
+      await this.#begin(segment);
+      return this.#readFile(file, isLast ? "last" : "complete");
+    });
     if (stop !== "invalid" || !isLast) return stop;
     // What looks like damage can be a write in progress. Then the record is complete soon, and a running member's log has no end to be checked.
     const { offset } = this.#records;
     for (let attempt = 1; attempt < ATTEMPTS; attempt++) {
       await this.#pause(ATTEMPT_MS);
-      if ((await this.#readOn(segment, "growing")) === "ended by the receiver") return "ended by the receiver";
+      const again = await this.#readOn(segment);
+      if (again === "ended by the receiver" || again === "purged") return again;
       if (this.#records.offset > offset) return "end";
     }
     return "invalid";
   }
 
   async #begin(segment: SegmentName): Promise<void> {
+    this.#hasBegun = true;
     this.#records.moveTo(0, this.#records.crc);
     await this.#receiver.beforeSegment?.(segment);
     this.#receiver.onSegment(segment);
@@ -151,28 +168,47 @@ export class LogReader {
     return new Promise((resolve) => void this.#clock.after(ms, resolve, "process"));
   }
 
+  /** Returns the segments that are left after a purged one; never none. */
+  async #skipPurged(purged: SegmentName): Promise<SegmentName[]> {
+    if (this.#hasBegun) this.#receiver.onPurged();
+    this.#records.moveTo(0, undefined); // the checksum of what is missing is unknown
+    const left = (await listSegments(this.#disk, this.#folder)).filter(({ sequence }) => sequence > purged.sequence);
+    if (left.length === 0) throw new WalError("WAL_NOT_FOUND", `the log in ${this.#folder} has been removed`);
+    return left;
+  }
+
+  async #withFile(segment: SegmentName, read: (file: DiskFile) => Promise<Stop>): Promise<Stop> {
+    const file = await maybeOpenSegment(this.#disk, this.#folder, segment);
+    if (file === undefined) return "purged";
+    try {
+      return await read(file);
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Reads what was appended to a segment. */
+  #readOn(segment: SegmentName): Promise<Stop> {
+    return this.#withFile(segment, (file) => this.#readFile(file, "growing"));
+  }
+
   /**
    * Reads on from the current position to the end of what the segment has.
    *
    * @param state `complete` if there is a later segment; `growing` if little is expected, and not all of the reserved space needs to be checked
    */
-  async #readOn(segment: SegmentName, state: "complete" | "last" | "growing"): Promise<Stop> {
-    const file = await this.#disk.open(joinPath(this.#folder, segment.name), "read");
+  async #readFile(file: DiskFile, state: "complete" | "last" | "growing"): Promise<Stop> {
     const records = this.#records;
-    try {
-      if (state === "growing" && !(await records.isUnchanged(file))) records.rewind();
-      for (;;) {
-        const { end } = await records.read(file, state === "growing" ? APPENDED_BYTES : CHUNK_BYTES);
-        const progress = { bytesRead: this.#bytesBefore + records.offset, bytesTotal: this.#bytesTotal };
-        if (!(await this.#receiver.onPause(progress))) return "ended by the receiver";
-        if (end === "more") continue;
-        if (end === "invalid" || (end === "zero" && state === "complete")) return "invalid";
-        if (end === "zero" && state === "last" && (await records.hasBytesAfter(file))) return "invalid";
-        if (state === "complete") this.#bytesBefore += records.offset;
-        return "end";
-      }
-    } finally {
-      await file.close();
+    if (state === "growing" && !(await records.isUnchanged(file))) records.rewind();
+    for (;;) {
+      const { end } = await records.read(file, state === "growing" ? APPENDED_BYTES : CHUNK_BYTES);
+      const progress = { bytesRead: this.#bytesBefore + records.offset, bytesTotal: this.#bytesTotal };
+      if (!(await this.#receiver.onPause(progress))) return "ended by the receiver";
+      if (end === "more") continue;
+      if (end === "invalid" || (end === "zero" && state === "complete")) return "invalid";
+      if (end === "zero" && state === "last" && (await records.hasBytesAfter(file))) return "invalid";
+      if (state === "complete") this.#bytesBefore += records.offset;
+      return "end";
     }
   }
 
@@ -189,7 +225,8 @@ export class LogReader {
     let end = offset;
     let tornAt: number | undefined;
     let count = 0;
-    for await (const record of scanWal(d, this.#folder, { fromIndex: damaged.index })) {
+    const scan = { fromIndex: damaged.index, onPurged: () => receiver.onPurged() };
+    for await (const record of scanWal(d, this.#folder, scan)) {
       if (record.segment === damaged.name && record.offset < offset) continue;
       if (record.segment !== segment.name) {
         segment = parseSegmentName(record.segment)!;
@@ -234,8 +271,13 @@ export class LogReader {
       const segments = await listSegments(this.#disk, this.#folder);
       const next = segments.find(({ sequence }) => sequence === segment.sequence + 1);
       // In this order: when the next segment exists, this one is complete.
-      const stop = await this.#readOn(segment, "growing");
+      const stop = await this.#readOn(segment);
       if (stop === "ended by the receiver") return;
+      if (stop === "purged") {
+        segment = (await this.#skipPurged(segment))[0]!;
+        await this.#begin(segment);
+        continue;
+      }
       if (next === undefined) {
         await this.#receiver.onWait();
         await this.#pause(FOLLOW_MS);

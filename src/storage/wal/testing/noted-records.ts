@@ -5,7 +5,7 @@ import type { EntryFields } from "../log-rules.js";
 export class NotedRecords extends IgnoringReceiver {
   readonly #notes: string[] = [];
 
-  /** What was received since the last call: `INDEX/TERM` for an entry, `commit:N`, `snapshot:N`, `damage:OFFSET`. */
+  /** What was received since the last call: `INDEX/TERM` for an entry, `commit:N`, `snapshot:N`, `damage:OFFSET`, `purged`. */
   take(): string {
     return this.#notes.splice(0).join(" ");
   }
@@ -20,6 +20,10 @@ export class NotedRecords extends IgnoringReceiver {
 
   override onSnapshot(index: number): void {
     this.#notes.push(`snapshot:${index}`);
+  }
+
+  override onPurged(): void {
+    this.#notes.push("purged");
   }
 
   override onDamage({ offset }: ScannedDamage): void {

@@ -75,6 +75,13 @@ test("export prints the objects of Kubernetes and other keys in order, without s
   );
   for (const { stdout } of [running, hidden]) assert.ok(!stdout.includes(SECRET));
   assert.ok(all.stdout.includes(SECRET));
+  for (const { stderr } of [running, hidden]) {
+    assert.match(
+      stderr,
+      /replaced by \*\*\*[^]*^  \/registry\/secrets\/shop\/login: data\.password[^]*--show-secrets/m,
+    );
+  }
+  assert.equal(all.stderr, "");
 
   const future = await command(folder, "--revision=1000");
   assert.equal(future.code, 1);

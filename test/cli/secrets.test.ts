@@ -6,7 +6,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
 import { Walnut } from "../../src/server/embed/index.js";
-import { storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
+import { storedCbor, storedObject } from "../../src/tools/kubernetes/testing/stored-object.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { run } from "../support/tools.js";
 import { END_OF_COMMAND } from "./end-of-command.js";
@@ -25,6 +25,18 @@ const DEPLOYMENT = "/registry/deployments/shop/web";
 const deployment = (replicas: number): Uint8Array =>
   storedObject("apps/v1", "Deployment", [[1, [[1, "web"], [17, [[1, "kubectl"], [2, "Update"]]]]], [2, [[1, replicas]]]]); // prettier-ignore
 
+/** Credentials in the other forms that objects have, by their keys. */
+const OTHER = "battery-staple-4";
+const database = (note: string): object => ({ apiVersion: "x.io/v1", kind: "Db", spec: { note, password: OTHER } });
+const OTHER_FORMS: Readonly<Record<string, Uint8Array>> = {
+  "/registry/x.io/dbs/cbor": storedCbor(database("")),
+  "/registry/x.io/dbs/not-printable": utf8(JSON.stringify(database("caf\ufffd\u007f"))),
+  "/registry/x.io/dbs/cut-off": utf8(JSON.stringify(database("")).slice(0, -1)),
+  "/registry/x.io/secrets/vault": utf8(JSON.stringify({ apiVersion: "x.io/v1", kind: "Vault", data: { a: OTHER } })),
+  "/other/kind-at-the-end": utf8(JSON.stringify({ apiVersion: "v1", data: { a: OTHER.repeat(20) }, kind: "Secret" })),
+  "/registry/configmaps/shop/db": storedObject("v1", "ConfigMap", [[2, [[1, "password"], [2, OTHER]]]]), // prettier-ignore
+};
+
 /** A directory with users, a login and a Secret that was written, replaced in a transaction, and deleted. */
 async function writeSecrets(dataDir: string): Promise<void> {
   const walnut = await Walnut.start({ dataDir, unsafeNoFsync: true, auth: { bcryptCost: 4 } });
@@ -42,6 +54,7 @@ async function writeSecrets(dataDir: string): Promise<void> {
     await walnut.member.txn({ compare: [], success, failure: [] });
     await walnut.member.put(put(jsonSecret(SECRET_VALUES[2]), `${KEY}-json`));
     for (const replicas of [1, 2]) await walnut.member.put(put(deployment(replicas), DEPLOYMENT));
+    for (const [key, value] of Object.entries(OTHER_FORMS)) await walnut.member.put(put(value, key));
     await client(`user add root:${PASSWORD}`);
     await client("user grant-role root root");
     await client("auth enable");
@@ -84,7 +97,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
   t.after(() => rmSync(folder, { recursive: true }));
   const dir = join(folder, "default.etcd");
   await writeSecrets(dir);
-  const secrets = [PASSWORD, ...SECRET_VALUES, ...credentialsIn(dir)];
+  const secrets = [PASSWORD, OTHER, ...SECRET_VALUES, ...credentialsIn(dir)];
 
   const commands: string[][] = [
     ["log", dir],
@@ -92,6 +105,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["history", dir, KEY],
     ["history", dir, `${KEY}-json`],
     ["history", dir, DEPLOYMENT],
+    ...Object.keys(OTHER_FORMS).map((key) => ["history", dir, key]),
     ["undo", dir, "--revision", "3"],
     ["export", dir],
     ["export", dir, "--format=yaml"],
@@ -131,10 +145,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     assert.deepEqual(found, [], `${args.join(" ")} shows:\n${output}`);
   }
   const outputOf = (...args: string[]): string => outputs[all.findIndex((each) => each.join() === args.join())]!;
-  assert.match(
-    outputOf("log", dir),
-    /put "\/registry\/deployments\/shop\/web" Deployment changed by kubectl \(\d+ bytes\)\n/,
-  );
+  assert.match(outputOf("log", dir), /put "\/registry\/deployments\/shop\/web" Deployment \(\d+ bytes\)\n/);
   assert.match(outputOf("history", dir, DEPLOYMENT), /^ +replicas: 1\n[^]*^ +changed +spec\.replicas: 1 → 2$/m);
   const requested = decoded(outputs[all.length]!);
   const hidden = secrets.filter((secret) => secret !== PASSWORD && !requested.includes(secret));

@@ -81,8 +81,9 @@ async function writePairs(
   options: Parameters<PairSource["pairs"]>[0],
   { format, showSecrets }: ExportFlags,
 ): Promise<void> {
-  const { jsonLine, yamlDocument } = await import("../../tools/kubernetes/index.js");
-  const shown = { showSecrets, decodeLatin1 };
+  const { jsonLine, Omissions, yamlDocument } = await import("../../tools/kubernetes/index.js");
+  const omissions = new Omissions(shownKey);
+  const shown = { showSecrets, decodeLatin1, omissions };
   // The keys are brought into their order first. Then the output itself shows the progress.
   let bar = openBar("Reading");
   let text = "";
@@ -101,5 +102,6 @@ async function writePairs(
     await writeSlowly(text);
   } finally {
     bar?.close();
+    for (const omission of omissions.notes()) note(omission); // also after an error: a part has been written
   }
 }

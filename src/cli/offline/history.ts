@@ -4,7 +4,6 @@ import { utf8FromText } from "../../base/text.js";
 import type { DbView } from "../../tools/history/index.js";
 import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
-import { readerOfValues } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, writeSlowly } from "./print.js";
@@ -27,7 +26,7 @@ export function registerHistory(program: Command, { platform, exit }: OfflineCon
     .argument("<key>", "the key")
     .option("--wal-dir <dir>", WAL_DIR_HELP)
     .option("--json", "print a JSON object for each version", false)
-    .option("--show-secrets", "print the values of Kubernetes Secrets, which are masked by default", false)
+    .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false)
     .action(async (dir: string, key: string, flags: HistoryFlags) => {
       exit(await withDamageNotes(platform, EXIT_FAILED, (reading) => history(reading, dir, key, flags)));
     });
@@ -51,11 +50,7 @@ async function history(platform: ReadingPlatform, dir: string, key: string, flag
     return EXIT_FAILED;
   }
   const { versions, notes } = found;
-  const objects = await readerOfValues(
-    versions.map(({ value }) => value),
-    flags.showSecrets,
-  );
-  for (const line of historyLines(versions, LOCAL_TIME, { ...flags, key: utf8FromText(key), objects }))
+  for (const line of historyLines(versions, LOCAL_TIME, { ...flags, key: utf8FromText(key) }))
     await writeSlowly(`${line}\n`);
   const where = file === undefined ? "neither in the log nor in db" : `not in ${file}`;
   if (versions.length === 0) note(`${JSON.stringify(key)} is ${where}`);

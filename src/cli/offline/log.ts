@@ -11,7 +11,6 @@ import type { LogSource } from "../../tools/history/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
-import { readerOfLog } from "./kubernetes-objects.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { parsePoint, POINT_HELP, type Point } from "./point.js";
@@ -103,7 +102,6 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
   };
   const [fromIndex, toIndex] = [await indexOf(from), await indexOf(to)];
   if ((fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
-  const objects = flags.json ? undefined : await readerOfLog(platform.disk, source.walFolder, flags);
   const bar = process.stdout.isTTY ? undefined : openBar("Reading");
   try {
     const { damaged, isMemberUnknown } = await writeLog(
@@ -123,7 +121,6 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
         follow: flags.follow,
         json: flags.json,
         heading: true,
-        objects,
         showSecrets: flags.showSecrets,
       },
       {

@@ -15,7 +15,7 @@ import { readHistory, type LogHistory } from "../../storage/wal/history.js";
 import { repairWal } from "../../storage/wal/index.js";
 import { isOutputLost } from "../output.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { print, writeSlowly } from "./print.js";
+import { note, print, writeSlowly } from "./print.js";
 import { openBar, withBar } from "./progress-bar.js";
 import { SOURCE_HELP, sourceAt } from "./source.js";
 
@@ -134,6 +134,7 @@ async function dump(platform: NodePlatform, dir: string, options: DumpCommandOpt
     const lines = dumpWal(platform, layout.walDir, {
       ...options,
       onProgress: ({ bytesRead, bytesTotal }) => bar?.show(bytesRead, bytesTotal),
+      onPurged: ({ name }) => note(`${name} is missing: the server purged it while the log was read`),
       onDamage: (verdict) => {
         if (outcome.exitCode !== EXIT_DAMAGE) outcome.exitCode = verdict === "torn" ? EXIT_TORN : EXIT_DAMAGE;
       },

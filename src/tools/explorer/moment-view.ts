@@ -31,6 +31,7 @@ interface Line {
   readonly before?: string;
   readonly memberName?: string;
   readonly user?: string;
+  readonly summary?: string;
   readonly request: RequestJson | null;
 }
 
@@ -123,7 +124,7 @@ function requestOf({ wording }: ExplorerDependencies, line: Line): RequestView {
     time: describeTime(bounds, wording.time),
     member: memberName,
     user,
-    text: requestText(wording, request ?? {}),
+    text: line.summary ?? requestText(wording, request ?? {}),
   };
 }
 

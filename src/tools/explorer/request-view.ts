@@ -1,8 +1,9 @@
 /** Requests of the log without their values, which can be long and secret. */
 import { equalBytes } from "../../base/bytes.js";
-import { spanOfPrefix } from "../history/index.js";
+import { RequestSummaries, spanOfPrefix } from "../history/index.js";
 import { describeTime } from "../history/time-text.js";
 import type { TouchingEntry } from "../history/touching-entries.js";
+import { SECRET_MASK } from "../inspect/kubernetes-secrets.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import type { Wording } from "./dependencies.js";
 import type { RequestView } from "./views.js";
@@ -51,7 +52,11 @@ function otherText({ v2, ...request }: RequestJson): string {
 }
 
 function changesIn(wording: Pick<Wording, "key">, { put, delete_range: deletion, txn }: RequestJson): string[] {
-  if (put !== undefined) return [`put ${keyText(wording, put.key)}, ${bytesOf(put.value).length} bytes`];
+  if (put !== undefined) {
+    const value = bytesOf(put.value);
+    const size = equalBytes(value, SECRET_MASK) ? "" : `, ${value.length} bytes`; // the lines of a log have masked values
+    return [`put ${keyText(wording, put.key)}${size}`];
+  }
   if (deletion !== undefined) return [`delete ${rangeText(wording, deletion)}`];
   return [...(txn?.success ?? []), ...(txn?.failure ?? [])].flatMap((operation) =>
     changesIn(wording, requestOfOperation(operation)),
@@ -96,6 +101,7 @@ function requestOfOperation(operation: OperationJson): RequestJson {
 }
 
 export function requestView(wording: Wording, { index, time, member, user, request }: TouchingEntry): RequestView {
-  const text = requestText(wording, InternalRaftRequest.toJSON(request) as RequestJson);
+  const summary = new RequestSummaries({ seesEachWrite: false }).describe(request, time);
+  const text = summary ?? requestText(wording, InternalRaftRequest.toJSON(request) as RequestJson);
   return { index, time: describeTime(time, wording.time), member, user, text };
 }

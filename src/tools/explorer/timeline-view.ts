@@ -92,6 +92,10 @@ class Outline extends IgnoringReceiver {
     this.#onProgress = onProgress;
   }
 
+  beforeSegment(segment: SegmentName): Promise<void> {
+    return this.#times.beforeSegment(segment);
+  }
+
   override onSegment(segment: SegmentName): void {
     this.#times.onSegment(segment.sequence);
     if (this.segments.at(-1)?.name !== segment.name) this.segments.push(segment);

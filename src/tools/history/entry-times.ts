@@ -1,6 +1,6 @@
 /**
  * Dates the entries of a log while it is read: Walnut's by their request IDs, etcd's by bounds from the IDs, the files, the times that an archive
- * has noted, and the moment at which a followed entry appeared.
+ * has noted, the times in Kubernetes' objects, and the moment at which a followed entry appeared.
  */
 import type { Clock, Disk } from "../../base/platform/index.js";
 import { EntryParts } from "../../base/proto/entry-parts.js";
@@ -10,6 +10,8 @@ import type { SegmentName } from "../../storage/wal/index.js";
 import type { EntryFields } from "../../storage/wal/log-rules.js";
 import { Arrivals } from "./arrivals.js";
 import type { FileDates } from "./file-dates.js";
+import type { ObjectTimes } from "./kubernetes/object-times.js";
+import { StampReader } from "./kubernetes/read-stamps.js";
 import { sourceOf, type LogSource } from "./log-source.js";
 import { RequestTimes } from "./request-times.js";
 import type { TimeBounds } from "./time-text.js";
@@ -20,6 +22,11 @@ const SAMPLE_CHUNKS = 4;
 const CLOCK_DIFFERENCE_MS = 60_000;
 /** Bounds that are closer are shown as one time: that of a followed log. */
 const EXACT_MS = 1000;
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
 
 /** Call the methods in the order of the log. */
 export class EntryTimes {
@@ -32,6 +39,10 @@ export class EntryTimes {
   readonly #requests: RequestTimes;
   readonly #arrivalsOf: LogSource["arrivalsOf"];
   #arrivals: Arrivals | undefined;
+  readonly #stamps: StampReader;
+  #objects: ObjectTimes | undefined;
+  /** Later entries of the segment were appended after the time of its file was read. */
+  #datedTo = Infinity;
   #segment = 0;
   #index = 0;
   /** Everything from here on was written after this time. */
@@ -41,7 +52,9 @@ export class EntryTimes {
   /** While a log is followed: the times of the last two looks at it. */
   #looks: readonly [number, number] | undefined;
 
-  private constructor(clock: Clock, files: FileDates, sample: RequestTimes, source: LogSource) {
+  private constructor(d: Dependencies, files: FileDates, sample: RequestTimes, source: LogSource) {
+    const { clock } = d;
+    this.#stamps = new StampReader(d, source.walFolder);
     this.#arrivalsOf = source.arrivalsOf;
     this.#clock = clock;
     this.#files = files;
@@ -52,7 +65,7 @@ export class EntryTimes {
 
   /** @param fromIndex the entry from which on the log will be read */
   static async read(
-    d: { readonly disk: Disk; readonly clock: Clock },
+    d: Dependencies,
     log: string | LogSource,
     files: FileDates,
     fromIndex: number,
@@ -60,17 +73,23 @@ export class EntryTimes {
     const sample = new Sample(d.clock.wallNow());
     const source = sourceOf(log);
     await new LogReader(d, source.walFolder, sample).read({ fromIndex });
-    return new EntryTimes(d.clock, files, sample.times, source);
+    return new EntryTimes(d, files, sample.times, source);
   }
 
   /** All later entries were written after this time; 0 if nothing is known. */
   get since(): number {
-    return this.#since;
+    return Math.max(this.#since, this.#isExact ? 0 : this.bounds().after);
   }
 
-  /** Reads the times that an archive has for a segment. Those of all segments together can be too many for the memory. */
+  /** Reads the times that an archive and the objects have for a segment. Those of all segments together can be too many for the memory. */
   async beforeSegment(segment: SegmentName): Promise<void> {
     if (this.#arrivalsOf !== undefined) this.#arrivals = new Arrivals(await this.#arrivalsOf(segment));
+    if (this.#looks !== undefined) return; // the looks at a followed log are more exact
+    const { times, lastIndex } = await this.#stamps.read(segment, this.#requests.copy());
+    await this.#files.refresh(segment);
+    this.#datedTo = lastIndex ?? Infinity;
+    const isWrong = lastIndex !== undefined && times.isAhead(lastIndex, this.#files.until(segment.sequence, lastIndex));
+    this.#objects = isWrong ? undefined : times;
   }
 
   onSegment(sequence: number): void {
@@ -112,9 +131,11 @@ export class EntryTimes {
     }
     const arrival = this.#arrivals?.of(this.#index);
     const after = Math.max(this.#since, arrival?.after ?? 0);
-    const before = arrival?.before ?? this.#files.until(this.#segment, this.#index);
+    const until = this.#index > this.#datedTo ? this.#clock.wallNow() : this.#files.until(this.#segment, this.#index);
+    const before = arrival?.before ?? until;
     // Clocks differ between members, and the times of files can be anything.
-    return before < after ? { after: before, before: after } : { after, before };
+    const certain = before < after ? { after: before, before: after } : { after, before };
+    return this.#objects?.narrow(this.#index, certain) ?? certain;
   }
 }
 

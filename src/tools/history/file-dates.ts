@@ -44,10 +44,16 @@ interface DatedSnapshot {
 
 /** The bounds that the files of one directory give. */
 export class FileDates {
-  readonly #segments: ReadonlyMap<number, DatedSegment>;
+  readonly #segments: Map<number, DatedSegment>;
   readonly #snapshots: readonly DatedSnapshot[];
+  readonly #timesOf: (segment: string) => ReturnType<ReadFileTimes>;
 
-  private constructor(segments: readonly DatedSegment[], snapshots: readonly DatedSnapshot[]) {
+  private constructor(
+    segments: readonly DatedSegment[],
+    snapshots: readonly DatedSnapshot[],
+    timesOf: (segment: string) => ReturnType<ReadFileTimes>,
+  ) {
+    this.#timesOf = timesOf;
     this.#segments = new Map(segments.map((segment) => [segment.sequence, segment]));
     this.#snapshots = snapshots;
   }
@@ -57,7 +63,15 @@ export class FileDates {
     const names = await listSegments(disk, walFolder);
     const times: (FileTimes | undefined)[] = [];
     for (const { name } of names) times.push(await timesOf(joinPath(walFolder, name)));
-    return new FileDates(dateSegments(names, times), await dateSnapshots(disk, snapFolder, timesOf, times));
+    const snapshots = await dateSnapshots(disk, snapFolder, timesOf, times);
+    return new FileDates(dateSegments(names, times), snapshots, (name) => timesOf(joinPath(walFolder, name)));
+  }
+
+  /** Reads the time of the last segment again, since a running member may have appended to it. Does nothing for other segments. */
+  async refresh({ name, sequence }: SegmentName): Promise<void> {
+    const dated = this.#segments.get(sequence);
+    if (dated === undefined || this.#segments.has(sequence + 1)) return;
+    this.#segments.set(sequence, { ...dated, until: (await this.#timesOf(name))?.modifiedMs ?? Infinity });
   }
 
   /** The time before which nothing in the segment was written, or 0. */

@@ -1,34 +1,35 @@
 /** The history of a key as text and as JSON lines. */
-import { escapeLine } from "../../base/control-characters.js";
+import { escapeLine, unicodeEscape } from "../../base/control-characters.js";
 import { leaseText } from "../../base/lease-text.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { quoteBytes } from "../../base/go-quote.js";
-import { utf8FromText } from "../../base/text.js";
+import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import type { KeyVersion } from "./key-history.js";
-import {
-  isKubernetesObject,
-  isKubernetesSecret,
-  SECRET_MASK,
-  withoutKubernetesSecrets,
-} from "../inspect/kubernetes-secrets.js";
-import type { ObjectReader, ReadObject } from "./object-reader.js";
+import { SECRET_MASK, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.js";
+import { formatJson, type JsonObject } from "../kubernetes/json.js";
+import { newestTime, readObjectFacts } from "../kubernetes/object-facts.js";
+import { readShownValue } from "../kubernetes/shown-value.js";
+import { formatYaml, withoutManagedFields } from "../kubernetes/yaml.js";
+import { RequestSummaries } from "./kubernetes/request-summaries.js";
 import { requestText } from "./plain-request.js";
 import { describeTime, timeJson, type TimeText } from "./time-text.js";
 import { describeChanges, textOf } from "./value-changes.js";
 
 export interface HistoryLineOptions {
   readonly json: boolean;
-  /** Shows the values of Kubernetes Secrets. */
+  /** Shows the credentials in Kubernetes' objects. */
   readonly showSecrets: boolean;
   readonly key?: Uint8Array;
-  /** Reads the values that are objects of Kubernetes; without it, they are shown as bytes. */
-  readonly objects?: ObjectReader | undefined;
 }
 
-/** What is shown of a version's value. */
-interface ShownValue {
-  readonly object: ReadObject | undefined;
+/** What is shown of a version beside its fields. */
+interface Details {
+  readonly object: JsonObject | undefined;
+  /** The request, if it is that of an API server. */
+  readonly summary: string | undefined;
+  /** The newest time in its object, in milliseconds since 1970; 0 for none. */
+  readonly stampMs: number;
   readonly changes: readonly string[];
 }
 
@@ -41,52 +42,64 @@ export function* historyLines(
   time: TimeText,
   options: HistoryLineOptions,
 ): Generator<string> {
-  const { json, showSecrets, key = new Uint8Array(0), objects } = options;
+  const { json, showSecrets, key = new Uint8Array(0) } = options;
+  const summaries = new RequestSummaries({ seesEachWrite: true });
   let previous: Uint8Array | undefined;
-  let previousObject: ReadObject | undefined;
+  let previousObject: JsonObject | undefined;
   for (const version of versions) {
-    const { value } = version;
-    const object = value !== undefined && isKubernetesObject(value) ? objects?.(key, value) : undefined;
-    const isSecret = !showSecrets && version.value !== undefined && isKubernetesSecret(version.value);
+    const { value, entry } = version;
+    const read = value === undefined ? undefined : readShownValue(textFromUtf8(key), value, { showSecrets });
+    const object = read?.kind === "object" ? read.object : undefined;
+    const isSecret = read?.masked !== undefined || (read?.kind === "damaged" && !showSecrets);
     const shown = isSecret ? { ...version, value: SECRET_MASK } : version;
     const changes =
       object !== undefined && previousObject !== undefined
         ? changesOfObject(previousObject, object)
-        : isSecret || previous === undefined || version.value === undefined
+        : isSecret || previous === undefined || value === undefined
           ? []
-          : describeChanges(previous, version.value);
-    if (json) yield escapeLine(JSON.stringify(jsonOf(shown, changes, time, showSecrets)));
-    else for (const line of textLines(shown, { object, changes }, time, options)) yield escapeLine(line);
+          : describeChanges(previous, value);
+    const summary = entry === undefined ? undefined : summaries.describe(entry.request, entry.time);
+    if (value !== undefined && summary === undefined) summaries.onValue(key, value, entry?.time);
+    const facts = value === undefined || entry !== undefined ? undefined : readObjectFacts(value);
+    const details = { object, summary, stampMs: facts === undefined ? 0 : newestTime(facts) * 1000, changes };
+    if (json) yield escapeLine(JSON.stringify(jsonOf(shown, details, time, showSecrets)));
+    else for (const line of textLines(shown, details, time, options)) yield escapeLine(line);
     previousObject = object;
-    previous = isSecret || version.deleted ? undefined : version.value;
+    previous = isSecret || version.deleted ? undefined : value;
   }
 }
 
 function* textLines(
   version: KeyVersion,
-  { object, changes }: ShownValue,
+  { object, summary, stampMs, changes }: Details,
   time: TimeText,
-  { showSecrets, objects }: HistoryLineOptions,
+  { showSecrets }: HistoryLineOptions,
 ): Generator<string> {
   const { revision, entry, isCertain } = version;
   yield `${revision === undefined ? "revision unknown" : `revision ${revision}`}: ${whatHappened(version)}`;
-  if (entry === undefined) yield "  request   not in the log, or not certain";
-  else {
+  if (entry === undefined) {
+    if (stampMs > 0) yield `  time      unknown; the newest time in the object is ${time.local(stampMs)}`;
+    yield "  request   not in the log, or not certain";
+  } else {
+    const request = summary ?? requestText(masked(entry.request, showSecrets), showSecrets);
     const user = entry.user === "" ? "" : `${entry.user} `;
     yield `  time      ${describeTime(entry.time, time)}`;
-    yield `  request   ${user}through ${entry.member}, entry ${entry.index}: ${requestText(masked(entry.request, showSecrets), showSecrets, objects)}`;
+    yield `  request   ${user}through ${entry.member}, entry ${entry.index}: ${request}`;
   }
   if (!isCertain) yield "  uncertain its conditions may not have been met, or it was rejected";
   // The later versions of an object are shown by their changes, since an object has many lines.
-  if (object !== undefined && changes.length === 0) yield* labelled("value", object.yaml.split("\n"));
+  if (object !== undefined && changes.length === 0)
+    yield* labelled("value", formatYaml(object, true).trimEnd().split("\n"));
   else if (object === undefined && version.value !== undefined) yield* labelled("value", valueLines(version.value));
   yield* labelled("changed", changes);
 }
 
 /** By the paths of the fields. */
-function changesOfObject(before: ReadObject, after: ReadObject): string[] {
-  if (before.json === after.json) return ["only fields that are not shown"];
-  return describeChanges(utf8FromText(before.json), utf8FromText(after.json));
+function changesOfObject(before: JsonObject, after: JsonObject): string[] {
+  const [old, now] = [formatJson(withoutManagedFields(before)), formatJson(withoutManagedFields(after))];
+  // Control characters are escaped, or the texts would be compared as bytes.
+  const bytesOf = (json: string): Uint8Array => utf8FromText(json.replace(/\p{C}/gu, unicodeEscape));
+  return old === now ? ["only fields that are not shown"] : describeChanges(bytesOf(old), bytesOf(now));
 }
 
 /** For example `changed, version 3`. */
@@ -114,7 +127,7 @@ function masked(request: InternalRaftRequest, showSecrets: boolean): InternalRaf
   return showSecrets ? request : withoutKubernetesSecrets(request);
 }
 
-function jsonOf(version: KeyVersion, changes: readonly string[], time: TimeText, showSecrets: boolean): object {
+function jsonOf(version: KeyVersion, { summary, changes }: Details, time: TimeText, showSecrets: boolean): object {
   const { revision, deleted, value, lease, entry, isCertain } = version;
   const request = entry === undefined ? undefined : InternalRaftRequest.toJSON(masked(entry.request, showSecrets));
   return {
@@ -130,6 +143,7 @@ function jsonOf(version: KeyVersion, changes: readonly string[], time: TimeText,
     member: entry?.memberId,
     memberName: entry?.member,
     user: entry === undefined || entry.user === "" ? undefined : entry.user,
+    summary,
     request: withoutHeader(request),
   };
 }

@@ -12,6 +12,8 @@ import type { TouchingDependencies } from "./touching-entries.js";
 export interface IndexAtTime {
   readonly low: number;
   readonly high: number;
+  /** If they differ: the entries after `low` were written after this time, in milliseconds since 1970; 0 if that is not known. */
+  readonly uncertainSince?: number;
 }
 
 /**
@@ -30,13 +32,17 @@ export async function indexAtTime(
   await new LogReader(d, walFolder, search).read({ fromIndex });
   // Segments that were not read are older than the time. What came before the first segment may be.
   const before = Math.max(0, search.first - 1);
-  return { low: Math.max(search.low, fromIndex > files.firstIndex ? before : 0), high: Math.max(search.high, before) };
+  const low = Math.max(search.low, fromIndex > files.firstIndex ? before : 0);
+  const high = Math.max(search.high, before);
+  return low === high ? { low, high } : { low, high, uncertainSince: search.uncertainSince ?? 0 };
 }
 
 class Search extends IgnoringReceiver {
   first = 0;
   low = 0;
   high = 0;
+  /** The lower bound of the first entry after `low`. */
+  uncertainSince: number | undefined;
   readonly #times: EntryTimes;
   readonly #ms: number;
   readonly #onProgress: (bytesRead: number, bytesTotal: number) => void;
@@ -47,6 +53,10 @@ class Search extends IgnoringReceiver {
     this.#times = times;
     this.#ms = ms;
     this.#onProgress = onProgress;
+  }
+
+  beforeSegment(segment: SegmentName): Promise<void> {
+    return this.#times.beforeSegment(segment);
   }
 
   override onSegment({ sequence }: SegmentName): void {
@@ -65,6 +75,7 @@ class Search extends IgnoringReceiver {
     const { after, before } = this.#times.bounds();
     if (before <= this.#ms) this.low = index;
     if (after <= this.#ms) this.high = index;
+    this.uncertainSince = before <= this.#ms ? undefined : (this.uncertainSince ?? after);
   }
 
   override onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {

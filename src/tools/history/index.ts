@@ -11,8 +11,7 @@ export {
   type KeyHistory,
   type KeyVersion,
 } from "./key-history.js";
-export { isKubernetesObject } from "../inspect/kubernetes-secrets.js";
-export { type ObjectReader, type ReadObject } from "./object-reader.js";
+export { RequestSummaries } from "./kubernetes/request-summaries.js";
 export { HistoryError, type HistoryErrorCode } from "./errors.js";
 export { indexOfRevision, readRevisions, Revisions } from "./revisions.js";
 export { indexAtTime, type IndexAtTime } from "./index-at-time.js";

@@ -6,6 +6,8 @@
  */
 import { ReplayError, replay } from "../replay/index.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
+import { DiskError } from "../../base/platform/disk.js";
+import { listSegments } from "../../storage/wal/index.js";
 import { readDbVersions, type DbVersions } from "./db-versions.js";
 import { effectsOn, type KeyRow, type KeyState } from "./key-effects.js";
 import { sourceOf, type DbSource, type LogSource } from "./log-source.js";
@@ -176,6 +178,7 @@ async function replayKey(
 ): Promise<KeyVersion[] | undefined> {
   const versions: KeyVersion[] = [];
   const entries = new Map(log.entries.map((entry) => [entry.index, entry]));
+  const isStartGone = async (): Promise<boolean> => ((await listSegments(d.disk, walFolder))[0]?.index ?? 0) > 1;
   let existed = false;
   try {
     const { end } = await replay(d, {
@@ -209,7 +212,8 @@ async function replayKey(
     });
     return end === undefined || end.kind === "end" ? versions : undefined;
   } catch (error) {
-    if (error instanceof ReplayError) return undefined;
+    const isPurged = error instanceof DiskError && error.code === "DISK_NOT_FOUND" && (await isStartGone());
+    if (error instanceof ReplayError || isPurged) return undefined;
     throw error;
   }
 }

@@ -4,7 +4,6 @@
  */
 import { escapeLine } from "../../base/control-characters.js";
 import { describeError } from "../../base/errors.js";
-import { MASK } from "../../base/mask.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { describeEntryRequest, entryRequestJson } from "../inspect/describe-request.js";
 import { withoutSecrets } from "../inspect/secrets.js";
@@ -14,7 +13,6 @@ import { EntryParts, RequestField } from "../../base/proto/entry-parts.js";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
-import { encodeV2Request, type V2Request } from "../../base/proto/v2-request.js";
 import {
   IgnoringReceiver,
   LogReader,
@@ -26,12 +24,13 @@ import type { EntryFields } from "../../storage/wal/log-rules.js";
 import { EntryFilter, type FilterOptions } from "./entry-filter.js";
 import { EntryTimes } from "./entry-times.js";
 import { FileDates, type ReadFileTimes } from "./file-dates.js";
-import { isKubernetesObject, isKubernetesSecret, withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.js";
+import { withoutKubernetesSecrets } from "../inspect/kubernetes-secrets.js";
+import { mayHaveCredentials } from "../kubernetes/shown-value.js";
+import { RequestSummaries } from "./kubernetes/request-summaries.js";
 import { LineBuffer } from "./line-buffer.js";
 import { sourceOf, type LogSource } from "./log-source.js";
 import { MemberNames } from "./member-names.js";
 import { MemberSearch } from "./member-search.js";
-import type { ObjectReader } from "./object-reader.js";
 import { confChangeText, plainV2Request, requestText } from "./plain-request.js";
 import { describeTime, timeJson, type TimeText } from "./time-text.js";
 
@@ -57,10 +56,8 @@ export interface LogOptions extends FilterOptions {
   readonly json?: boolean;
   /** Begins the text format with the names of the columns. */
   readonly heading?: boolean;
-  /** Shows passwords, their hashes, session tokens and the values of Kubernetes Secrets. */
+  /** Shows passwords, their hashes, session tokens and values with credentials of Kubernetes. */
   readonly showSecrets?: boolean;
-  /** Describes objects of Kubernetes; without it, they are shown in hexadecimal. */
-  readonly objects?: ObjectReader | undefined;
   /** An index up to which entries are known to be committed, because `db` has their effects. */
   readonly committedTo?: number;
   /** The revision after an entry; undefined if it is not known, or the entry did not change keys. */
@@ -129,6 +126,7 @@ class LogLines extends IgnoringReceiver {
   readonly #times: EntryTimes;
   readonly #names: MemberNames;
   readonly #filter: EntryFilter;
+  readonly #summaries: RequestSummaries;
   readonly #lines = new LineBuffer();
   readonly #parts = new EntryParts();
   readonly #fromIndex: number;
@@ -144,7 +142,8 @@ class LogLines extends IgnoringReceiver {
   #search: MemberSearch | undefined;
   /** The index of the newest snapshot whose record was read. */
   #snapshot = 0;
-  #isAfterDamage = false;
+  /** Why entries are missing before the next one, if that is known. */
+  #gap: "damage" | "purge" | undefined;
 
   constructor(d: LogDependencies, options: LogOptions, output: LogOutput, times: EntryTimes, names: MemberNames) {
     super();
@@ -154,6 +153,8 @@ class LogLines extends IgnoringReceiver {
     this.#times = times;
     this.#names = names;
     this.#filter = new EntryFilter(options);
+    const seesEachWrite = (options.user ?? options.member ?? options.lease) === undefined;
+    this.#summaries = new RequestSummaries({ seesEachWrite });
     this.#fromIndex = options.fromIndex ?? 0;
     this.#toIndex = options.toIndex ?? Infinity;
     this.#timeWidth = times.areExact ? TIME_WIDTH : BOUNDS_WIDTH;
@@ -197,8 +198,12 @@ class LogLines extends IgnoringReceiver {
 
   override onDamage({ segment, offset, size, why }: ScannedDamage): void {
     this.isDamaged = true;
-    this.#isAfterDamage = true;
+    this.#gap = "damage";
     this.#output.note(`${segment}, byte ${offset}: ${size} bytes are damaged, entries are missing here (${why})`);
+  }
+
+  override onPurged(): void {
+    this.#gap = "purge";
   }
 
   override onEntry(entry: EntryFields, bytes: Uint8Array): void {
@@ -214,7 +219,7 @@ class LogLines extends IgnoringReceiver {
     ) {
       this.#noteGap(this.#last + 1, index - 1);
     }
-    this.#isAfterDamage = false;
+    this.#gap = undefined;
     this.#last = index;
     const isNormal = entry.type === EntryType.normal;
     const isRequest = this.#parts.read(bytes, dataStart, dataEnd);
@@ -231,6 +236,7 @@ class LogLines extends IgnoringReceiver {
       if (before < (fromMs ?? 0) || after > (toMs ?? Infinity)) return;
       if (after === 0 && fromMs !== undefined) return; // the first entries of a cluster, which add its members, have no time
     }
+    if (!this.#summaries.hasBegun) this.#summaries.beginAt(this.#times.bounds());
     if (isNormal && isRequest) this.#addRequest(index, bytes, dataStart, dataEnd);
     else if (user === undefined && keys === undefined && lease === undefined) {
       const data = bytes.subarray(dataStart, dataEnd);
@@ -241,7 +247,11 @@ class LogLines extends IgnoringReceiver {
 
   /** Entries are also missing after damage, and in an archive whose archiver was stopped for too long. */
   #noteGap(first: number, last: number): void {
-    const isSnapshot = !this.#isAfterDamage && this.#snapshot >= last;
+    if (this.#gap === "purge") {
+      this.#output.note(`entries ${first} to ${last} are missing: the server purged them while the log was read`);
+      return;
+    }
+    const isSnapshot = this.#gap === undefined && this.#snapshot >= last;
     const what = isSnapshot ? "are not in this log: the member got their effects as a snapshot" : "are missing";
     this.#output.note(`entries ${first} to ${last} ${what}`);
   }
@@ -266,6 +276,7 @@ class LogLines extends IgnoringReceiver {
     if (!this.#filter.mayMatch(parts, bytes)) return;
     const isPlain = !this.#filter.needsRequest && this.#options.json !== true;
     if (isPlain && kind === RequestField.put && this.#addPlainPut(index, bytes)) return;
+    const showSecrets = this.#options.showSecrets === true;
     // Decoded requests have views of the data.
     const data = bytes.subarray(from, to);
     const user = textFromUtf8(bytes.subarray(parts.userStart, parts.userEnd));
@@ -280,27 +291,19 @@ class LogLines extends IgnoringReceiver {
     }
     if (decoded.kind === "v2") {
       if (this.#filter.needsRequest) return;
-      const entry = { type: EntryType.normal, term: 0, index, data: this.#v2DataOf(decoded.request, data) };
+      const stored = { type: EntryType.normal, term: 0, index, data };
+      const entry = showSecrets ? stored : withoutSecrets(stored);
       const text = plainV2Request(decoded.request) ?? describeEntryRequest(entry);
       this.#addLine(index, user, text, () => entryRequestJson(entry));
       return;
     }
     if (decoded.request.alarm?.action === LIST_ALARMS) return; // a health check; it changes nothing
     if (this.#filter.needsRequest && !this.#filter.matches(decoded.request)) return;
-    const showSecrets = this.#options.showSecrets === true;
-    const request = showSecrets ? decoded.request : masked(decoded.request, data);
-    this.#addLine(
-      index,
-      user,
-      () => requestText(request, showSecrets, this.#options.objects),
-      () => jsonOf(request),
-    );
-  }
-
-  /** The users of the v2 API are stored as keys, with the hashes of their passwords. */
-  #v2DataOf(request: V2Request, data: Uint8Array): Uint8Array {
-    const isSecret = this.#options.showSecrets !== true && request.path.includes("security/users");
-    return isSecret ? encodeV2Request({ ...request, val: MASK }) : data;
+    const { request } = decoded;
+    const summary = this.#summaries.describe(request, this.#times.bounds());
+    // Finding credentials takes long, and a summary has none.
+    const shown = (): InternalRaftRequest => (showSecrets ? request : masked(request, data));
+    this.#addLine(index, user, summary ?? (() => requestText(shown(), showSecrets)), () => jsonOf(shown()), summary);
   }
 
   /** Writes a put that has only a key and a value, without decoding it. Returns false for any other. */
@@ -312,8 +315,7 @@ class LogLines extends IgnoringReceiver {
     if (keyEnd >= end || bytes[keyEnd] !== 0x12) return false;
     const valueStart = varintEnd(bytes, keyEnd + 1, end);
     if (valueStart + varintAt(bytes, keyEnd + 1) !== end) return false;
-    if (isKubernetesObject(bytes, valueStart) && this.#options.objects !== undefined) return false;
-    if (this.#options.showSecrets !== true && isKubernetesSecret(bytes, valueStart, end)) return false;
+    if (mayHaveCredentials(bytes, keyStart, keyEnd, bytes, valueStart, end)) return false; // as does every object
     this.#beginLine(index, userStart === userEnd ? "" : textFromUtf8(bytes.subarray(userStart, userEnd)));
     const lines = this.#lines;
     lines.text("put ");
@@ -326,7 +328,7 @@ class LogLines extends IgnoringReceiver {
 
   // ---- lines -------------------------------------------------------------------------------------------------------
 
-  #addLine(index: number, user: string, text: string | (() => string), json: () => unknown): void {
+  #addLine(index: number, user: string, text: string | (() => string), json: () => unknown, summary?: string): void {
     if (this.#options.json !== true) {
       this.#beginLine(index, user);
       this.#lines.text(`${escapeLine(typeof text === "string" ? text : text())}\n`);
@@ -340,6 +342,7 @@ class LogLines extends IgnoringReceiver {
       member: this.#names.idOf(member),
       memberName: member < 0 ? undefined : this.#names.textOf(member),
       user: user === "" ? undefined : user,
+      summary,
       request: json(),
     };
     this.#lines.begin(index);
@@ -429,7 +432,7 @@ class LogLines extends IgnoringReceiver {
   }
 }
 
-/** Without passwords, tokens and the values of Secrets. */
+/** Without passwords, tokens and values with credentials. */
 function masked(request: InternalRaftRequest, data: Uint8Array): InternalRaftRequest {
   if (
     request.authenticate === undefined &&

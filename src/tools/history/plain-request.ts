@@ -3,13 +3,12 @@ import { unicodeEscape } from "../../base/control-characters.js";
 import { CodedError } from "../../base/errors.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { leaseText } from "../../base/lease-text.js";
-import { describeEntryRequest, describeRequest, type ValueText } from "../inspect/describe-request.js";
-import { isKubernetesObject } from "../inspect/kubernetes-secrets.js";
+import { describeEntryRequest, describeRequest } from "../inspect/describe-request.js";
+import { readObjectFacts } from "../kubernetes/object-facts.js";
 import { decodeAttributes, decodeChangeContext, memberIdText } from "../../storage/membership/member.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { ConfChangeType, decodeConfChange, EntryType, type Entry } from "../../base/proto/raft.js";
 import type { V2Request } from "../../base/proto/v2-request.js";
-import type { ObjectReader } from "./object-reader.js";
 
 const ALARMS = ["", "NOSPACE", "CORRUPT"];
 const RIGHTS = ["read", "write", "read and write"];
@@ -18,22 +17,17 @@ const RIGHTS = ["read", "write", "read and write"];
  * Any request as one line.
  *
  * @param showSecrets whether the request has its secrets, which are then part of the text
- * @param objects describes the objects of Kubernetes that are written
  */
-export function requestText(request: InternalRaftRequest, showSecrets: boolean, objects?: ObjectReader): string {
+export function requestText(request: InternalRaftRequest, showSecrets: boolean): string {
   const { authenticate, authUserAdd, authUserChangePassword } = request;
   const hasSecrets = (authenticate ?? authUserAdd ?? authUserChangePassword) !== undefined;
-  return (
-    (showSecrets && hasSecrets ? undefined : plainRequest(request)) ??
-    describeRequest(request, objects && summarize(objects))
-  );
+  return (showSecrets && hasSecrets ? undefined : plainRequest(request)) ?? describeRequest(request, objectText);
 }
 
-function summarize(objects: ObjectReader): ValueText {
-  return (key, value) => {
-    const summary = isKubernetesObject(value) ? objects(key, value)?.summary : undefined;
-    return summary === undefined ? undefined : `${summary} (${value.length} bytes)`;
-  };
+/** The kind of an object of Kubernetes. Its managers are not named: the API server did not make this request for one of them. */
+function objectText(_key: Uint8Array, value: Uint8Array): string | undefined {
+  const kind = readObjectFacts(value)?.kind ?? "";
+  return /^\w+$/.test(kind) ? `${kind} (${value.length} bytes)` : undefined;
 }
 
 /** A configuration change as one line. */

@@ -83,6 +83,13 @@ export class RequestTimes {
     return new Map([...this.#processes].map(([member, { jumps, clockLike }]) => [member, sourceOf(jumps, clockLike)]));
   }
 
+  /** For reading ahead: follows the IDs from here on without changing this one. */
+  copy(): RequestTimes {
+    const copy = new RequestTimes(this.#epoch);
+    for (const [member, known] of this.#processes) copy.#processes.set(member, { ...known });
+    return copy;
+  }
+
   assume(sources: ReadonlyMap<number, TimeSource>): void {
     for (const [member, source] of sources) {
       this.#processes.set(member, { source, last: 0, jumps: 0, clockLike: 0 });

@@ -128,6 +128,12 @@ class Collector extends IgnoringReceiver {
     this.#isDamaged = true;
   }
 
+  /** Versions are matched to a log without gaps, so the log now begins after this one, as it does on the disk. */
+  override onPurged(): void {
+    this.#entries = [];
+    this.#bytes = this.#first = 0;
+  }
+
   override onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
     this.#onProgress(bytesRead, bytesTotal);
     return Promise.resolve(true);

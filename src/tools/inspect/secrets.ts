@@ -1,5 +1,5 @@
 /**
- * Masks the passwords, password hashes and session tokens of requests in the log, and the values of Kubernetes Secrets. A dump is often shown to others, so secrets are
+ * Masks the passwords, password hashes and session tokens of requests in the log, and values with credentials of Kubernetes. A dump is often shown to others, so secrets are
  * shown only on request.
  */
 import { MASK } from "../../base/mask.js";
@@ -7,10 +7,15 @@ import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raf
 import { latin1FromBytes } from "../../base/text.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 import { decodeRaftRequest } from "../../base/proto/raft-request.js";
+import { encodeV2Request } from "../../base/proto/v2-request.js";
 import { withoutKubernetesSecrets } from "./kubernetes-secrets.js";
 
 const SECRETS = ["password", "hashedPassword", "simpleToken"] as const;
 const KINDS = ["authenticate", "authUserAdd", "authUserChangePassword"] as const;
+/** The users of the v2 API are stored as keys, with the hashes of their passwords. */
+const V2_USERS = "security/users";
+/** What every value that is masked has, in itself or in its key: the beginning of protobuf or CBOR, a field of JSON, or a part of the key. */
+const MARKS = new RegExp(String.raw`k8s\0|\xd9\xd9\xf7|kind"|apiVersion"|/secrets/|${V2_USERS}`);
 
 /** Returns the entry with its secrets masked, in its bytes too; the same entry when it has none or cannot be decoded. */
 export function withoutSecrets(entry: Entry): Entry {
@@ -21,7 +26,10 @@ export function withoutSecrets(entry: Entry): Entry {
   } catch {
     return entry; // the caller reports the error when it shows the entry
   }
-  if (decoded.kind !== "v3") return entry;
+  if (decoded.kind === "v2") {
+    const hasHash = decoded.request.path.includes(V2_USERS);
+    return hasHash ? { ...entry, data: encodeV2Request({ ...decoded.request, val: MASK }) } : entry;
+  }
   const { request } = decoded;
   const kind = KINDS.find((name) => request[name] !== undefined);
   const masked =
@@ -30,14 +38,14 @@ export function withoutSecrets(entry: Entry): Entry {
   return { ...entry, data: InternalRaftRequest.encode(masked).finish() };
 }
 
-/** Whether the bytes contain the tag of one of these requests, or a Secret's kind: avoids decoding most entries of a log. */
+/** Whether the bytes contain the tag of one of these requests, or one of `MARKS`: avoids decoding most entries of a log. */
 function mayHaveSecrets(data: Uint8Array): boolean {
   for (let at = 1; at < data.length; at++) {
     const byte = data[at];
     if (byte === 0x3f && data[at - 1] === 0xa2) return true; //                               authenticate, field 1012
     if (byte === 0x44 && (data[at - 1] === 0xe2 || data[at - 1] === 0xfa)) return true; //    auth_user_add 1100, its password 1103
   }
-  return latin1FromBytes(data).includes("Secret");
+  return MARKS.test(latin1FromBytes(data));
 }
 
 function maskFields(message: object): object {

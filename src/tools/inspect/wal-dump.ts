@@ -4,7 +4,7 @@ import { base64FromBytes } from "../../base/proto/base64.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import { EntryType } from "../../base/proto/raft.js";
 import { decodeWalMetadata, type WalMetadata } from "../../base/proto/wal.js";
-import { scanWal, type ReadDependencies, type ScannedRecord } from "../../storage/wal/index.js";
+import { scanWal, type ReadDependencies, type ScannedRecord, type SegmentName } from "../../storage/wal/index.js";
 import { describeEntryRequest, entryRequestJson, undecodable } from "./describe-request.js";
 import { withoutSecrets } from "./secrets.js";
 
@@ -18,6 +18,8 @@ export interface DumpOptions {
   readonly onProgress?: (progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void;
   /** Called for each damaged place: `torn` for an end that the next start truncates, `corrupt` for damage that makes it fail. */
   readonly onDamage?: (verdict: "torn" | "corrupt") => void;
+  /** Called for each segment that a running server purged while earlier ones were dumped. */
+  readonly onPurged?: (segment: SegmentName) => void;
 }
 
 const TYPE_NAMES: Readonly<Record<EntryType, string>> = {
@@ -48,7 +50,7 @@ export async function* dumpWal(
   const to = options.to ?? Number.MAX_SAFE_INTEGER;
   /** Whether the last entry was in the range: the records after it are shown, too. */
   let inside = from === 0;
-  const scan = { fromIndex: from, ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }) };
+  const scan = { ...options, fromIndex: from };
   for await (const record of scanWal(dependencies, folder, scan)) {
     if (record.kind === "entry") inside = record.entry.index >= from && record.entry.index <= to;
     if (record.kind === "damage") options.onDamage?.(record.verdict);

@@ -17,8 +17,9 @@ export const UNKNOWN_FIELDS = "unknownFields";
 const MAGIC = [0x6b, 0x38, 0x73, 0x00]; // k8s\0
 const NOTHING = new Uint8Array(0);
 
-export function isProtobufObject(value: Uint8Array): boolean {
-  return MAGIC.every((byte, i) => value[i] === byte);
+/** Whether the bytes from `start` on begin like an object that is stored as protobuf. */
+export function isProtobufObject(value: Uint8Array, start = 0): boolean {
+  return value[start] === MAGIC[0] && MAGIC.every((byte, i) => value[start + i] === byte);
 }
 
 /**
@@ -28,7 +29,7 @@ export function isProtobufObject(value: Uint8Array): boolean {
  * @throws KubernetesError for a damaged value
  */
 export function decodeProtobufObject(value: Uint8Array): JsonObject {
-  const { apiVersion, kind, raw } = readEnvelope(value.subarray(MAGIC.length));
+  const { apiVersion, kind, raw } = readEnvelope(value);
   const object: JsonObject = { apiVersion, kind };
   const name = messageOfKind(apiVersion, kind);
   if (name === undefined) decodeUnknownKind(raw, object, kind);
@@ -36,9 +37,13 @@ export function decodeProtobufObject(value: Uint8Array): JsonObject {
   return object;
 }
 
-function readEnvelope(bytes: Uint8Array): { apiVersion: string; kind: string; raw: Uint8Array } {
+/** The parts of a value that `isProtobufObject`; `raw` is the message of the object. @throws KubernetesError */
+export function readEnvelope(value: Uint8Array): { apiVersion: string; kind: string; raw: Uint8Array } {
   const place = "its envelope";
-  const [type = NOTHING, raw, encoding = NOTHING, contentType = NOTHING] = byteFields(bytes, place);
+  const [type = NOTHING, raw, encoding = NOTHING, contentType = NOTHING] = byteFields(
+    value.subarray(MAGIC.length),
+    place,
+  );
   const [apiVersion, kind] = byteFields(type, place).map(decodeText);
   if (apiVersion === undefined || !/^[\w.-]+(\/[\w-]+)?$/.test(apiVersion) || !/^[A-Z]\w*$/.test(kind ?? "")) {
     throw damaged(place, "it should name an apiVersion and a kind");

@@ -2,8 +2,9 @@
 import { escapeLine } from "../../base/control-characters.js";
 import { hexText } from "../../base/text.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
-import { formatJson, type JsonObject } from "./json.js";
-import { readShownValue, type ShownOptions } from "./shown-value.js";
+import { formatJson, isJsonObject, type JsonObject } from "./json.js";
+import type { Omissions } from "./omissions.js";
+import { readShownValue, type ShownOptions, type ShownValue } from "./shown-value.js";
 import { decodeText } from "./simple-values.js";
 import { isPrintable } from "./unknown-fields.js";
 import { formatYaml } from "./yaml.js";
@@ -19,22 +20,47 @@ export interface ExportedPair {
   readonly lease: bigint;
 }
 
+export interface ExportOptions extends ShownOptions {
+  /** Collects what is masked or left out. */
+  readonly omissions?: Omissions;
+}
+
+/**
+ * The annotation of an object with masked fields, which would replace the real credentials if it were applied. It is invalid twice: kubectl
+ * refuses a list as its value, even without validation, and the API server refuses its name, which then says what to do.
+ */
+const MASKED_ANNOTATION = "masked by walnut, export with --show-secrets to apply";
+
 /** One line without its end. Each has one of `object`, `value` and `valueBase64`; `docs/tools/export.md` describes the fields. */
-export function jsonLine(pair: ExportedPair, options: ShownOptions = {}): string {
-  const { key, value, createRevision, modRevision, version, lease } = pair;
+export function jsonLine(pair: ExportedPair, options: ExportOptions = {}): string {
+  const { key, createRevision, modRevision, version, lease } = pair;
   const name = decodeText(key);
   const line: JsonObject = isPrintable(key) ? { key: name } : { keyBase64: base64FromBytes(key) };
   line["revision"] = modRevision;
   line["createRevision"] = createRevision;
   line["version"] = version;
   if (lease !== 0n) line["lease"] = hexText(BigInt.asUintN(64, lease), 16);
-  Object.assign(line, valueFields(name, value, options));
+  const shown = readExported(pair, name, options);
+  Object.assign(line, valueFields(shown, pair, options));
+  if (shown.masked !== undefined) line["masked"] = [...shown.masked];
   // Only an object can have bigints, and looking for them is slow.
   return "object" in line ? formatJson(line) : JSON.stringify(line);
 }
 
-function valueFields(key: string, value: Uint8Array, options: ShownOptions): JsonObject {
-  const shown = readShownValue(key, value, options);
+function readExported({ key, value }: ExportedPair, name: string, options: ExportOptions): ShownValue {
+  const shown = readShownValue(name, value, options);
+  if (shown.masked === undefined) return shown;
+  options.omissions?.addMasked(key, shown.masked, shown.kind === "object");
+  return shown.kind === "object" ? { ...shown, object: markedAsMasked(shown.object, shown.masked) } : shown;
+}
+
+function markedAsMasked(object: JsonObject, paths: readonly string[]): JsonObject {
+  const metadata = isJsonObject(object["metadata"]) ? object["metadata"] : {};
+  const annotations = isJsonObject(metadata["annotations"]) ? metadata["annotations"] : {};
+  return { ...object, metadata: { ...metadata, annotations: { ...annotations, [MASKED_ANNOTATION]: [...paths] } } };
+}
+
+function valueFields(shown: ShownValue, { key, value }: ExportedPair, options: ExportOptions): JsonObject {
   switch (shown.kind) {
     case "object":
       return { object: shown.object };
@@ -47,7 +73,9 @@ function valueFields(key: string, value: Uint8Array, options: ShownOptions): Jso
     case "encrypted":
       return { note: shown.why, valueBase64: base64FromBytes(value) };
     case "damaged": // it may contain credentials
-      return { note: shown.why, ...(options.showSecrets === true ? { valueBase64: base64FromBytes(value) } : {}) };
+      if (options.showSecrets === true) return { note: shown.why, valueBase64: base64FromBytes(value) };
+      options.omissions?.addUnreadable(key, shown.why);
+      return { note: shown.why };
   }
 }
 
@@ -56,12 +84,13 @@ function valueFields(key: string, value: Uint8Array, options: ShownOptions): Jso
  *
  * @param name the key as people read it, in one line
  */
-export function yamlDocument(name: string, pair: ExportedPair, options: ShownOptions = {}): string {
-  return `---\n# ${name} revision ${pair.modRevision}\n${yamlValue(decodeText(pair.key), pair.value, options)}`;
+export function yamlDocument(name: string, pair: ExportedPair, options: ExportOptions = {}): string {
+  return `---\n# ${name} revision ${pair.modRevision}\n${yamlValue(pair, options)}`;
 }
 
-function yamlValue(key: string, value: Uint8Array, options: ShownOptions): string {
-  const shown = readShownValue(key, value, options);
+function yamlValue(pair: ExportedPair, options: ExportOptions): string {
+  const { key, value } = pair;
+  const shown = readExported(pair, decodeText(key), options);
   switch (shown.kind) {
     case "object":
       return formatYaml(shown.object);
@@ -73,6 +102,7 @@ function yamlValue(key: string, value: Uint8Array, options: ShownOptions): strin
       return `!!binary ${base64FromBytes(value)}\n`;
     case "encrypted":
     case "damaged":
+      options.omissions?.addUnreadable(key, shown.why);
       return `# ${escapeLine(shown.why)}: ${value.length} bytes\n`;
   }
 }

@@ -11,5 +11,5 @@ export { KubernetesError } from "./errors.js";
 export { type ExportedPair, jsonLine, yamlDocument } from "./export-pair.js";
 export { type FieldManager, fieldManagers } from "./field-managers.js";
 export { formatJson, type Json, type JsonObject } from "./json.js";
-export { readableObject, type ReadableObject } from "./readable-object.js";
+export { Omissions } from "./omissions.js";
 export { readValue, type StoredValue } from "./read-value.js";

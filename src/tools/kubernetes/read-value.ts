@@ -1,5 +1,6 @@
 /** Finds out what a value in etcd is: an object of Kubernetes, JSON, text or other bytes. */
 import { latin1FromBytes } from "../../base/text.js";
+import { decodeCbor, isCbor } from "./decode-cbor.js";
 import { decodeProtobufObject, isProtobufObject } from "./decode-object.js";
 import { KubernetesError } from "./errors.js";
 import { isJsonObject, parseJson, type Json, type JsonObject } from "./json.js";
@@ -7,7 +8,7 @@ import { decodeText } from "./simple-values.js";
 import { isPrintable } from "./unknown-fields.js";
 
 export type StoredValue =
-  /** An object of Kubernetes, stored as protobuf or, for custom resources, as JSON. */
+  /** An object of Kubernetes, stored as protobuf or, for custom resources, as JSON or CBOR. */
   | { readonly kind: "object"; readonly object: JsonObject }
   /** An object that the API server encrypted; `why` names the method and the key. */
   | { readonly kind: "encrypted"; readonly why: string }
@@ -27,6 +28,7 @@ export type DecodeLatin1 = (bytes: Uint8Array) => string;
 
 export function readValue(value: Uint8Array, decodeLatin1: DecodeLatin1 = latin1FromBytes): StoredValue {
   if (isProtobufObject(value)) return readProtobufObject(value);
+  if (isCbor(value)) return readCbor(value, decodeLatin1);
   const encrypted = value[0] === 0x6b ? ENCRYPTED.exec(decodeText(value.subarray(0, ENCRYPTED_HEAD_BYTES))) : null;
   if (encrypted !== null) {
     return {
@@ -34,15 +36,33 @@ export function readValue(value: Uint8Array, decodeLatin1: DecodeLatin1 = latin1
       why: `encrypted by Kubernetes with ${encrypted[1]}, key ${JSON.stringify(encrypted[2])}`,
     };
   }
-  let text = decodeLatin1(value);
-  if (!PRINTABLE_ASCII.test(text)) {
-    if (!isPrintable(value)) return { kind: "bytes" };
-    text = decodeText(value);
+  const latin1 = decodeLatin1(value);
+  const isAscii = PRINTABLE_ASCII.test(latin1);
+  const isText = isAscii || isPrintable(value);
+  // The JSON of an object need not be printable: Go does not escape DEL, C1 and U+FFFD.
+  const mayBeJson = /^\s*[{[]/.test(latin1);
+  if (!isText && !mayBeJson) return { kind: "bytes" };
+  const text = isAscii ? latin1 : decodeText(value);
+  const json = mayBeJson ? parseJson(text) : undefined;
+  if (isObject(json)) return { kind: "object", object: json };
+  if (!isText) return { kind: "bytes" };
+  return json === undefined ? { kind: "text", text } : { kind: "json", json };
+}
+
+function isObject(json: Json | undefined): json is JsonObject {
+  return isJsonObject(json) && typeof json["kind"] === "string" && typeof json["apiVersion"] === "string";
+}
+
+/** Other programs write CBOR, too. */
+function readCbor(value: Uint8Array, decodeLatin1: DecodeLatin1): StoredValue {
+  try {
+    const json = decodeCbor(value);
+    return isObject(json) ? { kind: "object", object: json } : { kind: "bytes" };
+  } catch (error) {
+    if (!(error instanceof KubernetesError)) throw error;
+    const isOfKubernetes = /apiVersion|kind|metadata|spec/.test(decodeLatin1(value));
+    return isOfKubernetes ? { kind: "damaged", why: error.message } : { kind: "bytes" };
   }
-  const json = /^\s*[{[]/.test(text) ? parseJson(text) : undefined;
-  if (json === undefined) return { kind: "text", text };
-  const isObject = isJsonObject(json) && typeof json["kind"] === "string" && typeof json["apiVersion"] === "string";
-  return isObject ? { kind: "object", object: json } : { kind: "json", json };
 }
 
 function readProtobufObject(value: Uint8Array): StoredValue {

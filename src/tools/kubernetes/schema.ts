@@ -68,6 +68,11 @@ export function messageOfKind(apiVersion: string, kind: string): string | undefi
   return textOf(name)?.includes(` 1metadata!:${OBJECT_META}`) === true ? name : undefined;
 }
 
+/** The names of the messages that have metadata, such as `Pod`. */
+export function knownKinds(): string[] {
+  return Object.values(MESSAGES).flatMap((lines) => lines.match(/^\w+(?= 1metadata!:meta\/v1\.ObjectMeta)/gm) ?? []);
+}
+
 export function isSimpleType(type: string): type is SimpleType {
   return (SIMPLE_TYPES as readonly string[]).includes(type);
 }

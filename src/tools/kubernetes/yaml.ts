@@ -2,10 +2,10 @@
  * YAML in the form in which kubectl prints it, and reads it again.
  *
  * The library decides how a text is written. Maps and lists are written here, and so are the most common texts: that is twenty times as
- * fast, and an export has millions of them. The result is the library's own, unless that has control characters.
+ * fast, and an export has millions of them. The result is the library's own, unless kubectl would read that differently.
  */
 import { stringify } from "yaml";
-import { escapeLine, hasControls } from "../../base/control-characters.js";
+import { escapeLine, hasControls, unicodeEscape } from "../../base/control-characters.js";
 import { isJsonObject, type Json, type JsonObject } from "./json.js";
 
 /** Texts that begin with a letter and have no character with a meaning; a colon only where no space follows. */
@@ -22,6 +22,13 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z$/;
 const SIMPLE_LINE = /^[ -"$-&(-~]+$/;
 /** Beginnings that have a meaning. */
 const INDICATOR = /^(?:[ !"%&*,>@[\]`{|}]|[?-] )/;
+
+/** Go's parser drops underscores from a number, and takes its base from a prefix in either case. */
+const GO_NUMBER = /^[-+]?(?:0x[\da-f]+|0o[0-7]+|0b[-+]?[01]+|(?:\.\d+|\d+\.?\d*)(?:e[-+]?\d+)?)$/i;
+/** Characters that it refuses or drops, beside control characters. A half of a pair is no character. */
+const NOT_ALLOWED = /[\ufeff\ufffe\uffff\p{Surrogate}]/gu;
+/** It looks only so many characters ahead for the colon after a name. */
+const NAME_LENGTH_MAX = 1000;
 
 /** Other short texts, as the library writes them. */
 const written = new Map<string, string>();
@@ -50,14 +57,15 @@ function mapText(value: JsonObject, names: string[], indent: string): string {
     const item = value[name]!;
     const shown = nodeText(item, Array.isArray(item) ? indent : `${indent}  `);
     const shownName = name.includes("\n") ? doubleQuoted(name) : scalarText(name, indent);
-    text += `\n${indent}${shownName}:${shown.startsWith("\n") ? "" : " "}${shown}`;
+    const before = shownName.length > NAME_LENGTH_MAX ? `? ${shownName}\n${indent}` : shownName;
+    text += `\n${indent}${before}:${shown.startsWith("\n") ? "" : " "}${shown}`;
   }
   return text;
 }
 
 function listText(items: readonly Json[], indent: string): string {
   let text = "";
-  for (const item of items) text += `\n${indent}- ${nodeText(item, `${indent}  `).trimStart()}`;
+  for (const item of items) text += `\n${indent}- ${nodeText(item, `${indent}  `).replace(/^\n */, "")}`;
   return text;
 }
 
@@ -73,8 +81,7 @@ function scalarText(text: string, indent: string): string {
     // As the value of a map, so that the lines of a longer text are indented.
     found = stringify({ a: text }, OPTIONS).slice(3);
     found = found.endsWith("\n") ? found.slice(0, -1) : found;
-    // The library leaves some control characters as they are, and only double quotes have escapes.
-    if (hasControls(found.replaceAll("\n", ""))) found = doubleQuoted(text);
+    if (isMisread(text, found)) found = doubleQuoted(text);
     if (text.length <= WRITTEN_LENGTH_MAX) {
       if (written.size === WRITTEN_MAX) written.clear();
       written.set(text, found);
@@ -83,8 +90,18 @@ function scalarText(text: string, indent: string): string {
   return found.includes("\n") ? found.replace(/\n(?=[^\n])/g, `\n${indent.slice(2)}`) : found;
 }
 
+/** Whether kubectl refuses what the library has written for a text, or reads something else. */
+function isMisread(text: string, found: string): boolean {
+  // The library leaves some characters as they are, and only double quotes have escapes.
+  if (hasControls(found.replaceAll("\n", "")) || text.search(NOT_ALLOWED) >= 0) return true;
+  if (found.startsWith("|")) return text.trim() === ""; // no line shows the indentation
+  // `<<` merges maps.
+  return found === text && (text === "<<" || (/^[-+.\d]/.test(text) && GO_NUMBER.test(text.replaceAll("_", ""))));
+}
+
 function doubleQuoted(text: string): string {
-  return escapeLine(JSON.stringify(text));
+  const whole = text.replace(/\p{Surrogate}/gu, "\ufffd"); // as Kubernetes reads such JSON
+  return escapeLine(JSON.stringify(whole)).replace(NOT_ALLOWED, unicodeEscape);
 }
 
 /** The object without `metadata.managedFields`. */

@@ -29,3 +29,16 @@ export const storedObject = (apiVersion: string, kind: string, fields: Fields): 
       [4, ""],
     ]),
   );
+
+/** Texts, lists and maps as the API server stores a custom resource in CBOR. Each has fewer than 256 items. */
+export function storedCbor(object: object): Uint8Array {
+  const head = (major: number, count: number): number[] =>
+    count < 24 ? [major * 32 + count] : [major * 32 + 24, count];
+  const item = (value: unknown): number[] => {
+    if (typeof value === "string") return [...head(2, utf8(value).length), ...utf8(value)];
+    if (Array.isArray(value)) return [...head(4, value.length), ...value.flatMap(item)];
+    const fields = Object.entries(value as object);
+    return [...head(5, fields.length), ...fields.flat().flatMap(item)];
+  };
+  return Uint8Array.of(0xd9, 0xd9, 0xf7, ...item(object));
+}

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { urlAsPathFault } from "../../base/url-as-path.js";
 
-/** A flag takes a path if its help calls the value one of these. Sources are checked by `findSource`, since some may be servers. */
+/** A flag takes a path if its help calls the value one of these. Sources are checked by `sourceAt`, since some may be servers. */
 const PATH_VALUE = /<(dir|file|folder|path)(\.\.\.)?>/;
 
 /** Ways out that are better than the general one, by command and flag. */

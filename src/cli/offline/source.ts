@@ -6,6 +6,7 @@ import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
+import { urlAsPathFault } from "../../base/url-as-path.js";
 import type { Clients } from "./client-flags.js";
 import type { ReadingPlatform } from "./salvage/damage-notes.js";
 
@@ -21,9 +22,13 @@ export const WAL_DIR_HELP = "the directory of the log, if it is not in the data 
 
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
-/** @param given an argument as it was typed */
-export function sourceAt(disk: Disk, given: string): Promise<Source> {
-  return findSource(disk, given, resolve(given));
+/** @param given an argument as it was typed @throws SourceError for a URL that is not that of a server */
+export async function sourceAt(disk: Disk, given: string): Promise<Source> {
+  const source = await findSource(disk, given, resolve(given));
+  const wayOut = "copy the files to this machine first; for an archive, with `walnut archive fetch`";
+  const fault = source.kind === "server" ? undefined : urlAsPathFault(given, wayOut);
+  if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
+  return source;
 }
 
 /** The same for a flag that may be missing, such as `--wal-dir`. */

@@ -5,8 +5,6 @@
 import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../archive/layout.js";
 import { layoutOfMember, locate, type Layout } from "../../storage/data-directory/index.js";
 import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
-import { urlAsPathFault } from "../../base/url-as-path.js";
-import { SourceError } from "./source-parts.js";
 
 /** `given` is the argument as it was typed, for messages; `path` is its absolute path. */
 export type Source =
@@ -29,15 +27,10 @@ export type Source =
 
 /**
  * @param path `given` as an absolute path
- * @throws DiskError if the path cannot be examined; SourceError for a URL that is not that of a server
+ * @throws DiskError if the path cannot be examined
  */
 export async function findSource(disk: Disk, given: string, path: string = given): Promise<Source> {
   if (/^https?:\/\//.test(given)) return { kind: "server", given };
-  const fault = urlAsPathFault(
-    given,
-    "copy the files to this machine first; for an archive, with `walnut archive fetch`",
-  );
-  if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
   const found = await disk.stat(path);
   if (found === undefined) return { kind: "unknown", given, path, exists: false };
   const layout = await locate(disk, path);

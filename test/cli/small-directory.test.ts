@@ -67,7 +67,7 @@ test("one key and one revision are in the singular", async (t) => {
     const { stdout } = await command("undo", dir, "--revision=3", "--endpoints", url);
     assert.match(stdout, /: 1 key deleted, .*\n1 key restored, /);
     const again = await command("undo", dir, "--revision=3", "--endpoints", url);
-    assert.match(again.stdout, /0 keys restored, 1 skipped because it was changed later/);
+    assert.match(again.stdout, /0 keys restored, 0 skipped .*; 1 already had its old value/);
   } finally {
     await server.stop();
   }

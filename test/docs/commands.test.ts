@@ -15,7 +15,7 @@ const ON_ONE_SERVER = ["metrics", "gateway", "inspecting", "command", "authentic
 const HOW_TO = readdirSync(join(PROJECT, "docs/how-to")).map((name) => `docs/how-to/${name}`);
 
 /** Pages on tools that make the data they show. */
-const ON_TOOLS = ["log", "recover", "doctor-endpoints"].map((name) => `docs/tools/${name}.md`);
+const ON_TOOLS = ["log", "recover", "undo", "doctor-endpoints"].map((name) => `docs/tools/${name}.md`);
 
 /** Pages on tools that read a directory. They share one, with copies and a snapshot. */
 const ON_ONE_DIRECTORY = ["sizes", "diff", "export", "open", "doctor", "archive"].map(

@@ -137,7 +137,10 @@ async function checkLostEntry(fixture: Fixture, path: string): Promise<void> {
   ]);
   assert.deepEqual(await commandsAt(lost), [`walnut recover ${path} --to rev:${revision} -o recovered-${lost}.db`]);
   const next = lost + 1;
-  assert.deepEqual(await commandsAt(next), [`walnut recover ${path} --to rev:${revision + 1} -o recovered-${next}.db`]);
+  assert.deepEqual(await commandsAt(next), [
+    `walnut recover ${path} --to rev:${revision + 1} -o recovered-${next}.db`,
+    `walnut undo ${path} --index ${next}`,
+  ]);
 }
 
 async function checkKeys(fixture: Fixture): Promise<void> {

@@ -47,7 +47,7 @@ export async function readMoment(
   const ranges = historyOf(source.facts)?.ranges ?? [];
   const index = Math.max(ranges[0]?.low ?? 1, Math.min(wanted, ranges.at(-1)?.high ?? wanted));
   const lines = await readNear(d, source.log, index, onProgress);
-  const { target, isReplayed } = await reachOf(d, source, index, lines, onProgress);
+  const target = await reachOf(d, source, index, lines, onProgress);
   if (target === undefined) {
     notes.push(
       "This moment cannot be recovered from this directory alone: the log does not have every entry since a state that is known. " +
@@ -60,7 +60,7 @@ export async function readMoment(
     requests: lines.map((line) => requestOf(d, line)),
     ways: [
       recoverWay(source, index, target === undefined ? `${index} --base backup.db` : target),
-      ...(isReplayed && mayChangeKeys(request) ? [undoWay(source, index)] : []),
+      ...(mayChangeKeys(request) ? [undoWay(source, index)] : []),
     ],
     notes,
   };
@@ -130,36 +130,26 @@ function requestOf({ wording }: ExplorerDependencies, line: Line): RequestView {
 
 // ---- the command ----------------------------------------------------------------------------------------------------
 
-/** How the state at an entry can be had again. */
-interface Reach {
-  /**
-   * What `recover --to` accepts: the entry, if a replay reaches it; otherwise its revision, if the history in `db` has it. Undefined if neither is
-   * certain.
-   */
-  readonly target: string | undefined;
-  /** Whether a replay goes through the entry, so that its changes can be found. */
-  readonly isReplayed: boolean;
-}
-
+/** The point for `recover` that gives the state after the entry; undefined if there is none. */
 async function reachOf(
   d: ExplorerDependencies,
   source: MomentSource,
   index: number,
   lines: readonly Line[],
   onProgress: OnProgress,
-): Promise<Reach> {
+): Promise<string | undefined> {
   const log = historyOf(source.facts);
-  if (log === undefined) return { target: undefined, isReplayed: false };
+  if (log === undefined) return undefined;
   const { db } = source;
   const stored = db === undefined ? undefined : await readDatabasePoint(d, db).catch(() => undefined); // damaged: the verdict says so
   const starts = log.restoredAt === 0 && log.ranges[0]?.low === 1 ? [0] : [];
   if (stored !== undefined && stored.consistentIndex > 0) starts.push(stored.consistentIndex);
   const isReplayed = starts.some((start) => start < index && reachFrom(log.ranges, start) >= index);
-  if (isReplayed || starts.includes(index)) return { target: String(index), isReplayed };
-  if (stored === undefined) return { target: undefined, isReplayed };
+  if (isReplayed || starts.includes(index)) return String(index);
+  if (stored === undefined) return undefined;
   const revision = await revisionAfter(d, source, index, lines, onProgress);
   const isStored = revision !== undefined && revision >= stored.compactRevision;
-  return { target: isStored ? `rev:${revision}` : undefined, isReplayed };
+  return isStored ? `rev:${revision}` : undefined;
 }
 
 /**

@@ -2,9 +2,7 @@
 export { ReplayError, type ReplayErrorCode } from "./errors.js";
 export type { KeyChange } from "./key-change.js";
 export type { LogEnd } from "./committed-entries.js";
-export { clusterIdOf, visitChanges, type ChangedKeys, type FindChangesOptions } from "./find-changes.js";
 export { parsePoint, type NamedPoint } from "./point.js";
-export { putBack, type PutBackOptions, type PutBackOutcome, type PutBackServer } from "./put-back.js";
 export type { Sources } from "./reach.js";
 export { recover, type Recovered, type RecoverDependencies, type RecoverOptions } from "./recover.js";
 export {

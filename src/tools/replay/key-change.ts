@@ -13,23 +13,13 @@ export interface KeyChange {
   readonly after: KeyValue | undefined;
   /** The pair until then, with its mod revision; undefined if the key did not exist. */
   readonly before: KeyValue | undefined;
-  /** The revision of the key's newest change; greater than `revision` if it was changed or deleted again later. */
-  readonly newestRevision: number;
 }
 
 /** Changes that are read from the history at a time: one entry may have millions. */
 const CHANGES_AT_ONCE = 256;
 
-/**
- * The changes of a revision, in the order in which they were made.
- *
- * @param compactRevision the compact revision when the history since `revision` was complete and held, if a compaction was requested later
- */
-export function* changesAt(
-  store: Store,
-  revision: number,
-  compactRevision = store.compactRevision,
-): Generator<KeyChange> {
+/** The changes of a revision, in the order in which they were made. */
+export function* changesAt(store: Store, revision: number): Generator<KeyChange> {
   for (let from = 0; ;) {
     const rows: { readonly deleted: boolean; readonly kv: KeyValue }[] = [];
     store.visitHistory(
@@ -43,13 +33,12 @@ export function* changesAt(
       from,
     );
     for (const { deleted, kv } of rows) {
-      const before = store.pairBefore(latin1FromBytes(kv.key), revision, compactRevision);
+      const before = store.pairBefore(latin1FromBytes(kv.key), revision);
       yield {
         key: kv.key,
         revision,
         after: deleted ? undefined : kv,
         before: before === undefined ? undefined : decodeKeyValue(before),
-        newestRevision: store.newestChangeOf(kv.key) ?? revision,
       };
     }
     if (rows.length < CHANGES_AT_ONCE) return;

@@ -140,7 +140,8 @@ function isBefore(
   return mayStartThere ? index <= to.index : index < to.index;
 }
 
-function describeEnd({ index, revision, end }: Replayed): string {
+/** Why a replay found no further entries, as a clause. */
+export function describeEnd({ index, revision, end }: Replayed): string {
   const last = `entry ${index} (revision ${revision})`;
   if (end?.kind === "damaged") {
     return `the log is damaged after ${last}: ${end.segment}, byte ${end.offset}: ${end.why}`;
@@ -153,23 +154,28 @@ function describeEnd({ index, revision, end }: Replayed): string {
  * The error when neither a replay nor the history of a database reaches a point: what can be reached instead.
  *
  * @param to undefined for the end of the log
- * @param byRevision how to do the same with the revision N that an entry made
  */
 export function notReached(
   to: ReplayTarget | undefined,
   failures: readonly string[],
   { found, unusable }: Databases,
-  byRevision: string,
 ): ReplayError {
   // A database that has applied the entry may have its revision, but does not record which entry made it.
   const isApplied =
     to !== undefined && "index" in to && found.some(({ consistentIndex }) => consistentIndex >= to.index);
-  const advice = isApplied
-    ? [
-        "use a revision instead: `walnut history DIR KEY` shows the revision N of each entry that changed the key",
-        byRevision,
-      ]
-    : [];
+  const byRevision = [
+    "`walnut history DIR KEY` shows the revision N of each entry that changed the key",
+    "if N is in that history, `walnut recover DIR --to rev:N -o FILE` has the keys after the entry; subtract 1 from N for those before it",
+  ];
+  const next = to !== undefined && ("index" in to ? to.index + 1 : `rev:${to.revision + 1}`);
+  const isPast =
+    isApplied || (to !== undefined && "revision" in to && found.some(({ revision }) => revision > to.revision));
+  const advice = [
+    ...(isApplied ? byRevision : []),
+    ...(isPast && failures.length > 0
+      ? [`\`walnut undo DIR --from ${next} --to end\` lists the old values that the log still has`]
+      : []),
+  ];
   const histories = found.map(({ name, revision, compactRevision }) => {
     return `${name} has the history of revisions ${Math.max(1, compactRevision)} to ${revision}`;
   });

@@ -81,9 +81,7 @@ async function writeDatabase(d: RecoverDependencies, options: RecoverOptions, da
     );
     if (history !== undefined) return cutOut(d, history, to.revision, database, options.onProgress);
   }
-  const byRevision =
-    "then `walnut recover DIR --to rev:N -o FILE` has the keys after that entry; subtract 1 from N for those before it";
-  throw notReached(to, reached.failures, databases, byRevision);
+  throw notReached(to, reached.failures, databases);
 }
 
 async function cutOut(

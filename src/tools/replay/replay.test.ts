@@ -20,7 +20,7 @@ import {
   type Machine,
 } from "../../server/member/testing/fixture.js";
 import { listSegments, openWal } from "../../storage/wal/index.js";
-import { recover, replay, ReplayError, visitChanges, type RecoverOptions } from "./index.js";
+import { recover, replay, ReplayError, type RecoverOptions } from "./index.js";
 
 const SOURCES = { walFolder: `${DATA_DIR}/member/wal`, snapFolder: `${DATA_DIR}/member/snap` };
 const PUTS = 60;
@@ -127,38 +127,17 @@ test("a log without its beginning needs an older database, and the error says wh
   await assert.rejects(recoverTo(machine, { to: undefined, output: "/data/new.db" }), { code: "REPLAY_OUTPUT_EXISTS" });
 });
 
-test("undo finds the old values in the history of db", async () => {
+test("for an entry that only db has applied, the error shows the ways by its revision and by undo", async () => {
   const machine = await memberWithoutOldLog();
-  const found: string[] = [];
-  const at = { revision: PUTS + 2 };
-  await timePassesUntil(
-    machine,
-    visitChanges(machine.platform, { ...SOURCES, at, scratch: "/data/scratch" }, ({ changes }) => {
-      for (const { key, before } of changes) found.push(`${textOf(key)}=${textOf(before!.value)}`);
-      return Promise.resolve();
-    }),
-  );
-  assert.equal(found.length, 11);
-  assert.equal(found[0], "key/1=value 1");
-});
-
-test("for an entry that only db has applied, the error shows the way by its revision", async () => {
-  const machine = await memberWithoutOldLog();
-  const undo = (index: number): Promise<void> => {
-    const options = { ...SOURCES, at: { index }, scratch: "/data/scratch" };
-    return timePassesUntil(
-      machine,
-      visitChanges(machine.platform, options, () => Promise.resolve()),
-    );
-  };
-  await assert.rejects(undo(PUTS), /walnut history DIR KEY.*\n.*walnut undo DIR --revision N/);
+  const recoverEntry = (index: number): Promise<unknown> =>
+    recoverTo(machine, { to: { index }, output: "/data/new.db" });
   await assert.rejects(
-    recoverTo(machine, { to: { index: PUTS }, output: "/data/new.db" }),
-    /walnut history DIR KEY.*\n.*walnut recover DIR --to rev:N/,
+    recoverEntry(PUTS),
+    /walnut history DIR KEY.*\n.*walnut recover DIR --to rev:N.*\n.*walnut undo DIR --from 61 --to end/,
   );
   await assert.rejects(
-    undo(1_000),
-    ({ message }: Error) => /cannot be reached/.test(message) && !message.includes("walnut history"),
+    recoverEntry(1_000),
+    ({ message }: Error) => /cannot be reached/.test(message) && !message.includes("`walnut"),
   );
 });
 

@@ -166,7 +166,9 @@ class Target {
     if (this.isReached) return !this.#continues;
     const { index, revision } = this.#machine;
     this.isReached = "index" in this.#to ? index >= this.#to.index : revision >= this.#to.revision;
-    if (this.isReached && this.#continues) this.#machine.keepHistory();
+    if (this.isReached && this.#continues) {
+      this.#machine.keepHistory("index" in this.#to ? revision : this.#to.revision); // the base may be past it
+    }
     return this.isReached && !this.#continues;
   }
 }

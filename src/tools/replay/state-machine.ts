@@ -198,9 +198,9 @@ export class StateMachine {
     }
   }
 
-  /** From now on compactions remove nothing that was there before the last change. */
-  keepHistory(): void {
-    this.#releaseHistory ??= this.tables.store.hold(Math.max(1, this.revision - 1));
+  /** From now on compactions remove nothing that was there before a revision, by default the last one. */
+  keepHistory(revision = this.revision): void {
+    this.#releaseHistory ??= this.tables.store.hold(Math.max(1, revision - 1));
   }
 
   /** Writes everything to the file, syncs and closes it. */

@@ -1,0 +1,109 @@
+/** Random requests on an aged directory: what is deduced for each entry is compared with what the member really did. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { SeededRandom } from "../../../base/testing/seeded-random.js";
+import { textOf } from "../../../server/member/testing/fixture.js";
+import { BACKUP, UndoFixture } from "../testing/fixture.js";
+import { changesIn } from "../timeline.js";
+import { SpanSet } from "./span-set.js";
+
+const SEEDS = process.env["WALNUT_CASES"] === "all" ? 300 : 10;
+const KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
+
+type Content = Awaited<ReturnType<UndoFixture["content"]>>;
+
+interface Done {
+  readonly index: number;
+  readonly revision: number;
+  readonly before: Content;
+  readonly after: Content;
+}
+
+/** @param isPlain also writes without conditions, and leases; otherwise only as Kubernetes does */
+async function play(
+  f: UndoFixture,
+  random: SeededRandom,
+  count: number,
+  isPlain: boolean,
+  seen: Map<string, number[]>,
+): Promise<Done[]> {
+  const done: Done[] = [];
+  for (let i = 0; i < count; i++) {
+    const [key, value, before] = [random.pick(KEYS), `value ${f.index}`, await f.content()];
+    seen.set(key, [...(seen.get(key) ?? [0]), before.get(key)?.revision ?? 0]);
+    const lease = BigInt(random.between(1, 2));
+    const request = random.weighted<() => Promise<void>>([
+      [6, () => f.swap(key, value)],
+      [2, () => f.swap(key, before.has(key) ? undefined : value)],
+      [2, () => f.swap(key, value, random.pick(seen.get(key)!))],
+      [isPlain ? 4 : 0, () => f.put(key, value)],
+      [isPlain ? 2 : 0, () => f.delete(key)],
+      [isPlain ? 1 : 0, () => f.delete(key, random.pick(KEYS))],
+      [isPlain ? 2 : 0, () => f.put(key, value, lease)],
+      [isPlain ? 2 : 0, () => f.grant(lease)],
+      [isPlain ? 1 : 0, () => f.revoke(lease)],
+    ]);
+    await request().catch((error: unknown) => assert.match(String(error), /LEASE_/));
+    done.push({ index: f.index, revision: f.revision, before, after: await f.content() });
+  }
+  return done;
+}
+
+for (const isPlain of [false, true]) {
+  test(`what is deduced without a doubt is true, and little is in doubt: ${isPlain ? "any requests" : "as Kubernetes writes"}`, async () => {
+    let [inLog, certain] = [0, 0];
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const [f, random, seen] = [await UndoFixture.start(), new SeededRandom(seed), new Map<string, number[]>()];
+      await play(f, random, 10, isPlain, seen);
+      await f.backUp();
+      await play(f, random, 5, isPlain, seen);
+      await f.purge();
+      const start = f.revision;
+      const done = await play(f, random, 30, isPlain, seen);
+      await f.compact(random.oneIn(2) ? f.revision : random.between(start, f.revision));
+      await f.withDeduced(random.oneIn(2) ? BACKUP : undefined, (timeline) => {
+        for (const { index, revision, before, after } of done) {
+          const place = `seed ${seed}, entry ${index}`;
+          const { steps, from } = timeline.locate({ from: { index }, to: { index } }, "");
+          assert.equal(from.revision ?? revision, revision, place);
+          const found = new Map(
+            [...changesIn(timeline, steps, () => true)].map((change) => [textOf(change.key), change.before]),
+          );
+          for (const key of KEYS) {
+            const [state, old] = [found.get(key), before.get(key)];
+            const isChanged = old?.revision !== after.get(key)?.revision;
+            const isCertain = typeof state === "object" && state.doubt === undefined;
+            if (isCertain)
+              assert.deepEqual(
+                [textOf(state.value), state.revision ?? old?.revision],
+                [old?.value, old?.revision],
+                place,
+              );
+            if (!isChanged || old === undefined || old.revision <= start) continue;
+            inLog++;
+            if (isCertain) certain++;
+          }
+        }
+      });
+    }
+    assert.ok(
+      certain >= (isPlain ? 0.8 : 0.95) * inLog,
+      `${certain} of ${inLog} old values that the log has are certain`,
+    );
+  });
+}
+
+test("a set of spans joins those that overlap or touch", () => {
+  const spans = new SpanSet();
+  for (const [key, end] of [
+    ["d", "f"],
+    ["a", "b"],
+    ["x", ""],
+    ["b", "c"],
+    ["e", "g"],
+  ] as const)
+    spans.add({ key, end });
+  const covers = (key: string, end?: string): boolean => spans.covers({ key, end });
+  assert.deepEqual([covers("a", "c"), covers("d", "g"), covers("ab"), covers("y", "")], [true, true, true, true]);
+  assert.deepEqual([covers("c"), covers("b", "e"), covers("g"), covers("w", "")], [false, false, false, false]);
+});

@@ -1,0 +1,306 @@
+/**
+ * One pass through a log without its beginning: works out what each request did to the keys, from what is known about them so far and from the
+ * revisions that the pass before has found.
+ */
+import { equalBytes } from "../../../base/bytes.js";
+import {
+  Compare_CompareResult as CompareResult,
+  type PutRequest,
+} from "../../../base/proto/generated/etcdserverpb/kv.js";
+import {
+  AlarmRequest_AlarmAction as AlarmAction,
+  AlarmType,
+  type AlarmRequest,
+} from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { latin1FromBytes } from "../../../base/text.js";
+import { spanOf, type KeySpan } from "../../../storage/mvcc/index.js";
+import {
+  pathThrough,
+  writingBranches,
+  type Guess,
+  type Interval,
+  type KeyFacts,
+  type Path,
+  type Write,
+} from "./conditions.js";
+import { MISSING, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.js";
+import { Evidence, type RevisionBounds } from "./revision-bounds.js";
+import { SpanSet } from "./span-set.js";
+
+export interface PassOptions {
+  readonly entries: number;
+  /** From the pass before. */
+  readonly bounds: RevisionBounds;
+  /** After this position, a key without a record is missing: a database would have had it. */
+  readonly completeAfter: number;
+  /** Whether requests may have been rejected for missing permissions. */
+  readonly hasAuth: boolean;
+}
+
+/** A request that may have deleted keys without a record. */
+export interface BlindDeletion {
+  readonly position: number;
+  /** Undefined for the revocation of a lease. */
+  readonly span: KeySpan | undefined;
+}
+
+const ZERO: Interval = [0, 0];
+const NO: Guess = { holds: false, isCertain: true };
+const YES: Guess = { holds: true, isCertain: true };
+const LIKELY: Guess = { holds: true, isCertain: false };
+const UNLIKELY: Guess = { holds: false, isCertain: false };
+
+export class LogPass {
+  readonly keys: KnownKeys;
+  readonly evidence: Evidence;
+  /** The spans that requests have deleted. */
+  readonly deleted = new SpanSet();
+  readonly blindDeletions: BlindDeletion[] = [];
+  readonly #options: PassOptions;
+  /** The last step before the log's, and the position of each later one. */
+  readonly #seededTo: number;
+  readonly #positions: number[] = [];
+  /** Leases that the log has granted or revoked, and whether they exist. */
+  readonly #leases = new Map<bigint, boolean>();
+  readonly #alarms = new Map<string, AlarmType>();
+  #position = 0;
+
+  /** @param keys has the keys from before the log, as far as they are known */
+  constructor(keys: KnownKeys, options: PassOptions) {
+    this.keys = keys;
+    this.evidence = new Evidence(options.entries);
+    this.#options = options;
+    this.#seededTo = keys.store.revision;
+  }
+
+  /** The position of the last entry. */
+  get position(): number {
+    return this.#position;
+  }
+
+  /** The position of the entry that made a step; 0 for a record from a database. */
+  positionOf(step: number): number {
+    return this.#positions[step - this.#seededTo - 1] ?? 0;
+  }
+
+  /** The last step up to an entry. */
+  stepAfter(position: number): number {
+    return this.#seededTo + 1 + this.#positions.findLastIndex((each) => each <= position);
+  }
+
+  hasRevoked(lease: bigint): boolean {
+    return lease !== 0n && this.#leases.get(lease) === false;
+  }
+
+  /** Follows the next entry. @param request undefined for an entry without one */
+  async follow(request: InternalRaftRequest | undefined): Promise<void> {
+    const position = ++this.#position;
+    this.evidence.setEffect(position, "no");
+    if (request === undefined) return;
+    if (request.alarm !== undefined) this.#onAlarm(request.alarm);
+    if (request.leaseGrant !== undefined) this.#leases.set(request.leaseGrant.ID, true);
+    const hasChanged = this.#options.bounds.hasChanged(position);
+    let path = this.#pathOf(request);
+    if (hasChanged === true && request.txn !== undefined && !this.#changes(path.writes).holds) {
+      path = pathThrough(request.txn, (key) => this.#factsOf(key), true);
+    }
+    const accepted = this.#accepts(request, path.writes);
+    const changes = this.#changes(path.writes);
+    const branches = request.txn === undefined ? 1 : writingBranches(request.txn);
+    const isKnown = path.isCertain && accepted.isCertain;
+    const isCertain = branches === 0 || (isKnown && changes.isCertain) || (path.isCertain && changes === NO);
+    const holds = accepted.holds && changes.holds;
+    this.evidence.setEffect(position, isCertain ? (holds ? "yes" : "no") : "maybe");
+    // A deletion that found no keys is carried out, too: it shows that there are none.
+    const foundNothing = hasChanged === false && isKnown && accepted.holds && changes !== YES;
+    if (!foundNothing && !(hasChanged ?? accepted.holds)) return;
+    const isProven = isKnown || (hasChanged === true && (path.isCertain || branches === 1));
+    await this.#carryOut(path, isProven, foundNothing);
+  }
+
+  #pathOf({ put, deleteRange, leaseRevoke, txn }: InternalRaftRequest): Path {
+    if (txn !== undefined) return pathThrough(txn, (key) => this.#factsOf(key));
+    const writes: Write[] = [];
+    if (put !== undefined) writes.push({ kind: "put", put });
+    if (deleteRange !== undefined) writes.push({ kind: "delete", range: deleteRange });
+    if (leaseRevoke !== undefined) writes.push({ kind: "revoke", lease: leaseRevoke.ID });
+    return { writes, met: [], isCertain: true };
+  }
+
+  #onAlarm({ action, memberID, alarm }: AlarmRequest): void {
+    if (action === AlarmAction.ACTIVATE) this.#alarms.set(`${memberID} ${alarm}`, alarm);
+    if (action === AlarmAction.DEACTIVATE) this.#alarms.delete(`${memberID} ${alarm}`);
+  }
+
+  /** Whether the server accepted the request. */
+  #accepts({ header }: InternalRaftRequest, writes: readonly Write[]): Guess {
+    const alarms = [...this.#alarms.values()];
+    if (alarms.includes(AlarmType.CORRUPT)) return NO;
+    let guess = this.#options.hasAuth && header?.username !== "root" ? LIKELY : YES;
+    for (const write of writes) {
+      if (write.kind !== "put") continue;
+      const { key, lease, ignoreValue, ignoreLease } = write.put;
+      const facts = ignoreValue || ignoreLease ? this.#factsOf(key) : undefined;
+      if (alarms.includes(AlarmType.NOSPACE) || this.hasRevoked(lease)) return NO;
+      if (facts?.value === "missing") return facts.isCertain ? NO : UNLIKELY;
+      if ((lease !== 0n && !this.#leases.has(lease)) || facts?.version[0] === 0 || facts?.isCertain === false)
+        guess = LIKELY;
+    }
+    return guess;
+  }
+
+  /** Whether the writes change a key. */
+  #changes(writes: readonly Write[]): Guess {
+    let guess = NO;
+    for (const write of writes) {
+      if (write.kind === "put") return YES;
+      for (const record of this.#targetsOf(write)) {
+        if (this.#exists(record) && record.doubt === undefined) return YES;
+        if (this.#exists(record)) guess = LIKELY;
+        else if (record.doubt === "request" && guess === NO) guess = UNLIKELY;
+      }
+      if (this.#isBlind(write)) guess = write.kind === "delete" || guess === LIKELY ? LIKELY : UNLIKELY;
+    }
+    return guess;
+  }
+
+  #targetsOf(write: Exclude<Write, { kind: "put" }>): Iterable<StoredRecord> {
+    return write.kind === "revoke"
+      ? this.keys.leasedTo(write.lease)
+      : this.keys.within(spanOf(write.range.key, write.range.rangeEnd));
+  }
+
+  /** Whether the write may delete a key without a record. */
+  #isBlind(write: Exclude<Write, { kind: "put" }>): boolean {
+    if (this.#isComplete) return false;
+    if (write.kind === "revoke") return !this.#leases.has(write.lease);
+    const { key, rangeEnd } = write.range;
+    return rangeEnd.length === 0 ? this.#stateOf(key) === "unknown" : !this.deleted.covers(spanOf(key, rangeEnd));
+  }
+
+  get #isComplete(): boolean {
+    return this.#position > this.#options.completeAfter;
+  }
+
+  /** A key that only the backup has, although the database would have it by now, was deleted before the log begins. */
+  #exists({ exists, doubt }: KeyRecord): boolean {
+    return exists && !(doubt === "backup" && this.#isComplete);
+  }
+
+  #stateOf(key: Uint8Array): StoredRecord | "missing" | "unknown" {
+    const record = this.keys.get(key);
+    if (record !== undefined) return record.exists && !this.#exists(record) ? "missing" : record;
+    return this.#isComplete || this.deleted.covers({ key: latin1FromBytes(key), end: undefined })
+      ? "missing"
+      : "unknown";
+  }
+
+  #factsOf(key: Uint8Array): KeyFacts {
+    const state = this.#stateOf(key);
+    const { bounds } = this.#options;
+    if (state === "unknown") {
+      const older: Interval = [0, bounds.high(0)];
+      return {
+        modRevision: older,
+        createRevision: older,
+        version: older,
+        value: undefined,
+        lease: undefined,
+        isCertain: true,
+      };
+    }
+    const isCertain = state === "missing" || state.doubt === undefined;
+    if (state === "missing" || !state.exists) {
+      return { modRevision: ZERO, createRevision: ZERO, version: ZERO, value: "missing", lease: 0n, isCertain };
+    }
+    const { revision, value, lease } = state;
+    const position = this.positionOf(state.step);
+    const isOld = state.doubt === "backup";
+    const modRevision: Interval =
+      position === 0
+        ? [revision, isOld ? bounds.high(0) : revision]
+        : [Math.max(bounds.low(position), state.revisionAbove + 1), bounds.high(position)];
+    const intervalOf = (known: number): Interval => (known === 0 || isOld ? [1, modRevision[1]] : [known, known]);
+    const [createRevision, version] = [intervalOf(state.createRevision), intervalOf(state.version)];
+    return { modRevision, createRevision, version, value: isOld ? undefined : value, lease, isCertain };
+  }
+
+  /** @param foundNothing the revisions show that no key was deleted */
+  async #carryOut(path: Path, isProven: boolean, foundNothing: boolean): Promise<void> {
+    const doubt = isProven ? undefined : "request";
+    for (const { key, rangeEnd, result, targetUnion: target } of path.met) {
+      if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || target?.$case !== "modRevision") continue;
+      const record = target.value === 0 ? undefined : this.keys.get(key);
+      const maker = record?.exists === true ? this.positionOf(record.step) : 0;
+      if (maker > 0) this.evidence.addAnchor(maker, target.value, "compare");
+    }
+    for (const write of path.writes) {
+      if (write.kind === "put") {
+        await this.#set(write.put.key, { ...this.#afterPut(write.put, path), doubt });
+        continue;
+      }
+      const isBlind = !foundNothing && this.#isBlind(write);
+      for (const record of this.#targetsOf(write)) {
+        if (!this.#exists(record)) continue;
+        const previous = foundNothing ? "missing" : previousOf(record, comparedIn(path, record.key));
+        await this.#set(record.key, { ...MISSING, doubt, previous });
+      }
+      const span = write.kind === "delete" ? spanOf(write.range.key, write.range.rangeEnd) : undefined;
+      if (write.kind === "revoke") {
+        this.#leases.set(write.lease, false);
+        this.keys.forgetLease(write.lease);
+      } else if (span!.end === undefined) {
+        if (isBlind) await this.#set(write.range.key, { ...MISSING, doubt });
+        continue;
+      } else if (isProven) this.deleted.add(span!);
+      if (isBlind) this.blindDeletions.push({ position: this.#position, span });
+    }
+  }
+
+  #afterPut({ key, value, lease, ignoreValue, ignoreLease }: PutRequest, path: Path): KeyRecord {
+    const state = this.#stateOf(key);
+    const compared = comparedIn(path, key);
+    const old = typeof state === "string" ? undefined : state;
+    const isNew = state === "missing" || old?.exists === false || Object.values(compared).includes(0);
+    const previous = isNew ? "missing" : previousOf(old, compared);
+    const trusted = old?.doubt === undefined || previous === "confirmed" ? old : undefined;
+    const versionBefore = compared.version ?? trusted?.version ?? 0;
+    return {
+      exists: true,
+      value: ignoreValue ? old?.value : value,
+      lease: ignoreLease ? (old?.lease ?? 0n) : lease,
+      doubt: undefined,
+      previous,
+      revision: 0,
+      revisionAbove: Math.max(compared.modRevision ?? 0, old?.revisionAbove ?? 0, old?.revision ?? 0),
+      version: isNew ? 1 : versionBefore === 0 ? 0 : versionBefore + 1,
+      createRevision: isNew
+        ? (this.#options.bounds.exact(this.#position) ?? 0)
+        : (compared.createRevision ?? trusted?.createRevision ?? 0),
+    };
+  }
+
+  #set(key: Uint8Array, record: KeyRecord): Promise<void> | undefined {
+    this.#positions.push(this.#position);
+    return this.keys.set(key, record);
+  }
+}
+
+type Compared = Partial<Record<"modRevision" | "createRevision" | "version", number>>;
+
+/** The numbers that a key had, according to the conditions that were met. */
+function comparedIn({ met }: Path, key: Uint8Array): Compared {
+  const compared: Compared = {};
+  for (const { key: other, rangeEnd, result, targetUnion: target } of met) {
+    if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || !equalBytes(key, other)) continue;
+    if (target !== undefined && target.$case !== "value" && target.$case !== "lease")
+      compared[target.$case] = target.value;
+  }
+  return compared;
+}
+
+/** A request that names the mod revision of a backup's pair shows that the key has not changed since. */
+function previousOf(old: KeyRecord | undefined, { modRevision }: Compared): KeyRecord["previous"] {
+  return old?.doubt === "backup" && old.revision === modRevision ? "confirmed" : undefined;
+}

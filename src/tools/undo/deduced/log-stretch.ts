@@ -1,0 +1,64 @@
+/** Finds and reads a stretch of a log: consecutive entries without damage or a gap. */
+import { WireError } from "../../../base/bytes.js";
+import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
+import { EntryType, type Entry } from "../../../base/proto/raft.js";
+import { scanWal, type ReadDependencies } from "../../../storage/wal/index.js";
+import { readCommitted } from "../../replay/committed-entries.js";
+
+/** The indexes of the first and the last entry. */
+export interface Stretch {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Oldest first. @throws WalError `WAL_NOT_FOUND` */
+export async function stretchesOf(d: ReadDependencies, walFolder: string): Promise<Stretch[]> {
+  const stretches: { first: number; last: number }[] = [];
+  let isAfterDamage = false;
+  for await (const record of scanWal(d, walFolder)) {
+    if (record.kind === "damage") isAfterDamage = true;
+    if (record.kind !== "entry") continue;
+    const { index } = record.entry;
+    const current = stretches.at(-1);
+    // After damage that cost no entry, one entry is left out: `readCommitted` passes over damage only before the entry after which it starts.
+    if (current !== undefined && !isAfterDamage && index <= current.last + 1) {
+      // A new leader may replace entries, even those with which the oldest segment begins.
+      [current.first, current.last] = [Math.min(current.first, index), index];
+    } else if (current === undefined || index > current.last + 1) {
+      stretches.push({ first: index, last: index });
+      isAfterDamage = false;
+    }
+  }
+  return stretches;
+}
+
+export interface StretchOptions {
+  readonly walFolder: string;
+  readonly stretch: Stretch;
+  /** An index up to which entries are known to be committed. */
+  readonly committedTo: number;
+  readonly onProgress: (bytesRead: number, bytesTotal: number) => void;
+}
+
+/** The committed entries of a stretch, as requests; undefined for an entry that cannot change keys. */
+export async function* requestsOf(
+  d: ReadDependencies,
+  { walFolder, stretch, committedTo, onProgress }: StretchOptions,
+): AsyncGenerator<readonly (InternalRaftRequest | undefined)[]> {
+  const after = { index: stretch.first - 1, term: 0 };
+  for await (const entries of readCommitted(d, walFolder, { after, committedTo, onProgress })) {
+    yield entries.filter(({ index }) => index <= stretch.last).map(requestOf); // a running member appends meanwhile
+  }
+}
+
+function requestOf({ type, data }: Entry): InternalRaftRequest | undefined {
+  if (type !== EntryType.normal || data.length === 0) return undefined;
+  try {
+    const decoded = decodeRaftRequest(data);
+    return decoded.kind === "v3" ? decoded.request : undefined;
+  } catch (error) {
+    if (error instanceof WireError) return undefined; // no server can have applied it
+    throw error;
+  }
+}

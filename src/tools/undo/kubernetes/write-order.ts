@@ -1,0 +1,103 @@
+/**
+ * The order in which objects of Kubernetes are put back, so that its controllers neither delete nor replace them:
+ *
+ * - a namespace that is gone after its objects. Until it exists the API server rejects all writes into it, so no controller can create a new
+ *   ReplicaSet, Pod or account in place of one that is still to come;
+ * - a namespace that is still terminating first, which stops the deletion;
+ * - an owner before its dependents, and in an earlier stage. The garbage collector remembers the UIDs of deleted owners: if it sees a Pod before
+ *   its ReplicaSet, it examines the ReplicaSet, takes the Deployment for gone without asking, and deletes both;
+ * - a claim before its volume, which would be released, and deleted if that is its policy.
+ */
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
+import type { KeyChange, Steps } from "../timeline.js";
+import { factsOf, objectKeyOf } from "./objects.js";
+
+/** A key whose change is read again when it is needed: the values may not fit into memory. */
+export interface OrderedKey {
+  readonly key: Uint8Array;
+  readonly steps: Steps;
+}
+
+interface Item {
+  readonly key: string;
+  readonly steps: Steps;
+  /** UIDs. */
+  readonly owners: readonly string[];
+  readonly claim: string | undefined;
+  /** Its stage if it has no owner. */
+  readonly stageMin: number;
+  /** Its place within the stage. */
+  readonly rank: number;
+  stage?: number;
+}
+
+/** The stage of a namespace that is gone: higher than any chain of owners. */
+const LAST = 1_000_000;
+/** An encrypted Secret or ConfigMap may be owned by anything. */
+const AFTER_ALL_OWNERS = LAST / 2;
+/** The usual stages of objects whose owners cannot be read, because they are encrypted. */
+const ENCRYPTED_STAGES: ReadonlyMap<string, number> = new Map([
+  ["replicasets", 1],
+  ["controllerrevisions", 1],
+  ["endpointslices", 1],
+  ["jobs", 1],
+  ["pods", 2],
+  ["configmaps", AFTER_ALL_OWNERS],
+  ["secrets", AFTER_ALL_OWNERS],
+]);
+/** For objects that need others without naming them as owners: a definition, a node, a service, an account, a claim. The rest has rank 0. */
+const RANKS: ReadonlyMap<string, number> = new Map([
+  ["namespaces", -2],
+  ["apiextensions.k8s.io/customresourcedefinitions", -1],
+  ["pods", 1],
+  ["services/endpoints", 1],
+  ["secrets", 1],
+  ["persistentvolumeclaims", 2],
+  ["persistentvolumes", 3],
+]);
+
+export class WriteOrder {
+  readonly #items: Item[] = [];
+  readonly #byUid = new Map<string, Item>();
+
+  add({ key, before, after, steps }: KeyChange): void {
+    const resource = objectKeyOf(key)?.resource ?? "";
+    const facts = factsOf(before);
+    const isGone = resource === "namespaces" && after === "missing";
+    const item = {
+      key: latin1FromBytes(key),
+      steps,
+      owners: facts?.owners ?? [],
+      claim: facts?.claim?.uid,
+      stageMin: isGone ? LAST : facts === undefined ? (ENCRYPTED_STAGES.get(resource) ?? 0) : 0,
+      rank: RANKS.get(resource) ?? 0,
+    };
+    this.#items.push(item);
+    if (facts?.uid !== undefined) this.#byUid.set(facts.uid, item);
+  }
+
+  /** The keys in order. If no namespace is gone, there is one stage: in a pause, controllers would replace the objects that are still to come. */
+  stages(): OrderedKey[][] {
+    for (const item of this.#items) this.#stageOf(item);
+    const isStaged = this.#items.some(({ stageMin }) => stageMin === LAST);
+    const stages: OrderedKey[][] = [];
+    let current: number | undefined;
+    for (const { key, steps, stage } of this.#items.sort((a, b) => a.stage! - b.stage! || a.rank - b.rank)) {
+      if (current === undefined || (isStaged && stage !== current)) stages.push([]);
+      current = stage;
+      stages.at(-1)!.push({ key: bytesFromLatin1(key), steps });
+    }
+    return stages;
+  }
+
+  #stageOf(item: Item): number {
+    if (item.stage !== undefined) return item.stage;
+    item.stage = item.stageMin; // ends a cycle of owners
+    const stageOf = (uid: string | undefined): number => {
+      const other = uid === undefined ? undefined : this.#byUid.get(uid);
+      return other === undefined ? -1 : this.#stageOf(other);
+    };
+    item.stage = Math.max(item.stageMin, stageOf(item.claim), ...item.owners.map((uid) => stageOf(uid) + 1));
+    return item.stage;
+  }
+}

@@ -1,0 +1,243 @@
+/** Undoes single requests and ranges of them, on young and on aged directories. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { bytesOf, rangeRequest, textOf } from "../../server/member/testing/fixture.js";
+import type { Points, PutBackServer } from "./index.js";
+import { BACKUP, UndoFixture, type Selection } from "./testing/fixture.js";
+
+const only = (point: Points["from"]): Selection => ({ points: { from: point, to: point } });
+const since = (revision: number): Selection => ({ points: { from: { revision }, to: "end" } });
+
+for (const age of ["young", "purged", "compacted", "purged and compacted"]) {
+  test(`a range is undone to the state before it, and newer changes stay unless forced: ${age}`, async () => {
+    const f = await UndoFixture.start();
+    if (age.includes("purged")) await f.purge();
+    for (const key of ["app/a", "app/b", "app/c", "app/d", "other"]) await f.put(key, "old");
+    await f.put("app/a", "wrong");
+    const from = { index: f.index };
+    await f.delete("app/a");
+    await f.put("app/a", "wrong again");
+    await f.put("app/b", "wrong");
+    await f.delete("app/c", "app/e");
+    await f.swap("app/brief", "1");
+    await f.delete("app/brief");
+    await f.put("other", "right");
+    await f.put("app/made", "1");
+    const selection = { points: { from, to: { revision: f.revision } }, prefix: bytesOf("app/") };
+    await f.put("app/b", "newer");
+    await f.put("app/d", "newer");
+    await f.delete("app/d");
+    if (age.includes("compacted")) await f.compact();
+
+    const outcomes = {
+      "app/a": "restored",
+      "app/b": "newer",
+      "app/c": "restored",
+      "app/d": "newer",
+      "app/made": "created",
+    };
+    assert.deepEqual(await f.undo(selection), outcomes);
+    assert.deepEqual(await f.values(), {
+      "app/a": "old",
+      "app/b": "newer",
+      "app/c": "old",
+      "app/made": "1",
+      other: "right",
+    });
+    assert.deepEqual(await f.undo(selection, { force: true }), {
+      ...outcomes,
+      "app/a": "present",
+      "app/b": "restored",
+      "app/c": "present",
+      "app/d": "restored",
+    });
+    assert.deepEqual(await f.values(), {
+      "app/a": "old",
+      "app/b": "old",
+      "app/c": "old",
+      "app/d": "old",
+      "app/made": "1",
+      other: "right",
+    });
+  });
+}
+
+test("on an aged directory a request is found by its index and by its revision", async () => {
+  const f = await UndoFixture.start();
+  await f.purge();
+  await f.put("a", "one");
+  await f.delete("a");
+  const [index, revision] = [f.index, f.revision];
+  await f.put("b", "later");
+  await f.compact();
+  for (const point of [{ index }, { revision }]) {
+    assert.deepEqual(await f.withPlan(only(point), ({ from }) => from), { index, revision });
+    assert.deepEqual(await f.oldValues(only(point)), { a: "one" });
+  }
+});
+
+test("an old value that only db has is found, by the index of the request, too", async () => {
+  const f = await UndoFixture.start();
+  await f.put("app/a", "one");
+  await f.purge();
+  await f.compact();
+  await f.delete("app/", "app0");
+  for (const point of [{ index: f.index }, { revision: f.revision }]) {
+    assert.deepEqual(await f.oldValues(only(point)), { "app/a": "one" });
+    assert.equal(await f.withPlan(only(point), ({ isIncomplete }) => isIncomplete), false);
+  }
+});
+
+test("the value of a transaction that lost its race is not taken for the old one", async () => {
+  const f = await UndoFixture.start();
+  await f.swap("a", "first");
+  await f.purge();
+  const stale = (await f.content()).get("a")!.revision;
+  await f.swap("a", "created again", 0);
+  await f.swap("a", "winner");
+  await f.swap("a", "loser", stale);
+  await f.swap("a", undefined);
+  const { index } = f;
+  await f.compact();
+  assert.deepEqual(await f.oldValues(only({ index })), { a: "winner" });
+  assert.deepEqual(await f.oldValues(only({ index: index - 1 })), {});
+});
+
+test("a backup from before the log supplies old values, and those that may be outdated are marked", async () => {
+  const f = await UndoFixture.start();
+  for (const key of ["app/changed", "app/gone", "app/plain", "app/same"]) await f.put(key, "saved");
+  await f.backUp();
+  const afterBackup = f.revision + 1;
+  await f.put("app/changed", "lost");
+  await f.delete("app/gone");
+  await f.purge();
+  await f.swap("app/same", undefined);
+  await f.swap("app/changed", undefined);
+  await f.delete("app/plain");
+  await f.put("later", "1");
+  await f.compact();
+  const selection = { points: { from: { index: f.index - 4 }, to: "end" }, prefix: bytesOf("app/") } as const;
+  assert.deepEqual(await f.undo(selection), {
+    "app/same": "unknown",
+    "app/changed": "unknown",
+    "app/plain": "unknown",
+  });
+  const saved = { "app/same": "saved", "app/changed": "saved (backup)", "app/plain": "saved (backup)" };
+  assert.deepEqual(await f.oldValues({ ...selection, base: BACKUP }), saved);
+  assert.deepEqual(await f.oldValues({ ...selection, ...since(afterBackup), base: BACKUP }), {
+    ...saved,
+    "app/gone": "saved (backup)",
+  });
+});
+
+test("a request that is older than the log is undone from a backup, by its revision", async () => {
+  const f = await UndoFixture.start();
+  await f.put("a", "right");
+  await f.put("gone", "1");
+  await f.backUp();
+  await f.put("a", "wrong");
+  const selection = only({ revision: f.revision });
+  await f.delete("gone");
+  await f.purge();
+  await f.compact();
+  assert.deepEqual(await f.oldValues(selection), { a: "unknown" });
+  assert.deepEqual(await f.undo({ ...selection, base: BACKUP }), { a: "restored" });
+  assert.deepEqual(await f.values(), { a: "right" });
+});
+
+test("a deleted prefix whose keys may be older than the log is reported as incomplete", async () => {
+  const f = await UndoFixture.start();
+  await f.put("app/old", "1");
+  await f.purge();
+  await f.put("app/new", "2");
+  await f.delete("app/", "app0");
+  const selection = only({ index: f.index });
+  await f.compact();
+  assert.deepEqual(await f.oldValues(selection), { "app/new": "2" });
+  assert.equal(await f.withPlan(selection, ({ isIncomplete }) => isIncomplete), true);
+});
+
+test("points that do not exist, or are in the wrong order, are refused with what there is", async () => {
+  const f = await UndoFixture.start();
+  await f.purge();
+  await f.put("a", "1");
+  await f.put("a", "2");
+  await assert.rejects(f.changes(only({ index: 2 })), /entry 2 cannot be reached: the log has the entries \d+ to \d+/);
+  const fromPurged = { points: { from: { index: 2 }, to: "end" } } as const;
+  assert.equal(
+    await f.withPlan(fromPurged, ({ isIncomplete }) => isIncomplete),
+    true,
+    "a range begins where the log does",
+  );
+  await assert.rejects(f.changes(only({ revision: 500 })), /revision 500 cannot be reached: the last one is \d+/);
+  await assert.rejects(f.changes(only({ revision: 1 })), /makes revision 2/);
+  const points = { from: { index: f.index }, to: { revision: f.revision - 1 } };
+  await assert.rejects(f.changes({ points }), /--from is after --to/);
+});
+
+test("a key keeps its lease; if that is gone, it is restored without one or left out", async () => {
+  const f = await UndoFixture.start();
+  for (const [key, lease] of [
+    ["alive", 1n],
+    ["gone", 2n],
+    ["lock", 2n],
+    ["racing", 3n],
+  ] as const) {
+    if (key !== "lock") await f.grant(lease);
+    await f.put(key, "1", lease);
+  }
+  await f.delete("a", "z");
+  await f.revoke(2n);
+  const missing: bigint[] = [];
+  let isRevoked = false;
+  const expiring: PutBackServer = {
+    ...f.server,
+    hasLease: async (lease) => {
+      const exists = await f.server.hasLease(lease);
+      if (lease === 3n && !isRevoked) await f.member.leases.leaseRevoke({ ID: lease });
+      isRevoked ||= lease === 3n;
+      return exists;
+    },
+  };
+  const options = {
+    outlivesLease: (key: Uint8Array) => textOf(key) !== "lock",
+    onMissingLease: (lease: bigint) => void missing.push(lease),
+  };
+  const outcomes = await f.undo(only({ revision: f.revision }), options, expiring);
+  assert.deepEqual(outcomes, { alive: "restored", gone: "restored", lock: "expired", racing: "restored" });
+  assert.deepEqual(missing, [2n, 3n]);
+  const { kvs } = await f.wait(f.member.reads.range(rangeRequest("a", { rangeEnd: bytesOf("z") })));
+  assert.deepEqual(
+    kvs.map(({ lease }) => lease),
+    [1n, 0n, 0n],
+  );
+});
+
+test("an interrupted undo continues, within the limits of the server, and loses no concurrent write", async () => {
+  const f = await UndoFixture.start();
+  for (let i = 10; i < 30; i++) await f.put(`key/${i}`, `value ${i}`);
+  const before = await f.values();
+  await f.delete("key/", "key0");
+  const selection = only({ revision: f.revision });
+  let writesLeft = 2;
+  const limited: PutBackServer = {
+    ...f.server,
+    txn: async (request) => {
+      if (request.success.length > 4) throw new Error("etcdserver: too many operations in txn request");
+      if (request.success[0]!.request!.$case === "requestRange") return f.server.txn(request);
+      if (writesLeft === 2) await f.put("key/10", "between the read and the write");
+      if (writesLeft-- === 0) throw new Error("connection lost");
+      return f.server.txn(request);
+    },
+  };
+  await assert.rejects(f.undo(selection, {}, limited), /connection lost/);
+  const written = Object.keys(await f.values()).length;
+  assert.ok(written > 1 && written < 20);
+  const outcomes = Object.values(await f.undo(selection, {}, limited));
+  assert.deepEqual(outcomes, [
+    "newer",
+    ...Array<string>(written - 1).fill("present"),
+    ...Array<string>(20 - written).fill("restored"),
+  ]);
+  assert.deepEqual(await f.values(), { ...before, "key/10": "between the read and the write" });
+});

@@ -1,0 +1,73 @@
+/** The flags and the output of `walnut undo` for several requests. `src/tools/undo/` tests what it finds. */
+import assert from "node:assert/strict";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "node:test";
+import { utf8FromText } from "../../src/base/text.js";
+import { Walnut } from "../../src/server/embed/index.js";
+import { runWalnut } from "../support/recovered.js";
+import { run } from "../support/tools.js";
+import { walnut } from "../support/binaries.js";
+
+const PLAIN = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
+
+test("the printed command undoes a range, shows its plan first, and two snapshots are enough", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-undo-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const dataDir = join(folder, "data");
+  let server = await Walnut.start({ dataDir });
+  const put = (key: string, value: string): Promise<unknown> =>
+    server.member.put({ ...PLAIN, key: utf8FromText(key), value: utf8FromText(value) });
+  const saveAs = async (name: string): Promise<string> => {
+    await server.stop();
+    cpSync(join(dataDir, "member", "snap", "db"), join(folder, name));
+    server = await Walnut.start({ dataDir });
+    return join(folder, name);
+  };
+  try {
+    for (const key of ["my app/a", "my app/b", "other"]) await put(key, "right");
+    const older = await saveAs("older.db");
+    for (const key of ["my app/a", "my app/b", "other", "my app/b"]) await put(key, "wrong");
+    await server.member.compact({ revision: 8, physical: true });
+    const newer = await saveAs("newer.db");
+
+    const listed = await runWalnut(
+      "undo",
+      dataDir,
+      "--from",
+      "rev:5",
+      "--to",
+      "rev:7",
+      "--prefix",
+      "my app/",
+      "--force",
+    );
+    const command = /^ {2}walnut (undo .*) URL$/m.exec(listed.stdout)![1]!;
+    const pasted = await run("sh", ["-c", `"$@" ${command} ${server.clientUrls[0]}`, "sh", ...walnut().command]);
+    assert.deepEqual(pasted.stdout.replace(/entry \d+ \((revision \d)\)/g, "$1").split("\n"), [
+      'overwritten  "my app/a"  old value: 5 bytes, revision 2',
+      'overwritten  "my app/b"  old value: 5 bytes, revision 3  changed again at revision 8',
+      "",
+      "revision 5 to revision 7: 0 keys deleted, 2 overwritten, 0 created, 1 of them changed again later",
+      "2 keys restored, 0 skipped because they were changed later",
+      "",
+    ]);
+
+    const compared = await runWalnut("undo", newer, "--revision", "7", "--base", older, "--json");
+    const [key, summary] = compared.stdout.split("\n", 2).map((line) => JSON.parse(line) as Record<string, unknown>);
+    assert.deepEqual(key!["old"], { modRevision: 4, valueBytes: 5, doubt: "backup" });
+    assert.deepEqual([summary!["revision"], summary!["overwritten"]], [7, 1]);
+    assert.match(compared.stderr, /1 old value from .*older\.db may be outdated/);
+  } finally {
+    await server.stop();
+  }
+});
+
+test("half a range, or two ways to name requests, is refused", async () => {
+  const half = await runWalnut("undo", "data", "--from", "5");
+  assert.match(half.stderr, /give both --from and --to/);
+  const both = await runWalnut("undo", "data", "--index", "5", "--from", "5", "--to", "end");
+  assert.match(both.stderr, /either --index or --revision; several with --from and --to/);
+  assert.deepEqual([half.code, both.code], [1, 1]);
+});

@@ -1,0 +1,155 @@
+/** A real API server and controller manager of Kubernetes on loopback, with a given etcd. Secrets are encrypted. There are no nodes. */
+import { spawn, type ChildProcess } from "node:child_process";
+import { generateKeyPairSync, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { makeCertificate } from "../../src/net/tls/certificates.js";
+import { freePort } from "./ports.js";
+import { run } from "./tools.js";
+
+const PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kubectl"];
+const WAIT_MS_MAX = 300_000;
+const POLL_MS = 1_000;
+const DAY_MS = 86_400_000;
+
+export interface ControlPlaneOptions {
+  /** The folder of the programs. */
+  readonly programs: string;
+  /** A new folder for certificates and logs. */
+  readonly folder: string;
+  readonly etcdUrl: string;
+  /** The API server's `--etcd-compaction-interval`, such as `5m`. */
+  readonly compactionInterval: string;
+}
+
+/** The names of the programs that a folder lacks. */
+export function missingPrograms(folder: string): string[] {
+  return PROGRAMS.filter((name) => !existsSync(join(folder, name)));
+}
+
+export class ControlPlane {
+  readonly #options: ControlPlaneOptions;
+  readonly #children = new Map<string, ChildProcess>();
+
+  constructor(options: ControlPlaneOptions) {
+    this.#options = options;
+  }
+
+  /** Waits until the controllers work. Call `stop` afterwards, also if this fails. */
+  async start(): Promise<void> {
+    const { folder, etcdUrl, compactionInterval } = this.#options;
+    mkdirSync(folder);
+    const port = await freePort();
+    this.#writeConfiguration(`https://127.0.0.1:${port}`);
+    this.#launch("kube-apiserver", {
+      "bind-address": "127.0.0.1",
+      "advertise-address": "127.0.0.1",
+      "secure-port": port,
+      "endpoint-reconciler-type": "none", // it rejects a loopback address
+      "etcd-servers": etcdUrl,
+      "etcd-compaction-interval": compactionInterval,
+      "encryption-provider-config": "encryption.json",
+      "tls-cert-file": "server.crt",
+      "tls-private-key-file": "server.key",
+      "token-auth-file": "tokens.csv",
+      "authorization-mode": "RBAC",
+      "service-account-issuer": `https://127.0.0.1:${port}`,
+      "service-account-key-file": "accounts.key",
+      "service-account-signing-key-file": "accounts.key",
+      "service-cluster-ip-range": "10.96.0.0/24", // only a value in objects
+      profiling: false,
+    });
+    await this.until("the API server is ready", () => this.succeeds("get", "--raw", "/readyz"));
+    this.#launch("kube-controller-manager", {
+      kubeconfig: "kubeconfig.json",
+      "secure-port": 0,
+      "leader-elect-lease-duration": "120s", // outlasts a loaded machine
+      "leader-elect-renew-deadline": "90s",
+      "service-account-private-key-file": "accounts.key",
+      "root-ca-file": "authority.crt",
+      "flex-volume-plugin-dir": join(folder, "volume-plugins"),
+    });
+    await this.until("the controllers run", () => this.succeeds("get", "serviceaccount", "default"));
+  }
+
+  /** @returns the standard output @throws if `kubectl` fails */
+  async kubectl(args: readonly string[], input?: string): Promise<string> {
+    const { programs, folder } = this.#options;
+    const flags = ["--kubeconfig", join(folder, "kubeconfig.json"), "--cache-dir", join(folder, "cache")];
+    const { code, stdout, stderr } = await run(join(programs, "kubectl"), [...flags, ...args], { input: input ?? "" });
+    if (code !== 0) throw new Error(`kubectl ${args.join(" ")}: ${stderr}`);
+    return stdout;
+  }
+
+  succeeds(...args: readonly string[]): Promise<boolean> {
+    return this.kubectl(args).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Waits for a condition. @throws if that takes minutes, or a program has exited */
+  async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    for (const end = performance.now() + WAIT_MS_MAX; !(await holds()); await pause(POLL_MS)) {
+      for (const [name, child] of this.#children) {
+        if (isRunning(child)) continue;
+        const log = readFileSync(join(this.#options.folder, `${name}.log`), "utf8");
+        throw new Error(`${name} has exited; its last lines:\n${log.split("\n").slice(-10).join("\n")}`);
+      }
+      if (performance.now() > end) throw new Error(`waited in vain until ${what}`);
+    }
+  }
+
+  async stop(): Promise<void> {
+    for (const child of [...this.#children.values()].filter(isRunning)) {
+      child.kill("SIGKILL");
+      await once(child, "exit");
+    }
+  }
+
+  #launch(name: string, flags: Readonly<Record<string, string | number | boolean>>): void {
+    const { programs, folder } = this.#options;
+    const log = openSync(join(folder, `${name}.log`), "w");
+    const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+    this.#children.set(name, spawn(join(programs, name), args, { cwd: folder, stdio: ["ignore", log, log] }));
+    closeSync(log);
+  }
+
+  #writeConfiguration(server: string): void {
+    const validity = { notBefore: Date.now() - DAY_MS, notAfter: Date.now() + DAY_MS };
+    const authority = makeCertificate({ commonName: "test authority", uses: ["authority"], ...validity });
+    const own = makeCertificate({ hosts: ["127.0.0.1"], uses: ["server"], issuer: authority.issuer, ...validity });
+    const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+    const token = randomBytes(16).toString("hex");
+    const provider = { aescbc: { keys: [{ name: "key1", secret: randomBytes(32).toString("base64") }] } };
+    const files = {
+      "authority.crt": authority.certificatePem,
+      "server.crt": own.certificatePem,
+      "server.key": own.keyPem,
+      "accounts.key": privateKey.export({ type: "pkcs1", format: "pem" }),
+      "tokens.csv": `${token},admin,admin,system:masters\n`,
+      "encryption.json": JSON.stringify({
+        apiVersion: "apiserver.config.k8s.io/v1",
+        kind: "EncryptionConfiguration",
+        resources: [{ resources: ["secrets"], providers: [provider] }],
+      }),
+      "kubeconfig.json": JSON.stringify({
+        apiVersion: "v1",
+        kind: "Config",
+        clusters: [{ name: "test", cluster: { server, "certificate-authority": "authority.crt" } }],
+        users: [{ name: "admin", user: { token } }],
+        contexts: [{ name: "test", context: { cluster: "test", user: "admin" } }],
+        "current-context": "test",
+      }),
+    };
+    for (const [name, content] of Object.entries(files)) {
+      writeFileSync(join(this.#options.folder, name), content, { mode: 0o600 });
+    }
+  }
+}
+
+function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
+  return exitCode === null && signalCode === null;
+}

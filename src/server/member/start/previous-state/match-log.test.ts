@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { EntryEffects } from "./entry-effects.js";
+import { matchesLog } from "./match-log.js";
+import type { StoredChange, StoredChanges } from "./stored-changes.js";
+
+const [A, B, C] = [1, 2, 3];
+const put = (key: number): EntryEffects => ({ puts: [{ key, value: 0 }], deletes: [], writes: "always" });
+const update = (key: number, modRevision: number): EntryEffects => ({ ...put(key), writes: { key, modRevision } });
+const lease = (change: "grant" | "revoke"): EntryEffects => ({ puts: [], deletes: [], lease: { id: 7n, change } });
+const row = (key: number): StoredChange => ({ kind: "put", key, value: 0 });
+const DELETION: StoredChange = { kind: "delete", key: Uint8Array.of(1) };
+
+function matches(
+  changes: readonly StoredChange[],
+  applied: readonly EntryEffects[],
+  later: readonly EntryEffects[],
+  more: Partial<StoredChanges> = {},
+): boolean {
+  const stored = { changes, isWholeHistory: false, modRevisions: new Map(), leases: undefined, mayRejectWrites: false };
+  return matchesLog({ ...stored, ...more }, { applied, later });
+}
+
+test("keys that are ahead of the index, or behind it, do not match", () => {
+  const [applied, later] = [[put(A), put(B)], [put(C)]];
+  assert.equal(matches([row(A), row(B)], applied, later), true);
+  assert.equal(matches([row(A), row(B), row(C)], applied, later), false);
+  assert.equal(matches([row(A)], applied, later), false);
+  assert.equal(matches([row(A)], applied, later, { mayRejectWrites: true }), true);
+});
+
+test("equal puts are counted back to one that differs", () => {
+  const [applied, later] = [[put(A), put(B), put(B)], [put(B)]];
+  assert.equal(matches([row(A), row(B), row(B)], applied, later), true);
+  assert.equal(matches([row(A), row(B), row(B), row(B)], applied, later), false);
+  assert.equal(matches([row(A), row(B)], applied, later), false);
+});
+
+test("a transaction of Kubernetes must have written if its comparison holds", () => {
+  const modRevisions = new Map([[A, 5]]);
+  assert.equal(matches([row(B)], [put(B), update(A, 4)], [], { modRevisions }), true);
+  assert.equal(matches([row(B)], [put(B), update(A, 5)], [], { modRevisions }), false);
+});
+
+test("a deletion that only a later revocation explains, and a lease of a later grant, do not match", () => {
+  assert.equal(matches([row(A), DELETION], [put(A), lease("revoke")], [lease("revoke")]), true);
+  assert.equal(matches([row(A), DELETION], [put(A)], [lease("revoke")]), false);
+  assert.equal(matches([row(A)], [put(A)], [lease("grant")], { leases: new Set() }), true);
+  assert.equal(matches([row(A)], [put(A)], [lease("grant")], { leases: new Set([7n]) }), false);
+});

@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { layoutOf } from "../../src/storage/data-directory/index.js";
+import { Backend, boltEngine, BUCKETS, revisionBytes } from "../../src/storage/mvcc/index.js";
 import { etcd, skipReason, walnut } from "../support/binaries.js";
 import { clusterSeats } from "../support/clusters.js";
 import { peerUrl, TestServers } from "../support/servers.js";
@@ -62,6 +65,21 @@ test("a cluster in which one member has lost its log", async (t) => {
     const text = await doctor(a, copy, c);
     assert.doesNotMatch(text, /belongs to/);
     assert.equal(text.match(/snapshot restore/g)?.length, 3);
+  });
+
+  await t.test("a copy of one of them that lacks a key has diverged, for doctor and for diff", async () => {
+    const copy = join(testServers.folder, "changed");
+    cpSync(c, copy, { recursive: true });
+    const db = await Backend.open(nodePlatform({ log: { level: "error" } }), layoutOf(copy).dbPath, {
+      engine: boltEngine,
+    });
+    db.delete(BUCKETS.key, revisionBytes(2, 0));
+    await db.close();
+    const { code, stdout } = await command("doctor", b, copy);
+    assert.equal(code, 3);
+    assert.ok(stdout.includes(`  newest     ${b}, `) && stdout.includes(`  diverged   ${copy}\n`), stdout);
+    assert.match((await command("diff", b, copy)).stdout, /^The members have diverged: .*\n.* so replace b: /m);
+    assert.equal((await command("doctor", b, copy, "--fix")).code, 0);
   });
 
   await t.test("the summary names an empty and an unreadable directory", async () => {

@@ -2,7 +2,7 @@
 import type { Examined } from "../../tools/doctor/clusters.js";
 import { identityOf, ownerOf } from "../../tools/doctor/judge.js";
 import { directoriesOf, isRunning, progressOf, type ClusterVerdict } from "../../tools/doctor/members/judge-cluster.js";
-import { clusterWays } from "../../tools/doctor/ways/new-cluster.js";
+import type { WayOut } from "../../tools/doctor/ways-out.js";
 import { waysText } from "./doctor-report.js";
 
 const namesOf = (members: readonly Examined[]): string => directoriesOf(members).join(", ");
@@ -10,7 +10,7 @@ const namesOf = (members: readonly Examined[]): string => directoriesOf(members)
 const isDiverged = ({ verdict }: Examined): boolean => verdict.kind === "diverged";
 
 /** The field `together` of each of its directories. */
-export function clusterJson(cluster: ClusterVerdict): object {
+export function clusterJson(cluster: ClusterVerdict, ways: readonly WayOut[]): object {
   const { outlook, memberCount, voterCount, newest, comparison, members } = cluster;
   return {
     outlook,
@@ -19,12 +19,12 @@ export function clusterJson(cluster: ClusterVerdict): object {
     newest: newest?.facts.directory ?? null,
     comparison: comparison ?? null,
     replace: comparison?.outcome === "undecided" ? [] : directoriesOf(members.filter(isDiverged)),
-    waysOut: clusterWays(cluster),
+    waysOut: ways,
   };
 }
 
 /** The same for a person. */
-export function clusterText(cluster: ClusterVerdict): string[] {
+export function clusterText(cluster: ClusterVerdict, ways: readonly WayOut[]): string[] {
   const { id, members, memberCount, sound, newest, unknown, comparison } = cluster;
   const running = sound.filter(isRunning);
   const starting = sound.filter((each) => !isRunning(each));
@@ -47,7 +47,7 @@ export function clusterText(cluster: ClusterVerdict): string[] {
     "",
     ...divergence(cluster),
     ...advice(cluster),
-    ...waysText(clusterWays(cluster)),
+    ...waysText(ways),
   ];
 }
 

@@ -10,6 +10,7 @@ import { CodedError, describeError } from "../../base/errors.js";
 import type { Examined } from "../../tools/doctor/clusters.js";
 import type { Verdict, VerdictKind } from "../../tools/doctor/judge.js";
 import type { JudgedTogether, TogetherOptions } from "../../tools/doctor/members/judge-together.js";
+import type { WayOut } from "../../tools/doctor/ways-out.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";
 import { addClusterFlags } from "../cluster-doctor/flags.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -152,14 +153,18 @@ async function report(
   const { clusterJson, clusterText } = await import("./doctor-cluster.js");
   const { whyNotFixed } = await import("./doctor-fix.js");
   const { verdictJson, verdictText } = await import("./doctor-report.js");
+  const { clusterWays } = await import("../../tools/doctor/ways/new-cluster.js");
+  const { withoutEndpointsVariable } = await import("../../tools/doctor/ways/way-out.js");
+  const forShell = (ways: WayOut[]): WayOut[] =>
+    process.env["ETCDCTL_ENDPOINTS"] === undefined ? ways : ways.map(withoutEndpointsVariable);
   for (const [position, each] of examined.entries()) {
     const { facts, verdict } = each;
     const done = allDone.get(facts.directory) ?? [];
     const cluster = clusters.find(({ members }) => members.includes(each));
-    const ways = waysOut(facts, verdict, inferOwner(facts, examined));
+    const ways = forShell(waysOut(facts, verdict, inferOwner(facts, examined)));
     const notFixed = options.fix && done.length === 0 ? whyNotFixed(each, hasFailed) : null;
     if (options.json) {
-      const together = cluster === undefined ? {} : { together: clusterJson(cluster) };
+      const together = cluster === undefined ? {} : { together: clusterJson(cluster, forShell(clusterWays(cluster))) };
       const fixed = options.fix ? { done, notFixed } : {};
       const salvage = salvaged.get(facts.directory);
       print(
@@ -175,7 +180,7 @@ async function report(
     const outcome = notFixed === null ? done : [notFixed];
     print(...outcome, ...(outcome.length > 0 ? [""] : []), ...verdictText(facts, verdict, ways, cluster !== undefined));
   }
-  if (!options.json) for (const cluster of clusters) print("", ...clusterText(cluster));
+  if (!options.json) for (const cluster of clusters) print("", ...clusterText(cluster, forShell(clusterWays(cluster))));
 }
 
 async function read(

@@ -331,7 +331,7 @@ function isCutOff({ start }: DirectoryFacts): boolean {
 }
 
 function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberCount: number): Loss | null {
-  if (memberCount > 1) return null; // a majority of the members has every entry that was acknowledged
+  if (memberCount > 1 && !isOnlyVoter(facts)) return null; // a majority of the members has every entry that was acknowledged
   if (recovery !== undefined) {
     const keys = recovery.from === "salvage" ? facts.salvage!.report.loss : null;
     return lossAfter(facts, recovery.reach) ?? (keys && { entries: null, reason: lossSummary(keys) });
@@ -340,6 +340,12 @@ function findLoss(facts: DirectoryFacts, recovery: Recovery | undefined, memberC
   const low = historyOf(facts)?.ranges[0]?.low ?? 1;
   const log = low > 1 ? `the log begins at entry ${low}` : "the log does not have all keys";
   return { entries: end === 0 ? null : { low: 1, high: end }, reason: `no db is usable, and ${log}` };
+}
+
+/** It acknowledges a write before a learner has it. */
+function isOnlyVoter(facts: DirectoryFacts): boolean {
+  const voters = membersOf(facts).filter(({ isLearner }) => !isLearner);
+  return voters.length === 1 && voters[0] === ownerOf(facts);
 }
 
 /** What a cluster of one loses if it keeps the entries up to `reach`; null for nothing. */

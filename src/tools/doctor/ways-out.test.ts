@@ -20,6 +20,7 @@ import type { Examined } from "./clusters.js";
 import { isEtcdStuck } from "./judge.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
+import { LOSES_NOTHING, withoutEndpointsVariable } from "./ways/way-out.js";
 
 const { dbPath, walDir, memberDir } = layoutOf(DATA_DIR);
 
@@ -66,6 +67,23 @@ test("where the end of the log is unknown, no way claims to lose nothing", async
   await stopMember(running);
   await killed.removeTree(walDir);
   assert.deepEqual(waysOf(await examine(killed)), ["fix: possible", "restore-db: possible"]);
+});
+
+test("on a log that was cut off, a start comes before a restore of an older db", async () => {
+  const { disk, oldDb } = await used();
+  disk.writeAll(dbPath, oldDb);
+  const path = (await segmentsOf(disk)).at(-1)!;
+  const bytes = disk.readAll(path);
+  disk.writeAll(path, bytes.slice(0, bytes.findLastIndex((byte) => byte !== 0) - 2));
+  assert.deepEqual(waysOf(await examine(disk)), ["start: possible", "restore-db: entries"]);
+});
+
+test("where ETCDCTL_ENDPOINTS is set, only the commands with --endpoints run without it", () => {
+  const commands = ["walnut doctor /d --fix", "walnut alarm disarm --endpoints=http://a:2379"];
+  assert.deepEqual(withoutEndpointsVariable({ action: "fix", title: "", ...LOSES_NOTHING, commands }).commands, [
+    commands[0],
+    `env -u ETCDCTL_ENDPOINTS ${commands[1]}`,
+  ]);
 });
 
 test("--fix does for etcd what Walnut's start would do", async () => {

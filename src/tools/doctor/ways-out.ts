@@ -47,8 +47,14 @@ function damageWays(facts: DirectoryFacts, verdict: Verdict, inferred: Member | 
   const hasQuorum = conditionOf(conditions, "no-quorum") === undefined;
   const repairs = repairWays(facts, verdict, hasQuorum && memberCount > 1 && mayRunWithout(facts));
   if (starts && kind !== "lossy" && kind !== "diverged") return repairs;
-  if (memberCount <= 1) return [...repairs, ...restoreWays(facts, verdict)];
+  if (memberCount <= 1) return [...repairs, ...startWays(verdict), ...restoreWays(facts, verdict)];
   return [...repairs, ...(hasQuorum ? [replaceWay(facts, inferred)] : []), ...newClusterWays(facts, verdict)];
+}
+
+/** Where a start succeeds although something may be lost, it keeps all that the files have. */
+function startWays({ plan, lost }: Verdict): WayOut[] {
+  if (plan === undefined) return [];
+  return [{ action: "start", title: "Start the member as before", ...stateLoss(lost), commands: [] }];
 }
 
 /** @param mayHaveLeader whether the other members may be running with a leader */

@@ -8,7 +8,13 @@ import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/index.js";
 import { ConfChangeType, encodeConfChange, EntryType, type Entry } from "../../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../../base/proto/wal.js";
 import { Member as Server } from "../../../server/member/index.js";
-import { bytesOf, machineOf, putRequest, timePassesUntil, tinyOptions } from "../../../server/member/testing/fixture.js";
+import {
+  bytesOf,
+  machineOf,
+  putRequest,
+  timePassesUntil,
+  tinyOptions,
+} from "../../../server/member/testing/fixture.js";
 import { layoutOf, META_KEYS } from "../../../storage/data-directory/index.js";
 import { encodeMember } from "../../../storage/membership/member.js";
 import { Backend, boltEngine, BUCKETS, revisionBytes } from "../../../storage/mvcc/index.js";

@@ -8,6 +8,7 @@ const BACKUP = "BACKUP";
 
 export function restoreWays(facts: DirectoryFacts, verdict: Verdict): WayOut[] {
   const fromDb = isDatabaseForeign(facts, verdict.refusal) ? [] : restoreDatabase(facts, verdict);
+  if (verdict.plan !== undefined) return fromDb; // a start keeps more than any backup has
   // Any backup may have more than a salvage that loses keys.
   const recovery =
     verdict.recovery?.from === "salvage" && facts.salvage!.report.loss !== null ? undefined : verdict.recovery;

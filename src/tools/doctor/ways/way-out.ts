@@ -22,6 +22,7 @@ export interface WayLoss {
 
 /** What a way out does, for programs. */
 export type WayAction =
+  | "start"
   | "fix"
   | "change-leader"
   | "replace-member"
@@ -86,6 +87,13 @@ export function byLoss(ways: readonly WayOut[]): WayOut[] {
     ({ loss: a }, { loss: b }) =>
       LOSS_KINDS.indexOf(a.kind) - LOSS_KINDS.indexOf(b.kind) || (b.entries?.low ?? 0) - (a.entries?.low ?? 0),
   );
+}
+
+/** The way for a shell in which `ETCDCTL_ENDPOINTS` is set. The commands reject `--endpoints` there, as etcdctl does. */
+export function withoutEndpointsVariable(way: WayOut): WayOut {
+  const unset = (line: string): string =>
+    line.replace(/^walnut (?=.* --endpoints=)/, "env -u ETCDCTL_ENDPOINTS walnut ");
+  return { ...way, commands: way.commands.map(unset), ...(way.template && { template: way.template.map(unset) }) };
 }
 
 /** Lines as `commands`, or as a `template` if there are remarks on placeholders. */

@@ -32,6 +32,7 @@ after(async () => {
 const WORDS: Readonly<Record<string, string>> = {
   "archive run": "PATH --to PATH",
   "archive fetch": "PATH --restore-command false",
+  "db salvage": "PATH --output PATH",
   diff: "PATH PATH",
   history: "PATH key",
   recover: "PATH --to end --output PATH",

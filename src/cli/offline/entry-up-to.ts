@@ -1,11 +1,15 @@
 /** The last entry up to a time, for commands that go back to a moment. */
 import { entryAt } from "../../tools/archive/arrival-times.js";
 import { listTimes } from "../../tools/archive/layout.js";
+import { logOf } from "../../tools/inspect/source-parts.js";
+import type { Source } from "../../tools/inspect/source.js";
 import { shellPath } from "../../base/shell-word.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { LOCAL_TIME } from "./local-time.js";
 import type { NodePlatform } from "./offline-command.js";
 import { note } from "./print.js";
+import { withScratch } from "./scratch.js";
+import { maybeSourceAt, openView } from "./source.js";
 
 /** If the entries that may be later than the time are all so close to it, the last one before them is chosen. */
 const UNCERTAIN_MS_MAX = 60_000;
@@ -16,6 +20,7 @@ const UNCERTAIN_MS_MAX = 60_000;
  * @param path a data directory or an archive, which has noted when entries arrived
  * @param walFolder the folder of its log; undefined if it has none
  * @param ms milliseconds since 1970
+ * @param inDoubt `include` returns the last of those entries instead, for the end of a range that must not be cut short
  * @throws ArchiveError or HistoryError where the entry is not known closely enough
  */
 export async function entryUpTo(
@@ -23,6 +28,7 @@ export async function entryUpTo(
   path: string,
   walFolder: string | undefined,
   ms: number,
+  inDoubt: "include" | "leave out" = "leave out",
 ): Promise<number> {
   const isArchive = (await listTimes(platform.disk, path)).length > 0;
   if (isArchive || walFolder === undefined) return entryAt(platform.disk, path, ms);
@@ -33,11 +39,12 @@ export async function entryUpTo(
   const listing = `\`walnut log ${shellPath(path)} --from ${Math.max(1, low)} --to ${high}\` shows them`;
   if (low > 0 && ms - uncertainSince <= UNCERTAIN_MS_MAX) {
     const others = high === low + 1 ? `entry ${high}` : `entries ${low + 1} to ${high}`;
+    const [index, which] = inDoubt === "include" ? [high, "may be"] : [low, "is known to be"];
     note(
-      `using entry ${low}, the last one that is known to be from before ${time}. etcd's entries have no exact time, and ${others}, ` +
-        `written after ${LOCAL_TIME.local(uncertainSince)}, may be from before it, too: ${listing}`,
+      `using entry ${index}, the last one that ${which} from before ${time}. etcd's entries have no exact time: ${others}, ` +
+        `written after ${LOCAL_TIME.local(uncertainSince)}, may be earlier or later. ${listing}`,
     );
-    return low;
+    return index;
   }
   throw new HistoryError(
     "HISTORY_TIME_NOT_FOUND",
@@ -46,4 +53,26 @@ export async function entryUpTo(
       : `the last entry up to ${time} is one of ${Math.max(1, low)} to ${high}: etcd's entries have no time. ` +
           `${listing}; give the index of one instead of the time`,
   );
+}
+
+/** The revision for an entry that no replay reaches, with a note; undefined if it is not known. @param walDir the flag */
+export async function revisionInstead(
+  platform: NodePlatform,
+  source: Source,
+  walDir: string | undefined,
+  index: number,
+): Promise<number | undefined> {
+  const { disk } = platform;
+  const { logSourceOf, revisionUpTo } = await import("../../tools/history/index.js");
+  const log = await logSourceOf(disk, await logOf(disk, source, await maybeSourceAt(disk, walDir)));
+  const found = await withScratch("Searching", ({ onProgress }) =>
+    revisionUpTo({ ...platform, timesOf: fileTimes }, { ...log, viewOf: (path) => openView(disk, path) }, index, {
+      onProgress,
+    }),
+  );
+  if (found === undefined) return undefined;
+  note(
+    `the log cannot be replayed to entry ${index}: using revision ${found.revision}, which entry ${found.index} made`,
+  );
+  return found.revision;
 }

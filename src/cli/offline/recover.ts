@@ -8,7 +8,7 @@ import { InvalidArgumentError, type Command } from "commander";
 import { shellPath } from "../../base/shell-word.js";
 import type { Recovered, ReplayProgress, ReplayTarget } from "../../tools/replay/index.js";
 import { parsePoint } from "../../tools/replay/point.js";
-import { entryUpTo } from "./entry-up-to.js";
+import { entryUpTo, revisionInstead } from "./entry-up-to.js";
 import { parseTime } from "./local-time.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { print } from "./print.js";
@@ -54,25 +54,30 @@ function parseTarget(text: string): RecoverFlags["to"] {
 }
 
 async function recoverTo(platform: NodePlatform, dir: string, flags: RecoverFlags): Promise<void> {
-  const { recover } = await import("../../tools/replay/index.js");
+  const { recover, ReplayError } = await import("../../tools/replay/index.js");
   const output = resolve(flags.output);
   const time = flags.to?.time;
   const source = await sourceAt(platform.disk, dir);
   const sources = await replaySources(platform.disk, source, flags);
   const path = source.kind === "archive" ? source.folder : resolve(dir);
-  const target =
-    time === undefined ? flags.to?.target : { index: await entryUpTo(platform, path, sources.walFolder, time) };
-  const recovered = await withBar("Recovering", (show) =>
-    recover(
-      { ...platform, sha256: () => createHash("sha256") },
-      {
-        ...sources,
-        to: flags.before === undefined ? target : { index: flags.before - 1 },
-        output,
-        onProgress: ({ bytesDone, bytesTotal }: ReplayProgress) => show(bytesDone, bytesTotal),
-      },
-    ),
-  );
+  const write = (to: ReplayTarget | undefined): Promise<Recovered> =>
+    withBar("Recovering", (show) => {
+      const onProgress = ({ bytesDone, bytesTotal }: ReplayProgress): void => show(bytesDone, bytesTotal);
+      return recover({ ...platform, sha256: () => createHash("sha256") }, { ...sources, to, output, onProgress });
+    });
+  const writeAt = async (ms: number): Promise<Recovered> => {
+    const index = await entryUpTo(platform, path, sources.walFolder, ms);
+    try {
+      return await write({ index });
+    } catch (error) {
+      if (!(error instanceof ReplayError) || error.code !== "REPLAY_NOT_REACHED") throw error;
+      const revision = await revisionInstead(platform, source, flags.walDir, index);
+      if (revision === undefined) throw error;
+      return write({ revision });
+    }
+  };
+  const target = flags.before === undefined ? flags.to?.target : { index: flags.before - 1 };
+  const recovered = await (time === undefined ? write(target) : writeAt(time));
   if (flags.json) print(JSON.stringify({ output, ...recovered }));
   else print(...describeRecovered(flags.output, recovered));
 }

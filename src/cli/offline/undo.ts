@@ -83,7 +83,7 @@ async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Prom
   const source = await sourceAt(platform.disk, dir);
   const sources = await replaySources(platform.disk, source, flags);
   const path = source.kind === "archive" ? source.folder : resolve(dir);
-  const points = await pointsOf(flags, (ms) => entryUpTo(platform, path, sources.walFolder, ms));
+  const points = await pointsOf(flags, (ms, inDoubt) => entryUpTo(platform, path, sources.walFolder, ms, inDoubt));
   const server = flags.endpoints === undefined ? undefined : await connect(platform, flags, sources.walFolder);
   const scratch = await mkdtemp(join(tmpdir(), "walnut-undo-"));
   const bar = openBar("Reading");
@@ -116,14 +116,17 @@ async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Prom
 }
 
 /** Undefined if only a namespace is given. @param upTo finds the last entry up to a time */
-async function pointsOf(flags: UndoFlags, upTo: (ms: number) => Promise<number>): Promise<Points | undefined> {
+async function pointsOf(
+  flags: UndoFlags,
+  upTo: (ms: number, inDoubt?: "include") => Promise<number>,
+): Promise<Points | undefined> {
   const { index, revision, from, to } = flags;
   if (index !== undefined) return { from: { index }, to: { index } };
   if (revision !== undefined) return { from: { revision }, to: { revision } };
   if (from === undefined || to === undefined) return undefined;
   return {
     from: from.kind === "time" ? { index: (await upTo(from.first - 1)) + 1 } : from,
-    to: to !== "end" && to.kind === "time" ? { index: await upTo(to.last) } : to,
+    to: to !== "end" && to.kind === "time" ? { index: await upTo(to.last, "include") } : to,
   };
 }
 

@@ -14,7 +14,7 @@ const BYTES_PER_COLLECTION = mebibytes(16);
 /** Returning memory to the system takes longer the more the process has, so that not every collection is followed by it. */
 const COLLECTIONS_PER_RETURN = 4;
 
-type Collect = (options: { readonly type: "minor" }) => void;
+type Collect = (options: { readonly type: "minor" } | void) => void;
 type ReturnMemory = (keptBytes: number) => unknown;
 
 let collect: Collect | undefined;
@@ -35,6 +35,15 @@ export class BufferCollector {
     returnMemory ??= trimOfLibrary();
     returnMemory(0);
   }
+}
+
+/** Frees all that is unused, and returns it to the system. For the moment between two steps that each need much memory. */
+export function releaseMemory(): void {
+  collect ??= collectorOfNode();
+  collect();
+  collect(); // waits until the buffers that the first one has found are freed
+  returnMemory ??= trimOfLibrary();
+  returnMemory(0);
 }
 
 /** Node has the function only in contexts that are created after the flag was set. */

@@ -1,5 +1,5 @@
 /** Works out the new database from a surveyed file, its log and its donors, and what that loses. Writes nothing. */
-import { bytesFromLatin1 } from "../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { SortedPairs } from "../../storage/bolt/salvage/build-file.js";
 import { META_KEYS } from "../../storage/data-directory/index.js";
 import { BUCKETS, revisionBytes } from "../../storage/mvcc/index.js";
@@ -59,9 +59,10 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   await filler.run(spans, pace);
   const { ledger } = filler;
   await settleDoubts(input, ledger, tables, mayBeRejected);
+  if (tables.isWhole(BUCKETS.lease)) dropExpired(ledger, tables);
   tables.mend(facts, ledger.leases.values(), input.cluster);
-  if ((found.age === "earlier" || found.age === "unproven") && !input.isContinued) {
-    const text = `The last transaction ${found.age === "earlier" ? "is" : "may be"} lost, with its changes of keys, leases, users and roles.`;
+  if (found.age === "unproven" && !input.isContinued) {
+    const text = "The last transaction may be lost, with its changes of keys, leases, users and roles.";
     tables.losses.push({ bucket: BUCKETS.meta, text });
   }
   const isExact = ledger.inexactUntil === 0 && tables.losses.length === 0 && ledger.losses().next().done === true;
@@ -125,6 +126,15 @@ async function settleDoubts(
     if (logged.index <= state.index) doubts.seeEntry(logged, mayBeRejected(logged));
   });
   doubts.settle((id) => tables.isWhole(BUCKETS.lease) && !tables.hasLease(id));
+}
+
+/** A key whose lease has ended was deleted or changed in a lost revision. If it were kept, it would never expire. */
+function dropExpired(ledger: Ledger, tables: NewTables): void {
+  for (const [slot, lease] of ledger.leases) {
+    if (tables.hasLease(lease) || !ledger.hasLostSince(ledger.index.mainOf(slot))) continue;
+    ledger.drop(slot);
+    ledger.name(latin1FromBytes(ledger.index.keyOf(slot)), "lost");
+  }
 }
 
 /** The revision up to which the history must count as compacted because it is not exact; undefined if it is. */

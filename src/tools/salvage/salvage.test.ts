@@ -116,17 +116,36 @@ test("the revision does not go back when the last leaf is lost", async () => {
 const NOTHING_LOST: Readonly<Record<string, (page: Buffer, id: number) => boolean>> = {
   "both meta pages": (_, id) => id < 2,
   "the branch of the keys": (page) => page.readUint16LE(8) === 1,
+  "the list of the free pages": (page) => page.readUint16LE(8) === 0x10,
 };
 
 for (const [what, matches] of Object.entries(NOTHING_LOST)) {
-  test(`without ${what} a scan finds everything`, async () => {
+  test(`without ${what} nothing is lost`, async () => {
     const { disk, served } = await aged();
     await purgeLog(disk, 1);
     zeroPages(disk, matches);
-    assert.equal((await salvageDb(disk)).loss, null);
+    const { damage, loss } = await salvageDb(disk);
+    assert.ok(damage.length > 0);
+    assert.equal(loss, null);
     assert.deepEqual(await serve(disk), served);
   });
 }
+
+test("a key whose lease was revoked in a lost revision does not come back", async () => {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  const { leases, writes, maintenance } = running.member;
+  await timePassesUntil(running, leases.leaseGrant({ ID: 7n, TTL: 1000 }));
+  await timePassesUntil(running, writes.put(putRequest("lock", "held", { lease: 7n })));
+  await fill(running, "before", 20);
+  await timePassesUntil(running, leases.leaseRevoke({ ID: 7n }));
+  await fill(running, "after", 20);
+  await timePassesUntil(running, maintenance.defragment());
+  await stopMember(running);
+  zeroPages(running.disk, having("t\n\u0004lock")); // the tombstone
+  const report = await salvageDb(running.disk, { log: undefined });
+  assert.deepEqual(keysWith(report, "lost"), ["lock"]);
+  assert.equal((await serve(running.disk)).keys.has("lock"), false);
+});
 
 test("a key that was deleted after a backup comes back from it only with a warning", async () => {
   const { disk, served } = await aged();

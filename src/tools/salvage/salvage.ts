@@ -100,7 +100,9 @@ function isContinued(log: SalvageLog | undefined, index: number): boolean {
 
 async function surveyFile(file: DiskFile, { path, log }: SalvageOptions, pace: Pace): Promise<Survey> {
   const found = await survey(new DamagedFile(file, path, await file.size()), pace, (index) => isContinued(log, index));
-  if (found.age !== "none" || log === undefined) return found;
+  if (log === undefined) return found;
+  const isBeforeLog = found.age === "outdated" && found.state.index + 1 < (log.history.ranges.at(-1)?.low ?? 0);
+  if (found.age !== "none" && !isBeforeLog) return found;
   // It is not known how far the file had applied the log. The new one counts as having applied all of it, so that no entry is applied twice.
   const { lastIndex, termAt } = log.history;
   return { ...found, state: { ...found.state, index: lastIndex, term: termAt(lastIndex) ?? 0 } };

@@ -49,6 +49,7 @@ export class NewTables {
       this.buckets.set(name, new Map(table?.rows));
       if (table?.isWhole !== true) this.#damaged.add(name);
     }
+    if (age === "outdated") this.#damaged.add(BUCKETS.lease).add(BUCKETS.meta);
   }
 
   isWhole(name: string): boolean {
@@ -120,7 +121,7 @@ export class NewTables {
     if (!this.isWhole(BUCKETS.authUsers)) {
       const root = users.has(ROOT_USER) ? undefined : this.#fromDonors(BUCKETS.authUsers, ROOT_USER);
       if (root !== undefined) users.set(ROOT_USER, root);
-      let text = `Users may be lost; ${users.size} are left. A lost user cannot log in.`;
+      let text = `Users may be lost. Left: ${users.size}. A lost user cannot log in.`;
       if (root !== undefined) text += " The user root is from an older copy, with the password that it had there.";
       else if (isKnown && wasOn && !users.has(ROOT_USER)) {
         text +=
@@ -129,10 +130,13 @@ export class NewTables {
       this.losses.push({ bucket: BUCKETS.authUsers, text });
     }
     if (!this.isWhole(BUCKETS.authRoles)) {
-      const text = `Roles may be lost; ${this.#rows(BUCKETS.authRoles).size} are left. A lost role permits nothing.`;
+      const text = `Roles may be lost. Left: ${this.#rows(BUCKETS.authRoles).size}. A lost role permits nothing.`;
       this.losses.push({ bucket: BUCKETS.authRoles, text });
     }
-    if (this.isWhole(BUCKETS.auth)) return;
+    if (this.isWhole(BUCKETS.auth)) {
+      this.opensAccess = this.#survey.age === "outdated" && !wasOn && showsAuth;
+      return;
+    }
     const isOn = wasOn && (isKnown || users.has(ROOT_USER));
     this.opensAccess = !isKnown && !isOn;
     auth.set(AUTH_KEYS.enabled, Uint8Array.of(Number(isOn)));
@@ -157,7 +161,7 @@ export class NewTables {
       }
       this.losses.push({
         bucket: BUCKETS.members,
-        text: `The members are from other files, and may be outdated: ${rows.size} are known.`,
+        text: `The members are from other files, and may be outdated. Known members: ${rows.size}.`,
       });
     }
     if (this.isWhole(BUCKETS.cluster) || this.#rows(BUCKETS.cluster).has(CLUSTER_VERSION_KEY)) return;
@@ -185,10 +189,11 @@ export class NewTables {
         latin1FromBytes(version),
       );
     }
-    this.losses.push({
-      bucket: BUCKETS.meta,
-      text: "No list of the buckets is left: all keys are from a scan, which also finds pages that were free.",
-    });
+    const text =
+      this.#survey.age === "none"
+        ? "No list of the buckets is left: all keys are from a scan, which also finds pages that were free."
+        : "Leases, users, roles, members and whether authentication is on are those of an earlier transaction: later changes of them are lost.";
+    this.losses.push({ bucket: BUCKETS.meta, text });
   }
 }
 

@@ -1,6 +1,7 @@
 /** What `doctor` and `db salvage` share: the flag for further sources, and the progress of a salvage. */
 import type { Command } from "commander";
 import type { Disk } from "../../../base/platform/disk.js";
+import { releaseMemory } from "../../../tools/database-view/buffer-collector.js";
 import { databaseOf } from "../../../tools/inspect/source-parts.js";
 import type { OnSalvageProgress, SalvagePhase } from "../../../tools/salvage/index.js";
 import { openBar, type Bar } from "../progress-bar.js";
@@ -42,7 +43,11 @@ export async function withSalvageBars<Value>(
     shown = undefined;
   };
   const onProgress: OnSalvageProgress = (phase, done, total) => {
-    if (shown?.phase !== phase) closeBar();
+    if (shown?.phase !== phase) {
+      closeBar();
+      // A large salvage follows the reading of the directory, and with --fix another salvage. Node would keep the memory of all three.
+      if (phase === "walk" || phase === "keys" || phase === "write") releaseMemory();
+    }
     shown ??= { phase, bar: openBar(TITLES[phase]) };
     shown.bar?.show(done, total);
   };

@@ -51,6 +51,7 @@ export class DamagedFile {
   readonly metas: readonly Meta[];
   /** The pages are `[0, pages)`. The last ones are missing in a truncated file. */
   readonly pages: number;
+  readonly isTruncated: boolean;
   readonly #file: DiskFile;
   readonly #room: Uint8Array;
 
@@ -62,6 +63,7 @@ export class DamagedFile {
     this.pageSize = this.metas[0]?.pageSize ?? guessPageSize(file, fileBytes);
     const marks = this.metas.map(({ highWater }) => highWater);
     this.pages = marks.length > 0 ? Math.max(...marks) : Math.floor(fileBytes / this.pageSize);
+    this.isTruncated = fileBytes < this.pages * this.pageSize;
     this.#room = new Uint8Array(ROOM_PAGES * this.pageSize);
   }
 

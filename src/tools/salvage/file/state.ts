@@ -17,7 +17,7 @@ import { isTableRow, type Table } from "./table.js";
 /** A page that cannot be used. */
 export interface PageDamage {
   readonly page: number;
-  /** The bucket to which it belongs; null for a meta page or the list of the buckets. */
+  /** The bucket to which it belongs; null for a page that describes the file. */
   readonly bucket: string | null;
   /** One sentence with the place. */
   readonly detail: string;

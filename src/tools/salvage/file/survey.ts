@@ -8,6 +8,7 @@ import { BUCKETS, type Revision } from "../../../storage/mvcc/index.js";
 import { SalvageError } from "../errors.js";
 import type { Pace } from "../pace.js";
 import { after, END, FIRST, hasOnlyRows, isBefore, revisionOf, type Stretch } from "../row.js";
+import { leavesOfOldRoots } from "./old-roots.js";
 import { pageOf, readRoot, readState, type Gap, type PageDamage, type Root, type State } from "./state.js";
 import { isTableRow } from "./table.js";
 
@@ -16,6 +17,8 @@ export interface Orphan extends Stretch {
   readonly page: number;
   /** Bytes of its rows. */
   readonly bytes: number;
+  /** Whether it is known to be from after the last compaction. */
+  readonly isCurrent?: boolean;
 }
 
 /**
@@ -23,10 +26,11 @@ export interface Orphan extends Stretch {
  *
  * - `newest`: that of the last transaction
  * - `unproven`: probably that one, but a meta page is damaged
- * - `earlier`: an earlier one
+ * - `earlier`: an earlier one, which the log continues
+ * - `outdated`: an earlier one, which it does not. Later rows are in orphans, and later changes of the small buckets are lost
  * - `none`: none. All rows are in orphans, and the small buckets are lost
  */
-export type Age = "newest" | "unproven" | "earlier" | "none";
+export type Age = "newest" | "unproven" | "earlier" | "outdated" | "none";
 
 export interface Survey {
   readonly state: State;
@@ -51,7 +55,7 @@ export interface Survey {
  */
 export async function survey(file: DamagedFile, pace: Pace, isContinued: (index: number) => boolean): Promise<Survey> {
   const roots = file.metas.map(({ root }) => readRoot(file, root));
-  const damage = [...metaDamage(file), ...roots.slice(0, 1).filter((root) => "detail" in root)];
+  const damage = [...metaDamage(file), ...otherDamage(file), ...roots.slice(0, 1).filter((root) => "detail" in root)];
   const [first, second] = roots.filter((root) => "tables" in root);
   const root = first ?? (await scanForRoot(file, pace));
   let age: Age = root === undefined ? "none" : root === roots[0] && roots.length === 2 ? "newest" : "unproven";
@@ -75,7 +79,7 @@ export async function survey(file: DamagedFile, pace: Pace, isContinued: (index:
   const end = endOf(state);
   if (age === "unproven" && scanned.orphans.some(({ to }) => isBefore(end, to) && to.main > state.revision))
     age = "earlier";
-  if (age === "earlier" && !isContinued(state.index)) state = withOpenEnd(state, end);
+  if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
   return { ...scanned, state, age, previous, damage, areOrphansCurrent: free !== undefined };
 }
 
@@ -83,6 +87,18 @@ function metaDamage({ path, metas }: DamagedFile): PageDamage[] {
   return [0, 1]
     .filter((page) => metas.length < 2 && !metas.some(({ txid }) => txid % 2 === page))
     .map((page) => ({ page, bucket: null, detail: `${path} page ${page}: the meta page is damaged` }));
+}
+
+/** What keeps a server from opening the file, although no row need be lost. */
+function otherDamage(file: DamagedFile): PageDamage[] {
+  const { path, metas, pages } = file;
+  const found = (page: number, what: string): PageDamage[] => [
+    { page, bucket: null, detail: `${path} page ${page}: ${what}` },
+  ];
+  if (file.isTruncated) return found(pages - 1, "the file ends before this page");
+  const [meta] = metas;
+  const isListDamaged = meta?.freeList !== undefined && file.freePages(meta) === undefined;
+  return isListDamaged ? found(meta.freeList, "the list of the free pages is damaged") : [];
 }
 
 /** Every transaction writes a new root page, and the old ones stay until their pages are used again. */
@@ -135,11 +151,13 @@ function withOpenEnd(state: State, end: Revision): State {
 }
 
 async function scan(
-  { file, used, damage, tables }: State,
+  state: State,
   free: PageSet | undefined,
   isNeeded: boolean,
   pace: Pace,
 ): Promise<Pick<Survey, "orphans" | "blanked" | "areOrphansComplete" | "strayLeases">> {
+  const { file, used, damage, tables } = state;
+  const roots: number[] = [];
   const [orphans, blanked]: [Orphan[], Orphan[]] = [[], []];
   const strayLeases = new Map<string, Uint8Array>();
   const needsLeases = tables.get(BUCKETS.lease)?.isWhole !== true;
@@ -148,6 +166,7 @@ async function scan(
   for (const { id, page, hasBlankPart } of isNeeded ? file.scan(used) : []) {
     if (pace.isDue()) await pace.pause("scan", id, file.pages);
     if (free?.has(id) === true) continue;
+    if (page?.leaf === true && page.count > 0 && page.isBucketAt(0)) roots.push(id);
     if (page !== undefined && (!page.leaf || page.count === 0 || page.isBucketAt(0))) continue;
     if (page !== undefined && hasOnlyRows(page)) {
       (hasBlankPart ? blanked : orphans).push(orphanOf(page));
@@ -156,7 +175,15 @@ async function scan(
       if (needsLeases) addLeases(page, strayLeases);
     } else if (!known.has(id)) areOrphansComplete = false;
   }
-  return { orphans, blanked, areOrphansComplete, strayLeases };
+  const current = await leavesOfOldRoots(state, state.gaps.length > 0 ? roots : [], pace);
+  const vouched = orphans.map((orphan) => {
+    if (!current.has(orphan.page)) return orphan;
+    const next = current.get(orphan.page);
+    // Only a compaction leaves out revisions.
+    const isAdjacent = next !== undefined && next.main <= Math.max(orphan.to.main, state.scheduled) + 1;
+    return { ...orphan, isCurrent: true, to: isAdjacent ? next : orphan.to };
+  });
+  return { orphans: vouched, blanked, areOrphansComplete, strayLeases };
 }
 
 function orphanOf(page: Page): Orphan {

@@ -41,10 +41,16 @@ export interface Hole extends Stretch {
 /** The witnesses of a gap, in the order of their beginnings. @param donors other states of the same history */
 export function witnessesOf(gap: Gap, found: Survey, donors: readonly State[]): Witness[] {
   const { state, orphans, areOrphansCurrent, age } = found;
-  const trust: Trust = areOrphansCurrent ? "certain" : "copy";
   const own = orphans
     .filter((orphan) => overlaps(orphan, gap))
-    .map(({ page, from, to }): Witness => ({ file: state.file, page, from, to, trust, covers: age !== "earlier" }));
+    .map(({ page, from, to, isCurrent = areOrphansCurrent }): Witness => ({
+      file: state.file,
+      page,
+      from,
+      to,
+      trust: isCurrent ? "certain" : "copy",
+      covers: age !== "earlier" && age !== "outdated",
+    }));
   return [...own, ...donors.flatMap((donor) => donorWitnesses(gap, state, donor))]
     .map((witness) => ({ ...witness, from: laterOf(witness.from, gap.from), to: earlierOf(witness.to, gap.to) }))
     .filter(({ from, to }) => isBefore(from, to))

@@ -30,12 +30,19 @@ export function* newRows(
     );
     return isVisible;
   };
+  /** Without its newest row a key would get an older value. */
+  const isOfDroppedKey = ({ stored }: Row): boolean => {
+    pair.read(stored);
+    const slot = ledger.index.find(pair.bytes, pair.keyStart, pair.keyEnd);
+    return ledger.index.isLive(slot) && !ledger.exists(slot);
+  };
   const isKept = (row: Row): boolean => {
     const { main, sub, isDeletion, trust } = row;
     if (row.stored.length === 0) return true;
     if (ledger.dropped.has(main, sub)) return false;
     if (compactAt !== undefined)
       return main > compactAt || (!ledger.outdated.has(main, sub) && isVisibleAt(row, compactAt));
+    if (ledger.dropped.size > 0 && isOfDroppedKey(row)) return false;
     if (trust === "stored" || trust === "certain" || main > scheduled) return true;
     return isDeletion ? main > finished || main === scheduled : isVisibleAt(row, scheduled);
   };

@@ -29,7 +29,7 @@ export class LogFacts {
 
   #see({ request }: Logged, needsLeases: boolean): void {
     const { header, authEnable, authDisable, alarm, leaseGrant } = request;
-    // A client certificate gives a request its user's name even while authentication is off, but no revision of the users.
+    // A client certificate names a user even while authentication is off. The revision of the users is 1 until there are any.
     if (authEnable !== undefined || ((header?.username ?? "") !== "" && header!.authRevision > 1))
       this.showsAuth = true;
     if (authDisable !== undefined) this.showsAuth = false;

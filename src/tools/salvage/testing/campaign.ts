@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import type { SimDisk } from "../../../../sim/index.js";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
-import { machineOf, textOf } from "../../../server/member/testing/fixture.js";
+import { bytesOf, machineOf, textOf } from "../../../server/member/testing/fixture.js";
 import { decodeMeta } from "../../../storage/bolt/format.js";
+import { Page } from "../../../storage/bolt/page.js";
 import { decodeMember } from "../../../storage/membership/member.js";
 import { tableOf, withDatabaseFile } from "../../../storage/data-directory/index.js";
 import { readHistory } from "../../../storage/wal/history.js";
@@ -120,6 +121,8 @@ function damaged(bytes: Uint8Array, random: SeededRandom, steps: string[]): Uint
   );
   const branches = heads.filter((id) => bytes[id * PAGE + 8] === 1);
   const roots = heads.filter((id) => bytes[id * PAGE + 8] === 2 && bytes[id * PAGE + 16] === 1);
+  const file = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const keyRoots = metas.map(({ root }) => Number(file.readBigUint64LE(keyBucketAt(file, root))));
   const zero = (ids: readonly number[], what: string): void => {
     for (const id of ids) bytes.fill(0, id * PAGE, (id + 1) * PAGE);
     steps.push(`zero ${what} ${ids.join(",")}`);
@@ -130,12 +133,19 @@ function damaged(bytes: Uint8Array, random: SeededRandom, steps: string[]): Uint
     if (kind === 0) zero([0, 1], "metas");
     else if (kind === 1) zero(metas.map(({ root }) => root).slice(random.below(2)), "roots");
     else if (kind === 2 && random.below(3) === 0) zero(roots, "all roots");
-    else if (kind < 6) zero(branches, "branches");
-    else if (kind < 9) {
+    else if (kind < 5) zero(branches, "branches");
+    else if (kind < 8) zero(keyRoots, "roots of the keys");
+    else if (kind < 11) {
       const at = id * PAGE + random.below(PAGE - 8);
       bytes[at]! ^= 1 << random.below(8);
       steps.push(`flip in ${id} at ${at % PAGE}`);
     } else zero([id], "page");
   }
   return bytes;
+}
+
+/** The offset of the header of the bucket `key` in a root page, which begins with the id of its own root. */
+function keyBucketAt(file: Buffer, root: number): number {
+  const page = new Page(file.subarray(root * PAGE), root, 1);
+  return page.valueAt(page.search(bytesOf("key"))).byteOffset - file.byteOffset;
 }

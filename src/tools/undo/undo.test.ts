@@ -103,6 +103,20 @@ test("the value of a transaction that lost its race is not taken for the old one
   assert.deepEqual(await f.oldValues(only({ index: index - 1 })), {});
 });
 
+test("an outdated transaction after a put without a condition is not taken for the key's writer", async () => {
+  const f = await UndoFixture.start();
+  await f.put("a", "first");
+  const stale = f.revision;
+  await f.purge();
+  await f.put("a", "plain");
+  await f.swap("a", "loser", stale);
+  await f.put("b", "1");
+  await f.swap("a", "wrong");
+  const { index } = f;
+  await f.compact();
+  assert.deepEqual(await f.oldValues(only({ index })), { a: "plain" });
+});
+
 test("a backup from before the log supplies old values, and those that may be outdated are marked", async () => {
   const f = await UndoFixture.start();
   for (const key of ["app/changed", "app/gone", "app/plain", "app/same"]) await f.put(key, "saved");
@@ -111,12 +125,14 @@ test("a backup from before the log supplies old values, and those that may be ou
   await f.put("app/changed", "lost");
   await f.delete("app/gone");
   await f.purge();
+  await f.put("earlier", "1");
   await f.swap("app/same", undefined);
+  await f.put("between", "1");
   await f.swap("app/changed", undefined);
   await f.delete("app/plain");
   await f.put("later", "1");
   await f.compact();
-  const selection = { points: { from: { index: f.index - 4 }, to: "end" }, prefix: bytesOf("app/") } as const;
+  const selection = { points: { from: { index: f.index - 5 }, to: "end" }, prefix: bytesOf("app/") } as const;
   assert.deepEqual(await f.undo(selection), {
     "app/same": "unknown",
     "app/changed": "unknown",

@@ -85,10 +85,21 @@ function mayBeOfLog({ revision, deleted, pair }: Row, keys: KnownKeys, { unseede
 }
 
 function recordOfRow({ revision, deleted, pair }: Row, doubt: Doubt | undefined): KeyRecord {
-  if (deleted) return { ...MISSING, revision, doubt };
+  if (deleted) return { ...MISSING, revision, doubt, isChained: true };
   const { value, lease, version, createRevision } = pair;
   const previous = version === 1 ? "missing" : undefined;
-  return { exists: true, value, lease, doubt, previous, revision, revisionAbove: 0, version, createRevision };
+  return {
+    exists: true,
+    value,
+    lease,
+    doubt,
+    previous,
+    revision,
+    revisionAbove: 0,
+    isChained: true,
+    version,
+    createRevision,
+  };
 }
 
 /**
@@ -103,11 +114,18 @@ export async function matchRows(d: FileDependencies, database: BaseFile, pass: L
     const position = record === undefined ? 0 : pass.positionOf(record.step);
     if (record === undefined || position === 0) return undefined;
     if (deleted ? record.exists : record.value === undefined || !equalBytes(record.value, pair.value)) return undefined;
+    if (deleted && !hasFoundKey(record, pass.keys)) return undefined;
     pass.evidence.addAnchor(position, revision, "row"); // a newer row of the key replaces it
     if (!deleted && record.version === 0 && pair.version === record.count) creations.add(record.firstStep);
     return undefined;
   });
   return creations;
+}
+
+/** All deletions of a key look alike, so a row belongs to one only if that cannot have come after another, which the log does not show. */
+function hasFoundKey({ key, step, isChained }: StoredRecord, { store }: KnownKeys): boolean {
+  const before = pairAt(store, key, step - 1);
+  return isChained || (before !== undefined && recordOf(before).doubt === undefined);
 }
 
 /** What the passes need to know about the cluster. */

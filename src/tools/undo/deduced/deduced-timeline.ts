@@ -174,13 +174,15 @@ export class DeducedTimeline implements Timeline {
   }
 
   stateBefore(key: Uint8Array, step: number): KeyState {
-    const { previous } = recordOf(pairAt(this.store, key, step)!);
+    const { previous, doubt } = recordOf(pairAt(this.store, key, step)!);
     const pair = pairAt(this.store, key, step - 1);
     if (this.#creations.has(step)) return "missing";
     // A key that was created again between the backup and the log had a value before.
     if (previous === "missing" && (this.#pass.positionOf(step) > 0 || pair === undefined)) return "missing";
     const state = this.stateOf(pair);
-    return previous === "confirmed" && typeof state !== "string" ? { ...state, doubt: undefined } : state;
+    return previous === "confirmed" && doubt === undefined && typeof state !== "string"
+      ? { ...state, doubt: undefined }
+      : state;
   }
 
   placeOf(step: number): Place {

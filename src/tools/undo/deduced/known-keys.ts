@@ -30,6 +30,11 @@ export interface KeyRecord {
   readonly revision: number;
   /** The mod revision is greater than this. */
   readonly revisionAbove: number;
+  /**
+   * Every write of the key up to this one named the revision before it. An outdated request then names one that `revisionAbove` rules out; after a
+   * write without a condition, it cannot be told from a current one.
+   */
+  readonly isChained: boolean;
   readonly version: number;
   readonly createRevision: number;
 }
@@ -51,6 +56,7 @@ export const MISSING: KeyRecord = {
   previous: undefined,
   revision: 0,
   revisionAbove: 0,
+  isChained: false,
   version: 0,
   createRevision: 0,
 };
@@ -138,7 +144,8 @@ function encodeRecord(record: KeyRecord): Uint8Array {
     Number(exists) |
     (Number(value !== undefined) << 1) |
     (DOUBTS.indexOf(doubt) << 2) |
-    (PREVIOUS.indexOf(previous) << 4);
+    (PREVIOUS.indexOf(previous) << 4) |
+    (Number(record.isChained) << 6);
   view.setFloat64(1, record.revision);
   view.setFloat64(9, record.revisionAbove);
   view.setFloat64(17, record.version);
@@ -157,7 +164,8 @@ export function recordOf({ key, value: bytes, modRevision, createRevision, versi
     value: (flags & 2) === 0 ? undefined : bytes.subarray(HEAD_BYTES),
     lease: view.getBigInt64(33),
     doubt: DOUBTS[(flags >> 2) & 3],
-    previous: PREVIOUS[flags >> 4],
+    previous: PREVIOUS[(flags >> 4) & 3],
+    isChained: (flags & 64) !== 0,
     revision: view.getFloat64(1),
     revisionAbove: view.getFloat64(9),
     version: view.getFloat64(17),

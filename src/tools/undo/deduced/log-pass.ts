@@ -5,6 +5,7 @@
 import { equalBytes } from "../../../base/bytes.js";
 import {
   Compare_CompareResult as CompareResult,
+  type Compare,
   type PutRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import {
@@ -63,7 +64,11 @@ export class LogPass {
   readonly #positions: number[] = [];
   /** Leases that the log has granted or revoked, and whether they exist. */
   readonly #leases = new Map<bigint, boolean>();
+  /** Leases that may be older than the log, although it grants them: a grant of an existing lease is rejected. */
+  readonly #mayBeOlder = new Set<bigint>();
   readonly #alarms = new Map<string, AlarmType>();
+  /** Steps of writes that were presumed, and that a later request contradicts. */
+  readonly #contested = new Set<number>();
   #position = 0;
 
   /** @param keys has the keys from before the log, as far as they are known */
@@ -99,7 +104,8 @@ export class LogPass {
     this.evidence.setEffect(position, "no");
     if (request === undefined) return;
     if (request.alarm !== undefined) this.#onAlarm(request.alarm);
-    if (request.leaseGrant !== undefined) this.#leases.set(request.leaseGrant.ID, true);
+    if (request.leaseGrant !== undefined) this.#onGrant(request.leaseGrant.ID, request.header?.ID ?? 0n);
+    for (const compare of request.txn?.compare ?? []) this.#contest(compare);
     const hasChanged = this.#options.bounds.hasChanged(position);
     let path = this.#pathOf(request);
     if (hasChanged === true && request.txn !== undefined && !this.#changes(path.writes).holds) {
@@ -126,6 +132,25 @@ export class LogPass {
     if (deleteRange !== undefined) writes.push({ kind: "delete", range: deleteRange });
     if (leaseRevoke !== undefined) writes.push({ kind: "revoke", lease: leaseRevoke.ID });
     return { writes, met: [], isCertain: true };
+  }
+
+  /** If a client takes a key for missing, the first write of it in the log may have been the outdated one. */
+  #contest({ key, targetUnion: target }: Compare): void {
+    const record = target?.value === 0 ? this.keys.get(key) : undefined;
+    if (record?.doubt !== "request") return;
+    if (record.version === 0 || record.previous === "confirmed") this.#contested.add(record.step);
+  }
+
+  #recordOf(key: Uint8Array): StoredRecord | undefined {
+    const record = this.keys.get(key);
+    return record !== undefined && this.#contested.has(record.step) ? { ...record, isChained: false } : record;
+  }
+
+  /** An ID that the server has chosen is new. It begins with the same 16 bits of the member as that of the request, without the sign. */
+  #onGrant(lease: bigint, requestId: bigint): void {
+    const isGenerated = lease >> 48n !== 0n && lease >> 48n === BigInt.asUintN(63, requestId) >> 48n;
+    if (!isGenerated && !this.#leases.has(lease)) this.#mayBeOlder.add(lease);
+    this.#leases.set(lease, true);
   }
 
   #onAlarm({ action, memberID, alarm }: AlarmRequest): void {
@@ -174,7 +199,7 @@ export class LogPass {
   /** Whether the write may delete a key without a record. */
   #isBlind(write: Exclude<Write, { kind: "put" }>): boolean {
     if (this.#isComplete) return false;
-    if (write.kind === "revoke") return !this.#leases.has(write.lease);
+    if (write.kind === "revoke") return !this.#leases.has(write.lease) || this.#mayBeOlder.has(write.lease);
     const { key, rangeEnd } = write.range;
     return rangeEnd.length === 0 ? this.#stateOf(key) === "unknown" : !this.deleted.covers(spanOf(key, rangeEnd));
   }
@@ -189,7 +214,7 @@ export class LogPass {
   }
 
   #stateOf(key: Uint8Array): StoredRecord | "missing" | "unknown" {
-    const record = this.keys.get(key);
+    const record = this.#recordOf(key);
     if (record !== undefined) return record.exists && !this.#exists(record) ? "missing" : record;
     return this.#isComplete || this.deleted.covers({ key: latin1FromBytes(key), end: undefined })
       ? "missing"
@@ -231,24 +256,27 @@ export class LogPass {
     const doubt = isProven ? undefined : "request";
     for (const { key, rangeEnd, result, targetUnion: target } of path.met) {
       if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || target?.$case !== "modRevision") continue;
-      const record = target.value === 0 ? undefined : this.keys.get(key);
+      const record = target.value === 0 ? undefined : this.#recordOf(key);
       const maker = record?.exists === true ? this.positionOf(record.step) : 0;
-      if (maker > 0) this.evidence.addAnchor(maker, target.value, "compare");
+      if (maker === 0 || !(record!.isChained || (isProven && record!.doubt === undefined))) continue;
+      this.evidence.addAnchor(maker, target.value, "compare");
     }
     for (const write of path.writes) {
       if (write.kind === "put") {
-        await this.#set(write.put.key, { ...this.#afterPut(write.put, path), doubt });
+        await this.#set(write.put.key, { ...this.#afterPut(write.put, path, isProven), doubt });
         continue;
       }
       const isBlind = !foundNothing && this.#isBlind(write);
       for (const record of this.#targetsOf(write)) {
         if (!this.#exists(record)) continue;
-        const previous = foundNothing ? "missing" : previousOf(record, comparedIn(path, record.key));
-        await this.#set(record.key, { ...MISSING, doubt, previous });
+        const compared = comparedIn(path, record.key);
+        const previous = foundNothing ? "missing" : previousOf(record, compared);
+        await this.#set(record.key, { ...MISSING, doubt, previous, ...chainOf(record, compared, isProven) });
       }
       const span = write.kind === "delete" ? spanOf(write.range.key, write.range.rangeEnd) : undefined;
       if (write.kind === "revoke") {
         this.#leases.set(write.lease, false);
+        this.#mayBeOlder.delete(write.lease);
         this.keys.forgetLease(write.lease);
       } else if (span!.end === undefined) {
         if (isBlind) await this.#set(write.range.key, { ...MISSING, doubt });
@@ -258,7 +286,7 @@ export class LogPass {
     }
   }
 
-  #afterPut({ key, value, lease, ignoreValue, ignoreLease }: PutRequest, path: Path): KeyRecord {
+  #afterPut({ key, value, lease, ignoreValue, ignoreLease }: PutRequest, path: Path, isProven: boolean): KeyRecord {
     const state = this.#stateOf(key);
     const compared = comparedIn(path, key);
     const old = typeof state === "string" ? undefined : state;
@@ -273,7 +301,7 @@ export class LogPass {
       doubt: undefined,
       previous,
       revision: 0,
-      revisionAbove: Math.max(compared.modRevision ?? 0, old?.revisionAbove ?? 0, old?.revision ?? 0),
+      ...chainOf(old, compared, isProven),
       version: isNew ? 1 : versionBefore === 0 ? 0 : versionBefore + 1,
       createRevision: isNew
         ? (this.#options.bounds.exact(this.#position) ?? 0)
@@ -303,4 +331,15 @@ function comparedIn({ met }: Path, key: Uint8Array): Compared {
 /** A request that names the mod revision of a backup's pair shows that the key has not changed since. */
 function previousOf(old: KeyRecord | undefined, { modRevision }: Compared): KeyRecord["previous"] {
   return old?.doubt === "backup" && old.revision === modRevision ? "confirmed" : undefined;
+}
+
+function chainOf(
+  old: KeyRecord | undefined,
+  { modRevision }: Compared,
+  isProven: boolean,
+): Pick<KeyRecord, "revisionAbove" | "isChained"> {
+  return {
+    revisionAbove: Math.max(modRevision ?? 0, old?.revisionAbove ?? 0, old?.revision ?? 0),
+    isChained: modRevision !== undefined && (old === undefined || old.isChained || (isProven && modRevision > 0)),
+  };
 }

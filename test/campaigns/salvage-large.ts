@@ -22,7 +22,7 @@ const VALUE_BYTES = 800;
 const ROWS_PER_PAGE = 4;
 const DAMAGED_LEAVES = 9;
 /** Makes standard error a terminal for the progress bars, and reports the largest size of the process. */
-const PROBE = `process.stderr.isTTY = true; process.on("exit", () => console.error("\\nmaxRSS", process.resourceUsage().maxRSS));`;
+const PROBE = `process.stderr.isTTY = true; process.on("exit", () => console.error("\\nmaxRSS " + process.resourceUsage().maxRSS));`;
 
 /** What the first lines of `walnut` give Node for every command but the server. */
 const COMMAND_FLAG = "--max-semi-space-size=8";
@@ -101,7 +101,7 @@ try {
     salvage: { damage: unknown[]; keyCount: number };
   };
   const memory = Math.round((Number(/maxRSS (\d+)/.exec(stderr)![1]) * 1024) / 1e6);
-  const bars = [...stderr.matchAll(/([A-Z][a-z ]+) [█░]+ \d+%/g)].map(([, title]) => title!);
+  const bars = [...stderr.matchAll(/([A-Z][a-z ]+) [=-]+ \d+%/g)].map(([, title]) => title!);
   console.log(
     `db of ${megabytes} MB, ${salvage.damage.length} damaged pages: ${salvage.keyCount} of ${keyCount} keys kept`,
   );

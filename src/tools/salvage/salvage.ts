@@ -46,7 +46,7 @@ export interface Salvage {
 
 const TEMPORARY = ".tmp";
 const KEY_LIST = ".lost.jsonl";
-const LINES_PER_WRITE = 4_096;
+const WRITE_BYTES = 256 * 1024;
 
 /**
  * Reads the file and works out what can be saved; `work` decides whether that is written.
@@ -197,16 +197,20 @@ class PlannedSalvage implements Salvage {
     let path = name + KEY_LIST;
     for (let i = 2; (await disk.stat(path)) !== undefined; i++) path = `${name}.${i}${KEY_LIST}`;
     await publishFile(disk, path + TEMPORARY, path, async (file) => {
-      let [lines, size]: [string[], number] = [[], 0];
-      const flush = async (): Promise<void> => {
-        const bytes = utf8FromText(lines.join(""));
-        await file.write([bytes], size);
-        [lines, size] = [[], size + bytes.length];
-      };
+      // One buffer for all lines: Node frees large ones late.
+      let buffer = new Uint8Array(WRITE_BYTES);
+      let [filled, size] = [0, 0];
       for (const loss of this.#plan.losses()) {
-        if (lines.push(`${JSON.stringify(keyLossJson(loss))}\n`) === LINES_PER_WRITE) await flush();
+        const line = utf8FromText(`${JSON.stringify(keyLossJson(loss))}\n`);
+        if (filled + line.length > buffer.length) {
+          await file.write([buffer.subarray(0, filled)], size);
+          [filled, size] = [0, size + filled];
+          if (line.length > buffer.length) buffer = new Uint8Array(line.length);
+        }
+        buffer.set(line, filled);
+        filled += line.length;
       }
-      if (lines.length > 0) await flush();
+      await file.write([buffer.subarray(0, filled)], size);
     });
     return path;
   }

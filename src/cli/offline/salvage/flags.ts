@@ -38,16 +38,16 @@ export async function withSalvageBars<Value>(
   work: (onProgress: OnSalvageProgress, closeBar: () => void) => Promise<Value>,
 ): Promise<Value> {
   let shown: { readonly phase: SalvagePhase; readonly bar: Bar | undefined } | undefined;
+  // A large salvage is between two readings of the directory, and with --fix there are two. Node would keep the memory of all these steps.
   const closeBar = (): void => {
-    shown?.bar?.close();
+    if (shown === undefined) return;
+    shown.bar?.close();
     shown = undefined;
+    releaseMemory();
   };
   const onProgress: OnSalvageProgress = (phase, done, total) => {
-    if (shown?.phase !== phase) {
-      closeBar();
-      // A large salvage follows the reading of the directory, and with --fix another salvage. Node would keep the memory of all three.
-      if (phase === "walk" || phase === "keys" || phase === "write") releaseMemory();
-    }
+    if (shown === undefined) releaseMemory();
+    else if (shown.phase !== phase) closeBar();
     shown ??= { phase, bar: openBar(TITLES[phase]) };
     shown.bar?.show(done, total);
   };

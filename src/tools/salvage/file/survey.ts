@@ -63,7 +63,9 @@ export async function survey(file: DamagedFile, pace: Pace, isContinued: (index:
   let state = root === undefined ? emptyState(file) : await readState(file, root, pace, "walk");
   damage.push(...state.damage);
   let previous =
-    second !== undefined && state.damage.length > 0 ? await readState(file, second, pace, "walk") : undefined;
+    second !== undefined && file.metas[0]!.root !== file.metas[1]!.root && state.damage.length > 0
+      ? await readState(file, second, pace, "walk")
+      : undefined;
   // Damage that only the last transaction has does not matter if the log repeats that transaction.
   if (previous !== undefined && previous.damage.length < state.damage.length && isContinued(previous.index)) {
     [state, previous, age] = [previous, undefined, "earlier"];

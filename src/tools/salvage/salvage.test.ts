@@ -83,6 +83,21 @@ test("a lost leaf from before the compaction loses only its own keys, and no oth
   assert.deepEqual([report.keyCount, after.revision], [after.keys.size, served.revision]);
 });
 
+test("free pages give back a lost leaf after an orderly stop, too, when a free list names them", async () => {
+  const running = await startMember(machineOf((await aged()).disk), OPTIONS);
+  const { writes } = running.member;
+  const puts = Array.from({ length: 50 }, (_, i) => writes.put(putRequest(name("old", 2 * i), "again")));
+  const { revision } = (await timePassesUntil(running, Promise.all(puts))).at(-1)!.header!;
+  await timePassesUntil(running, writes.compact({ revision, physical: true })); // it rewrites the leaves of old/
+  await stopMember(running);
+  const { disk } = running;
+  const served = await serve(disk);
+  zeroPages(disk, (page) => page.includes("old/075") && !page.includes("old/074") && !page.includes("old/076"));
+  const report = await salvageDb(disk, { log: undefined });
+  assert.ok(report.damage.length > 0 && report.found.inPages > 0);
+  assert.deepEqual((await serve(disk)).keys, served.keys);
+});
+
 test("a lost leaf from after the compaction puts every older key in doubt, and marks the history as compacted", async () => {
   const { disk, served } = await aged();
   zeroPages(disk, having("new/050"));

@@ -19,6 +19,8 @@ export interface Orphan extends Stretch {
   readonly bytes: number;
   /** Whether it is known to be from after the last compaction. */
   readonly isCurrent?: boolean;
+  /** Whether a free list has it: then it is an old copy, and not a leaf below a damaged branch. */
+  readonly isFree?: boolean;
 }
 
 /**
@@ -38,7 +40,7 @@ export interface Survey {
   /** The state of the other meta page; read only if `state` is damaged. */
   readonly previous: State | undefined;
   readonly orphans: readonly Orphan[];
-  /** Whether a free list shows that no orphan is outdated. */
+  /** Whether a free list shows which orphans are old copies, so that all others are current. */
   readonly areOrphansCurrent: boolean;
   /** Whether every page outside the trees was readable, so that all leaves below a damaged branch are among the orphans. */
   readonly areOrphansComplete: boolean;
@@ -167,10 +169,11 @@ async function scan(
   let areOrphansComplete = file.metas.length > 0;
   for (const { id, page, hasBlankPart } of isNeeded ? file.scan(used) : []) {
     if (pace.isDue()) await pace.pause("scan", id, file.pages);
-    if (free?.has(id) === true) continue;
     if (page?.leaf === true && page.count > 0 && page.isBucketAt(0)) roots.push(id);
     if (page !== undefined && (!page.leaf || page.count === 0 || page.isBucketAt(0))) continue;
-    if (page !== undefined && hasOnlyRows(page)) {
+    if (free?.has(id) === true) {
+      if (page !== undefined && !hasBlankPart && hasOnlyRows(page)) orphans.push({ ...orphanOf(page), isFree: true });
+    } else if (page !== undefined && hasOnlyRows(page)) {
       (hasBlankPart ? blanked : orphans).push(orphanOf(page));
       if (hasBlankPart) areOrphansComplete = false;
     } else if (page !== undefined && isOfTable(page)) {

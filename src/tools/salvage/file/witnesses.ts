@@ -41,9 +41,10 @@ export interface Hole extends Stretch {
 /** The witnesses of a gap, in the order of their beginnings. @param donors other states of the same history */
 export function witnessesOf(gap: Gap, found: Survey, donors: readonly State[]): Witness[] {
   const { state, orphans, areOrphansCurrent, age } = found;
+  const needsCopies = !areOrphansCurrent || !hasAllLeaves(gap, found);
   const own = orphans
-    .filter((orphan) => overlaps(orphan, gap))
-    .map(({ page, from, to, isCurrent = areOrphansCurrent }): Witness => ({
+    .filter((orphan) => overlaps(orphan, gap) && (needsCopies || orphan.isFree !== true))
+    .map(({ page, from, to, isFree = false, isCurrent = areOrphansCurrent && !isFree }): Witness => ({
       file: state.file,
       page,
       from,
@@ -96,7 +97,7 @@ export function hasAllLeaves(
   const { leafDepth } = state;
   if (leafDepth !== undefined) return pages.every(({ depth }) => depth < leafDepth);
   if (pages.some(({ depth }) => depth > 0)) return false;
-  if (areOrphansCurrent) return orphans.length > 0;
+  if (areOrphansCurrent) return orphans.some(({ isFree }) => isFree !== true);
   // The root is damaged. It was a branch if the rows that no compaction has removed do not fit into one page.
   let bytes = 0;
   let reached: Revision = { main: state.scheduled + 1, sub: 0 };

@@ -7,25 +7,25 @@ import test from "node:test";
 import { skipReason } from "../support/binaries.js";
 import { chooseSeed } from "../support/random.js";
 import { runCampaign } from "./mishaps/campaign.js";
-import { isClusterCase } from "./mishaps/origins.js";
+import { recipeOf } from "./mishaps/origins.js";
 import type { CaseReport } from "./mishaps/worker.js";
 
 /** The same mishaps in every run: a new seed is for the campaign (docs/testing.md). */
 const SEED = "1";
-const MISHAPS = 100;
+const MISHAPS = 68;
 
-/** The first cases, with every fourth one of a cluster: those take longest. */
+/** The first cases, without those of young clusters, whose directories would take long to write. */
 function chooseNumbers(): number[] {
   const numbers: number[] = [];
-  let clusterCases = 0;
   for (let number = 0; numbers.length < MISHAPS; number++) {
-    if (!isClusterCase(number) || clusterCases++ % 4 === 0) numbers.push(number);
+    const { members, isAged } = recipeOf(number);
+    if (members === 1 || isAged) numbers.push(number);
   }
   return numbers;
 }
 
 test(
-  "the verdict on a damaged directory is what a start does, and each way out keeps what it promises",
+  "the verdict on a damaged directory is what a start does, each way out keeps what it promises, and none loses less than the first",
   { skip: skipReason() },
   async (t) => {
     const seed = chooseSeed(process.env["WALNUT_SEED"] ?? SEED);
@@ -38,7 +38,8 @@ test(
       numbers: chooseNumbers(),
       folder,
       keepsFailures: false,
-      ways: "titles",
+      ways: "quick",
+      workers: 2,
       onPhase: () => undefined,
       onReport: (report) => reports.push(report),
     });
@@ -48,6 +49,10 @@ test(
     });
     assert.equal(lines.length, 0, `${lines.length} of ${reports.length} failed:\n${lines.join("\n")}`);
     assert.equal(reports.length, MISHAPS);
-    assert.ok(reports.some(({ ways }) => ways > 0));
+    for (const how of ["printed", "not printed"])
+      assert.ok(
+        reports.some(({ ways }) => ways.includes(how)),
+        how,
+      );
   },
 );

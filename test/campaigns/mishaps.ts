@@ -3,7 +3,7 @@
  *
  *     npm run test:mishaps -- [--mishaps 1000] [--seed S] [--only N] [--folder DIR]
  *
- * `--only N` repeats one case. `--folder DIR` keeps the recorded directories and the copies of failed cases there, and uses them again.
+ * `--only N` repeats one case, `--only N,M` several. `--folder DIR` keeps the recorded directories and the copies of failed cases there, and uses them again.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,6 +11,8 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../support/random.js";
 import { runCampaign } from "./mishaps/campaign.js";
+import { summarize } from "./mishaps/summary.js";
+import type { CaseReport } from "./mishaps/worker.js";
 
 const { values } = parseArgs({
   options: {
@@ -24,10 +26,10 @@ const { values } = parseArgs({
 const seed = chooseSeed(values.seed);
 const count = Number(values.mishaps);
 const folder = values.folder === undefined ? mkdtempSync(join(tmpdir(), "walnut-mishaps-")) : resolve(values.folder);
-const numbers = values.only === undefined ? Array.from({ length: count }, (_, i) => i) : [Number(values.only)];
-const results = new Map<string, number>();
-let done = 0;
-let waysRun = 0;
+const numbers =
+  values.only === undefined ? Array.from({ length: count }, (_, i) => i) : values.only.split(",").map(Number);
+const reports: CaseReport[] = [];
+const began = performance.now();
 let failed = 0;
 const progress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
@@ -39,27 +41,27 @@ try {
     numbers,
     folder,
     keepsFailures: values.folder !== undefined,
-    ways: values.only === undefined ? "sample" : "all",
+    ways: "all",
+    workers: 3,
     onPhase: progress,
-    onReport: ({ number, what, result, faults, ways }) => {
-      const kind = result.replaceAll(/ revision \d+/g, "");
-      results.set(kind, (results.get(kind) ?? 0) + 1);
-      done++;
-      waysRun += ways;
+    onReport: (report) => {
+      const { number, what, faults } = report;
+      const result = `${report.verdict}, ${report.result}`;
+      reports.push(report);
       if (faults.length > 0) {
         failed++;
         progress("");
         console.log(`--seed ${seed} --only ${number}: ${what} => ${result}; ${faults.join("; ")}`);
       } else if (values.verbose) console.log(`${number}: ${what} => ${result}`);
-      progress(`${done} of ${numbers.length} mishaps, ${failed} failed`);
+      progress(`${reports.length} of ${numbers.length} mishaps, ${failed} failed`);
     },
   });
 } finally {
   progress("");
   if (values.folder === undefined) rmSync(folder, { recursive: true, force: true });
 }
-const list = [...results]
-  .sort(([, a], [, b]) => b - a)
-  .map(([result, times]) => `${String(times).padStart(6)}  ${result}`);
-console.log(`${done} mishaps, seed ${seed}: ${failed} failed; ${waysRun} ways out run in a shell\n${list.join("\n")}`);
+const seconds = Math.round((performance.now() - began) / 1_000);
+console.log(
+  `${reports.length} mishaps, seed ${seed}, ${seconds} s: ${failed} failed\n${summarize(reports).join("\n")}`,
+);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -1,9 +1,9 @@
 /** Runs many cases in worker processes, and replaces a worker that hangs or dies. */
 import { fork, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync } from "node:fs";
+import { chmodSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { prepareOrigins, type Origin } from "./origins.js";
+import { prepareOrigins, recipeOf, type Origin } from "./origins.js";
 import type { CaseReport, ToWorker, WaysRun } from "./worker.js";
 
 export interface CampaignOptions {
@@ -13,6 +13,8 @@ export interface CampaignOptions {
   readonly folder: string;
   readonly keepsFailures: boolean;
   readonly ways: WaysRun;
+  /** Number of processes. Cases of a cluster mostly wait, so more than there are processors are useful. */
+  readonly workers: number;
   readonly onReport: (report: CaseReport) => void;
   readonly onPhase: (text: string) => void;
 }
@@ -24,30 +26,45 @@ const WORKER = join(import.meta.dirname, "worker.js");
 /** Runs the cases with these numbers; resolves when all have been reported. */
 export async function runCampaign(options: CampaignOptions): Promise<void> {
   const { folder, seed, numbers, onPhase } = options;
-  const origins = await prepareOrigins(join(folder, "origins"), seed, onPhase);
-  // Members of a cluster need their ports, so each cluster belongs to one worker.
-  const groups = [0, 1].map((group) => numbers.filter((number) => (number % origins.length) % 2 === group));
-  await Promise.all(groups.map(async (group, i) => runGroup(options, origins, group, `work-${i}`)));
+  onPhase("writing the directories");
+  mkdirSync(folder, { recursive: true });
+  chmodSync(folder, 0o755); // some members run as an ordinary user
+  const origins = await prepareOrigins(join(folder, "origins"), seed, numbers);
+  // Members of a cluster need their ports, so all cases of a cluster go to one worker.
+  const ofClusters = origins
+    .filter(({ members }) => members > 1)
+    .map(({ name }) => numbers.filter((number) => recipeOf(number).name === name));
+  const others = numbers.filter((number) => recipeOf(number).members === 1).map((number) => [number]);
+  const batches = [...ofClusters, ...others];
+  await Promise.all(
+    Array.from({ length: options.workers }, async (_, i) => runWorker(options, origins, batches, `work-${i}`)),
+  );
 }
 
-async function runGroup(
+/** Takes batches from the list until it is empty. */
+function* take(batches: (readonly number[])[]): Generator<number> {
+  while (batches.length > 0) yield* batches.shift()!;
+}
+
+async function runWorker(
   options: CampaignOptions,
   origins: readonly Origin[],
-  numbers: readonly number[],
+  batches: (readonly number[])[],
   name: string,
 ): Promise<void> {
   const { seed, keepsFailures, ways, onReport } = options;
   const folder = join(options.folder, name);
   mkdirSync(folder, { recursive: true });
   let worker: Worker | undefined;
-  for (const number of numbers) {
+  for (const number of take(batches)) {
     worker ??= new Worker({ setup: { origins, seed, folder, keepsFailures, ways } });
     const report = await worker.run(number);
     if (typeof report !== "string") {
       onReport(report);
       continue;
     }
-    onReport({ number, what: `see ${join(folder, `case-${number}`)}`, result: "no result", faults: [report], ways: 0 });
+    const what = `see ${join(folder, `case-${number}`)}`;
+    onReport({ number, what, kinds: [], verdict: "no result", result: "no result", faults: [report], ways: [] });
     worker = undefined;
   }
   await worker?.stop();

@@ -2,17 +2,24 @@
 import { chownSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { copyTree } from "./files.js";
-import { memberAt, strike } from "./kinds.js";
-import { directoryOf, type Origin } from "./origins.js";
+import { computeMemberId, memberIdText } from "../../../src/storage/membership/index.js";
+import { peerUrl } from "../../support/servers.js";
+import { PAGE_BYTES } from "./damage/pages.js";
+import { memberAt } from "./damage/scene.js";
+import { strike, type Happened } from "./damage/strike.js";
+import { copyTree, deleteOldSegments } from "./files.js";
+import { directoryOf, recipeOf, roundOf, savedSnapshotOf, strangerTo, type Origin } from "./origins.js";
 
 /** The user `nobody`, as whom a start runs that must not read the files of root. */
 export const ORDINARY_USER = 65_534;
-/** Cases in a row that concern the same member of a cluster, so that the others can keep running. */
-const CASES_PER_MEMBER = 50;
+/** The default of `--initial-cluster-token`. */
+const TOKEN = "etcd-cluster";
+/** Rounds in a row that concern the same member of a cluster, so that the others can keep running. */
+const ROUNDS_PER_MEMBER = 4;
 /** One in so many directories is left as it is: the campaign itself must find no fault there. */
 const HEALTHY_ONE_IN = 25;
 const REMEMBERED_ONE_IN = 3;
+const SERVICE_ONE_IN = 5;
 
 /** What is known of a case before anything is copied. */
 export interface Subject {
@@ -31,20 +38,34 @@ export interface Case extends Subject {
   readonly dataDir: string;
   /** Set where the log has a folder of its own. */
   readonly walDir: string | undefined;
-  /** The mishaps; none for a healthy directory. */
-  readonly happened: readonly string[];
-  /** Whether `db` may have wrong values that nobody can notice, because its pages have no checksums. */
+  /** Copies of the directories of the other members, if `doctor` is given them, too. */
+  readonly others: readonly string[];
+  /** The path of a file from `snapshot save`, if its owner has one. */
+  readonly backup: string | undefined;
+  /** Whether `doctor` is given that file. */
+  readonly namesBackup: boolean;
+  /** What is special about the directory, apart from the mishaps. */
+  readonly circumstances: readonly string[];
+  /** None for a healthy directory. */
+  readonly happened: readonly Happened[];
+  /** Whether `db` may have wrong values that nobody can notice, without checksums and other members. */
   readonly isUnchecked: boolean;
   /** Whether the directory belongs to an ordinary user, who starts the member. */
   readonly isOwned: boolean;
+  /** Whether that user runs `doctor`, too. Its commands are always run by the user of this process. */
+  readonly isDiagnosedByOwner: boolean;
 }
+
+/** The ID of the member of a case, in hexadecimal. */
+export const memberIdOf = ({ origin, member }: Subject): string =>
+  memberIdText(computeMemberId([peerUrl(origin.seats[member]!)], TOKEN));
 
 /** Returns the directory that case `number` is about. */
 export function subjectOf(origins: readonly Origin[], number: number): Subject {
-  const origin = origins[number % origins.length]!;
+  const origin = named(origins, recipeOf(number).name);
   const { length } = origin.seats;
-  const member = length - 1 - (Math.floor(number / CASES_PER_MEMBER) % Math.min(2, length));
-  const isRemembered = length > 1 && Math.floor(number / origins.length) % REMEMBERED_ONE_IN === 0;
+  const member = length - 1 - (Math.floor(roundOf(number) / ROUNDS_PER_MEMBER) % Math.min(2, length));
+  const isRemembered = length > 1 && roundOf(number) % REMEMBERED_ONE_IN === 2;
   return { origin, member, isRemembered };
 }
 
@@ -53,21 +74,29 @@ export function subjectOf(origins: readonly Origin[], number: number): Subject {
  *
  * @param healthy the directory to copy; by default the recorded one
  */
-export function makeCase(
+export async function makeCase(
   origins: readonly Origin[],
   seed: number,
   number: number,
   folder: string,
   healthy?: string,
-): Case {
+): Promise<Case> {
   const random = new SeededRandom(seed * 1_000_003 + number);
   const { origin, member, isRemembered } = subjectOf(origins, number);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  const dataDir = join(folder, "data");
-  copyTree(healthy ?? directoryOf(origin, "now", member), dataDir);
-  const layout: string[] = [];
-  if (random.oneIn(3) && deleteOldSegments(dataDir)) layout.push("old segments deleted");
+  const dataDir = join(folder, random.oneIn(4) ? "etcd's data" : "data");
+  const isAlone = origin.seats.length === 1;
+  const hasCrashed = isAlone && random.oneIn(2);
+  copyTree(healthy ?? directoryOf(origin, hasCrashed ? "crashed" : "now", member), dataDir);
+  const layout = hasCrashed ? ["after a crash"] : [];
+  if (origin.isAged && random.oneIn(3) && deleteOldSegments(memberAt(dataDir))) layout.push("purged again");
+  const age = isAlone ? random.pick(["recent", "old", undefined] as const) : undefined;
+  const backup = age === undefined ? undefined : join(folder, "last night.db");
+  if (age !== undefined) {
+    copyTree(savedSnapshotOf(origin, age), backup!);
+    layout.push(`with the ${age} snapshot`);
+  }
   let { walDir } = memberAt(dataDir);
   const isSeparate = random.oneIn(6);
   if (isSeparate) {
@@ -75,10 +104,11 @@ export function makeCase(
     renameSync(memberAt(dataDir).walDir, walDir);
     layout.push("separate log folder");
   }
-  let isOwned = false;
+  const isRoot = process.getuid?.() === 0;
+  let isDiagnosedByOwner = false;
   const useOwner = (): void => {
-    isOwned = process.getuid?.() === 0;
-    if (isOwned) chownTree(folder);
+    isDiagnosedByOwner = isRoot;
+    if (isRoot) chownTree(folder);
   };
   const hasReceived = origin.seats.length > 1 && member === origin.seats.length - 1 && !isRemembered;
   const other = otherMember(origins, origin, member);
@@ -96,7 +126,22 @@ export function makeCase(
       : undefined,
     useOwner,
   };
-  const happened = random.oneIn(HEALTHY_ONE_IN) ? [] : strike(scene);
+  const isOfService = random.oneIn(SERVICE_ONE_IN) && isRoot && isAlone; // other members share this process
+  // `--wal-dir` is for one directory, and the copies of the others are of the same moment only as they were recorded.
+  const isCompared = !isAlone && !isSeparate && !isRemembered && !random.oneIn(3);
+  const others = (isCompared ? [...origin.seats.keys()].filter((i) => i !== member) : []).map((i) => {
+    const path = join(folder, origin.seats[i]!.name);
+    copyTree(directoryOf(origin, "now", i), path);
+    return path;
+  });
+  if (isCompared) layout.push("with the other directories");
+  const happened = random.oneIn(HEALTHY_ONE_IN) ? [] : await strike(scene, isCompared);
+  const namesBackup = backup !== undefined && random.oneIn(2);
+  if (namesBackup) layout.push("--from");
+  if (isOfService && !isDiagnosedByOwner) {
+    chownTree(folder);
+    layout.push("of an ordinary user");
+  }
   return {
     number,
     origin,
@@ -105,46 +150,34 @@ export function makeCase(
     folder,
     dataDir,
     walDir: isSeparate ? walDir : undefined,
-    happened: [...layout, ...happened],
-    isUnchecked: happened.some((each) => isUnnoticeable(origin, each)),
-    isOwned,
+    others,
+    backup,
+    namesBackup,
+    circumstances: layout,
+    happened,
+    isUnchecked: !isCompared && happened.some(({ description }) => isUnnoticeable(origin, description)),
+    isOwned: isOfService || isDiagnosedByOwner,
+    isDiagnosedByOwner,
   };
 }
-
-const PAGE_BYTES = 4096;
 
 /** etcd's pages have no checksums. Walnut's are at the end of the page: without it, a page looks like one that etcd has written. */
 function isUnnoticeable(origin: Origin, happened: string): boolean {
   if (!happened.startsWith("db: ")) return false;
-  if (origin.name.startsWith("etcd")) return true;
+  if (origin.servers.includes("etcd")) return true;
   const [, sectors, offset] = /(\d+) sectors zeroed at byte (\d+)/.exec(happened) ?? [];
   return offset !== undefined && (Number(offset) % PAGE_BYTES) + Number(sectors) * 512 >= PAGE_BYTES;
 }
 
+const named = (origins: readonly Origin[], name: string): Origin => origins.find((each) => each.name === name)!;
+
 function otherMember(origins: readonly Origin[], origin: Origin, member: number): string {
   if (origin.seats.length > 1) return directoryOf(origin, "now", (member + 1) % origin.seats.length);
-  const stranger = origins.find((each) => each !== origin && each.seats.length === 1) ?? origin;
-  return directoryOf(stranger, "now", 0);
+  return directoryOf(named(origins, strangerTo(origin)), "now", 0);
 }
 
-/** Deletes the segments that the newest snapshot has made unnecessary, as a running server does. Returns whether there were any. */
-function deleteOldSegments(dataDir: string): boolean {
-  const { walDir, snapDir } = memberAt(dataDir);
-  const newest = readdirSync(snapDir)
-    .filter((name) => name.endsWith(".snap"))
-    .sort()
-    .at(-1);
-  if (newest === undefined) return false;
-  const index = Number.parseInt(newest.split("-")[1]!, 16);
-  const names = readdirSync(walDir)
-    .filter((name) => name.endsWith(".wal"))
-    .sort();
-  const needed = names.findLastIndex((name) => Number.parseInt(name.split("-")[1]!, 16) < index);
-  for (const name of names.slice(0, Math.max(0, needed))) rmSync(join(walDir, name));
-  return needed > 0;
-}
-
-function chownTree(path: string): void {
+/** Gives a folder and everything in it to the ordinary user. */
+export function chownTree(path: string): void {
   chownSync(path, ORDINARY_USER, ORDINARY_USER);
   for (const name of readdirSync(path, { recursive: true }).map(String)) {
     chownSync(join(path, name), ORDINARY_USER, ORDINARY_USER);

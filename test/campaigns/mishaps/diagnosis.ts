@@ -1,57 +1,62 @@
-/** What `walnut doctor --json` says about a directory, without a process for each. */
-import { CodedError } from "../../../src/base/errors.js";
-import { verdictJson } from "../../../src/cli/offline/doctor-report.js";
-import { keepOwner } from "../../../src/cli/offline/keep-owner.js";
-import { NodeClock, NodeDisk } from "../../../src/base/platform/node/index.js";
-import { judge, type Verdict } from "../../../src/tools/doctor/judge.js";
-import { readDirectory, type DirectoryFacts } from "../../../src/tools/doctor/read-directory.js";
-import { completeRepair, repairDirectory } from "../../../src/tools/doctor/repair.js";
-import { waysOut } from "../../../src/tools/doctor/ways-out.js";
+/** What `walnut doctor --json` says about a directory. */
+import type { Case } from "./case.js";
+import { runWalnut } from "./shell.js";
+
+interface Range {
+  readonly low: number;
+  readonly high: number;
+}
 
 /** The object that `walnut doctor --json` prints, as far as it is compared. */
 export interface DoctorReport {
+  readonly directory: string;
+  readonly member: string | null;
+  readonly log: { readonly ranges: readonly Range[] };
+  readonly db: { readonly state: string };
   readonly starts: boolean;
   readonly code: string | null;
-  readonly verdict: "healthy" | "repairable" | "rebuildable" | "lossy";
-  readonly lost: {
-    readonly entries: { readonly low: number; readonly high: number } | null;
-    readonly reason: string;
-  } | null;
+  readonly verdict: string;
+  readonly lost: { readonly entries: Range | null; readonly reason: string } | null;
+  readonly salvage: { readonly index: number; readonly loss: SalvageLoss | null } | null;
   readonly waysOut: readonly WayOut[];
+}
+
+/** What a salvage lists. */
+export interface SalvageLoss {
+  readonly revisions: readonly (Range & { readonly areKeysNamed: boolean })[];
+  readonly keys: readonly { readonly key: string; readonly fate: string }[];
+  readonly tables: readonly { readonly bucket: string }[];
+}
+
+/** What `doctor` says is lost. */
+export interface StatedLoss {
+  readonly kind: string;
+  readonly entries?: Range | null;
 }
 
 /** A way to get a serving member again, with commands for a shell. */
 export interface WayOut {
+  readonly action: string;
   readonly title: string;
-  readonly loses: string | null;
+  readonly loss: StatedLoss;
+  /** The entry that a backup must have for this way. */
+  readonly backupIndexMin?: number;
   readonly commands: readonly string[];
+  readonly template?: readonly string[];
 }
 
-/** A report, with what is needed to carry out the repair. */
 export interface Diagnosis {
   readonly report: DoctorReport;
-  readonly facts: DirectoryFacts;
-  readonly verdict: Verdict;
+  readonly ofOthers: readonly DoctorReport[];
 }
 
-const platform = { disk: new NodeDisk(), clock: new NodeClock() };
-
-/** Returns the report, or the error with which the command fails. */
-export async function diagnose(dataDir: string, walDir: string | undefined): Promise<Diagnosis | CodedError<string>> {
-  try {
-    const facts = await readDirectory(platform, dataDir, { walDir });
-    const verdict = judge(facts);
-    const report = JSON.parse(JSON.stringify(verdictJson(facts, verdict, waysOut(facts, verdict)))) as DoctorReport;
-    return { report, facts, verdict };
-  } catch (error) {
-    if (error instanceof CodedError) return error as CodedError<string>;
-    throw error;
-  }
-}
-
-/** Does what `walnut doctor --fix --accept-loss` does. */
-export async function repair({ facts, verdict }: Diagnosis): Promise<void> {
-  if (await completeRepair(platform.disk, facts.layout)) return;
-  await repairDirectory(platform, facts, verdict.recovery!);
-  keepOwner(facts.layout);
+/** Returns a report for the directory of a case and one for each of its `others`, or the error with which the command fails. */
+export async function diagnose({ dataDir, walDir, others, backup, namesBackup }: Case): Promise<Diagnosis | string> {
+  const log = walDir === undefined ? [] : ["--wal-dir", walDir];
+  const from = namesBackup ? ["--from", backup!] : [];
+  const { code, stdout, stderr } = await runWalnut(["doctor", "--json", dataDir, ...others, ...log, ...from]);
+  if (code === 1) return stderr.trim();
+  const lines = stdout.trimEnd().split("\n");
+  const [report, ...ofOthers] = lines.map((line) => JSON.parse(line) as DoctorReport);
+  return { report: report!, ofOthers };
 }

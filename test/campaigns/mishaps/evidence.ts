@@ -10,37 +10,42 @@ import { openBolt } from "../../../src/storage/bolt/index.js";
 import { silentLog } from "../../../src/base/platform/log.js";
 import { NodeClock, NodeDisk } from "../../../src/base/platform/node/index.js";
 import { scanWal } from "../../../src/storage/wal/index.js";
-import type { Case } from "./case.js";
-import { memberAt } from "./kinds.js";
+import { memberIdOf, type Case } from "./case.js";
+import { memberAt } from "./damage/scene.js";
 import { directoryOf } from "./origins.js";
 
 const platform = { disk: new NodeDisk(), clock: new NodeClock(), log: silentLog };
 
 /** What the files prove. */
 export interface Evidence {
-  /** The consistent index of a `db` that can be opened; undefined if it cannot. */
-  readonly db: number | undefined;
   /** The highest index in a readable record of the log, in the name of a segment, or in that of a snapshot. */
   readonly newest: number;
+  /** The consistent index of the saved snapshot; 0 without one. */
+  readonly backup: number;
 }
 
 /** Reads the evidence. It must be read before the start, which deletes a damaged end. */
-export async function evidenceIn({ dataDir, walDir, origin, member }: Case): Promise<Evidence> {
+export async function evidenceIn(subject: Case): Promise<Evidence> {
+  const { dataDir, walDir, origin, member } = subject;
   const { snapDir, walDir: inside } = memberAt(dataDir);
-  const db = await consistentIndex(join(snapDir, "db"));
+  const db = await consistentIndex(join(snapDir, "db"), memberIdOf(subject));
   const own = await metadataIn(memberAt(directoryOf(origin, "now", member)).walDir);
   const newest = Math.max(db ?? 0, ...namedIndexes(snapDir), await lastLogged(walDir ?? inside, own));
-  return { db, newest };
+  const backup = subject.backup === undefined ? 0 : (await consistentIndex(subject.backup, memberIdOf(subject)))!;
+  return { newest, backup };
 }
 
-async function consistentIndex(path: string): Promise<number | undefined> {
+/** Undefined for a file that cannot be opened, or is that of another cluster. */
+async function consistentIndex(path: string, member: string): Promise<number | undefined> {
   if (!existsSync(path)) return undefined;
   try {
     const db = await openBolt(platform, path, { readOnly: true, loadFreeList: false });
     try {
       const read = db.beginRead();
       const value = read.bucket(Buffer.from("meta"))?.get(Buffer.from("consistent_index"));
+      const isOwn = read.bucket(Buffer.from("members"))?.get(Buffer.from(member)) !== undefined;
       read.end();
+      if (!isOwn) return undefined;
       return value === undefined ? 0 : readUint64BE(value, 0);
     } finally {
       await db.close();

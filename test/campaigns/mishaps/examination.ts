@@ -1,84 +1,82 @@
-/** Examines one damaged directory: the verdict, the start, and each way out. */
+/** Examines one damaged directory: the verdict, the start, each way out, and whether another one would have lost less. */
 import { rmSync } from "node:fs";
-import { CodedError } from "../../../src/base/errors.js";
-import { computeMemberId, memberIdText } from "../../../src/storage/membership/index.js";
-import { identityOf, ownerOf } from "../../../src/tools/doctor/judge.js";
+import { shellWord } from "../../../src/base/shell-word.js";
 import { peerUrl } from "../../support/servers.js";
-import type { Case } from "./case.js";
-import { diagnose, repair, type Diagnosis, type DoctorReport, type WayOut } from "./diagnosis.js";
+import { chownTree, memberIdOf, type Case } from "./case.js";
+import { isDivergence } from "./damage/strike.js";
+import { diagnose, type Diagnosis, type DoctorReport, type WayOut } from "./diagnosis.js";
 import { evidenceIn, type Evidence } from "./evidence.js";
 import { copyTree, listing } from "./files.js";
-import { changesLeader, errorsOfLoss, errorsOfVerdict, faultsOf, isRejectedForOldFiles } from "./judge.js";
+import { errorsAboutOthers, errorsOfLoss, errorsOfVerdict, faultsOf, revisionsAt } from "./judge.js";
+import { describeLoss, isLess, lossOf, type Loss } from "./loss.js";
+import { otherWays } from "./other-ways.js";
+import { errorsOfSalvage } from "./salvage.js";
 import type { CommandShell } from "./shell.js";
 import { asOwner, start, type Companions, type Outcome, type StartOptions } from "./start.js";
 
-/** The default of `--initial-cluster-token`. */
-const TOKEN = "etcd-cluster";
-
 /** The result of one case. */
 export interface Result {
-  /** The verdict and what the start did, in a few words. */
+  readonly verdict: string;
+  /** What the start did, and what the first way out has lost. */
   readonly result: string;
-  readonly faults: readonly string[];
 }
 
-/** Whether to run the commands of a way out. */
-export type ChooseWay = (report: DoctorReport, way: WayOut) => boolean;
+/** How the commands of a way out are run: with the built program, in this process, or not at all. */
+export type ChooseRun = (report: DoctorReport, way: WayOut) => "shipped" | "resident" | "omitted";
+
+/** Whether a way out removes the member from its cluster. */
+export const replacesMember = ({ action }: WayOut): boolean => action === "replace-member";
 
 export class Examination {
   readonly #subject: Case;
   readonly #companions: Companions | undefined;
   readonly #shell: CommandShell;
-  readonly #chooseWay: ChooseWay;
-  readonly #faults: string[] = [];
+  readonly #chooseRun: ChooseRun;
   #hasServed = false;
   #isRepeated = false;
+  readonly faults: string[] = [];
+  /** For each way out that came up: `printed`, `omitted` or `not printed`. */
+  readonly ways: string[] = [];
   /** Whether a command has replaced the member, so that the cluster is another one than before. */
   hasReplacedMember = false;
-  /** Number of ways out that were run in a shell. */
-  ways = 0;
 
-  constructor(subject: Case, companions: Companions | undefined, shell: CommandShell, chooseWay: ChooseWay) {
+  constructor(subject: Case, companions: Companions | undefined, shell: CommandShell, chooseRun: ChooseRun) {
     this.#subject = subject;
     this.#companions = companions;
     this.#shell = shell;
-    this.#chooseWay = chooseWay;
+    this.#chooseRun = chooseRun;
   }
 
   async run(): Promise<Result> {
-    const subject = this.#subject;
-    const evidence = await evidenceIn(subject);
+    const evidence = await evidenceIn(this.#subject);
     const diagnosis = await this.#diagnose();
     this.#keep();
-    if (!(diagnosis instanceof CodedError) && hasLogOfAnother(subject, diagnosis)) {
-      // Its start would be that of a member that is running. `doctor` says whose directory it is; nothing else in it is wrong.
-      return { result: "doctor names another member as the owner", faults: this.#faults };
+    if (typeof diagnosis === "string") {
+      const outcome = await this.#start();
+      this.faults.push(...faultsOf(this.#subject, outcome));
+      if (outcome.kind === "serves") this.faults.push(`doctor fails with ${diagnosis}; the start succeeds`);
+      return { verdict: "doctor fails", result: `start ${describe(outcome)}` };
+    }
+    const { report, ofOthers } = diagnosis;
+    this.faults.push(...errorsAboutOthers(ofOthers));
+    if (report.verdict === "diverged" || this.#subject.happened.some(isDivergence))
+      return this.#converge(report, evidence);
+    if (isOfAnother(this.#subject, report, evidence)) {
+      // Its start would be that of another member. `doctor` says whose directory it is; nothing else in it is wrong.
+      return { verdict: "directory of another member", result: "not started" };
     }
     const outcome = await this.#start();
-    this.#faults.push(...faultsOf(subject, outcome));
-    if (diagnosis instanceof CodedError) {
-      if (outcome.kind === "serves") this.#faults.push(`doctor fails with ${diagnosis.message}; the start succeeds`);
-      return { result: `doctor ${diagnosis.code}, start ${describe(outcome)}`, faults: this.#faults };
+    this.faults.push(...faultsOf(this.#subject, outcome), ...errorsOfVerdict(this.#subject, report, evidence, outcome));
+    let first = report.waysOut.length === 0 ? this.#lossOf(outcome) : undefined;
+    for (const way of report.waysOut) {
+      const loss = await this.#follow(report, way, evidence);
+      if (typeof loss === "object" && "verdict" in loss) return loss;
+      first ??= loss;
     }
-    this.#faults.push(...errorsOfVerdict(subject, diagnosis.report, evidence, outcome));
-    const repaired = diagnosis.verdict.recovery === undefined ? undefined : await this.#repair(diagnosis, evidence);
-    const after = repaired === undefined ? "" : `, repaired: ${repaired}`;
-    const { report } = diagnosis;
-    for (const way of report.waysOut.filter(({ commands }) => commands.length > 0)) {
-      if (!this.hasReplacedMember && this.#chooseWay(report, way)) await this.#follow(way, evidence);
-    }
-    return { result: `${diagnosis.report.verdict}, start ${describe(outcome)}${after}`, faults: this.#faults };
-  }
-
-  /**
-   * Starts the member. If it has served in this case before, the leader has seen newer entries from it than are in the restored directory, so
-   * another one is elected.
-   */
-  async #start(options: StartOptions = {}): Promise<Outcome> {
-    if (this.#hasServed && !this.hasReplacedMember) await this.#companions?.forget();
-    const outcome = await start(this.#subject, this.#companions, options);
-    this.#hasServed ||= outcome.kind === "serves";
-    return outcome;
+    first ??= this.#lossOf(outcome);
+    if (this.#companions === undefined) await this.#tryOtherWays(report, first, outcome);
+    const lost = first === undefined ? "no way out" : first.wrong.length === 0 ? "no key lost" : "keys lost";
+    return { verdict: report.verdict, result: `start ${describe(outcome)}, ${lost}` };
   }
 
   /** Removes the directory, or leaves it in its damaged state. */
@@ -88,12 +86,20 @@ export class Examination {
     rmSync(`${this.#subject.folder}.kept`, { recursive: true, force: true });
   }
 
-  async #diagnose(): Promise<Diagnosis | CodedError<string>> {
-    const { folder, dataDir, walDir, isOwned } = this.#subject;
-    const before = listing(folder);
-    const diagnosis = await asOwner(isOwned, async () => diagnose(dataDir, walDir));
-    if (listing(folder) !== before) this.#faults.push("doctor changed the directory");
-    return diagnosis;
+  async #start(options: StartOptions = {}): Promise<Outcome> {
+    const outcome = await start(this.#subject, this.#companions, options);
+    this.#hasServed ||= outcome.kind === "serves";
+    return outcome;
+  }
+
+  async #diagnose(): Promise<Diagnosis | string> {
+    const subject = this.#subject;
+    const before = listing(subject.folder);
+    // Root goes first in any case: it loads the code, which the ordinary user may not be able to read.
+    const ofRoot = await diagnose(subject);
+    const report = subject.isDiagnosedByOwner ? await asOwner(true, async () => diagnose(subject)) : ofRoot;
+    if (listing(subject.folder) !== before) this.faults.push("doctor changed the directory");
+    return report;
   }
 
   /** Keeps a copy of the damaged directory. */
@@ -110,85 +116,145 @@ export class Examination {
     copyTree(`${folder}.kept`, folder);
   }
 
-  /** Runs the commands of a way out, and starts the member. */
-  async #follow(way: WayOut, evidence: Evidence): Promise<void> {
+  #lossOf(outcome: Outcome): Loss | undefined {
+    return outcome.kind === "serves" ? lossOf(this.#subject.origin.history, outcome.seen) : undefined;
+  }
+
+  /** A member that has diverged must not start before it is repaired. */
+  async #converge(report: DoctorReport, evidence: Evidence): Promise<Result> {
+    const { verdict, waysOut } = report;
+    if (verdict !== "diverged" || waysOut.length === 0) {
+      this.faults.push(`doctor calls the diverged member ${verdict}, with ${waysOut.length} ways out`);
+    }
+    if (!this.#subject.happened.some((each) => isDivergence(each) || each.description.startsWith("db: "))) {
+      this.faults.push("doctor says that a member has diverged, but its keys were not changed");
+    }
+    for (const way of waysOut) await this.#follow(report, way, evidence);
+    return { verdict, result: "not started before its repair" };
+  }
+
+  /**
+   * Runs the commands of a way out, and starts the member.
+   *
+   * @returns what is lost; undefined if no member serves, or the way is not for this backup; the result of the case if the way leads to a new verdict
+   */
+  async #follow(report: DoctorReport, way: WayOut, evidence: Evidence): Promise<Loss | Result | undefined> {
     const subject = this.#subject;
-    const who = `"${way.commands.join("; ")}"`;
+    const commands = commandsOf(subject, way);
+    if (commands === undefined) return undefined;
+    if (way.action === "salvage-new-cluster") return this.#foundCluster(report, way, commands);
+    const how = this.hasReplacedMember ? "omitted" : this.#chooseRun(report, way);
+    this.ways.push(how === "omitted" ? how : "printed");
+    if (how === "omitted") return undefined;
+    const who = `the way ${way.action}`;
     this.#restore();
-    this.ways++;
-    const joins = way.commands.some((command) => command.includes(" member add "));
-    this.hasReplacedMember = way.commands.some((command) => command.includes(" member remove "));
-    const error = await this.#shell.run(way.commands, subject.folder);
+    // If the member has served in this case, the leader has seen newer entries from it than are in the restored directory.
+    const needsElection = this.#hasServed || way.title.includes("while the other members are stopped");
+    this.hasReplacedMember = replacesMember(way);
+    if (needsElection && !this.hasReplacedMember) await this.#companions?.forget();
+    const { error } = await this.#shell.run(commands, subject.folder, how === "shipped");
+    const isBackupTooOld = evidence.backup < (way.backupIndexMin ?? 0);
     if (error !== undefined) {
-      this.#faults.push(`${who} fails: ${error}`);
-      return;
+      const isExpected = isBackupTooOld && way.action === "recover-base" && /\bREPLAY_\w+/.test(error);
+      if (!isExpected) this.faults.push(`${who} fails: ${error}`);
+      return undefined;
     }
     if (way.title.endsWith("check it again") && !this.#isRepeated) {
       // The files can be read now, and may have other damage: the new verdict must be true, too.
       this.#isRepeated = true;
-      await this.run();
-      return;
+      return this.run();
     }
-    if (way.title.includes("while the other members are stopped")) await this.#companions?.forget(); // they would elect anew
-    const outcome = await this.#start({ joins });
-    this.#faults.push(...faultsOf(subject, outcome).map((fault) => `after ${who}: ${fault}`));
+    if (commands.some((command) => command.includes(" --fix"))) await this.#checkRepaired(who);
+    const outcome = await this.#start({ joins: this.hasReplacedMember });
+    const listed = way.title.startsWith("Salvage") ? (report.salvage?.loss ?? null) : null;
+    if (listed !== null && outcome.kind === "serves") {
+      const { history } = subject.origin;
+      const kept = revisionsAt(history, (way.loss.entries?.low ?? evidence.newest + 1) - 1).low;
+      this.faults.push(...errorsOfSalvage(subject, listed, outcome, kept));
+      return this.#lossOf(outcome);
+    }
+    this.faults.push(...faultsOf(subject, outcome).map((fault) => `after ${who}: ${fault}`));
     if (outcome.kind === "refuses") {
-      if (evidence.newest < subject.origin.history.index && outcome.code === "RAFT_LOG_LOST" && subject.isRemembered)
-        return;
-      this.#faults.push(`after ${who} the start fails: ${outcome.code}: ${outcome.detail}`);
+      // Only the leader knows that this member had acknowledged more than its files show.
+      const isUnknown = subject.isRemembered && evidence.newest < subject.origin.history.index;
+      if (!isUnknown || outcome.code !== "RAFT_LOG_LOST") {
+        this.faults.push(`after ${who} the start fails: ${outcome.code}: ${outcome.detail}`);
+      }
     } else if (outcome.kind === "serves") {
-      this.#faults.push(...errorsOfLoss(who, subject, lossOf(way), evidence, outcome));
+      this.faults.push(...errorsOfLoss(who, subject, way.loss, evidence, outcome));
     }
+    return isBackupTooOld ? undefined : this.#lossOf(outcome);
   }
 
-  /** `doctor --fix`: the directory must be sound afterwards, and serve what was promised. */
-  async #repair(diagnosis: Diagnosis, evidence: Evidence): Promise<string> {
-    const subject = this.#subject;
+  /** The last resort for a cluster: the member begins a new one, without the others. */
+  async #foundCluster({ salvage }: DoctorReport, way: WayOut, commands: readonly string[]): Promise<undefined> {
+    const { origin, member, folder } = this.#subject;
     this.#restore();
-    try {
-      await repair(diagnosis);
-    } catch (error) {
-      this.#faults.push(`doctor --fix failed: ${String(error)}`);
-      return "failed";
+    this.ways.push("printed");
+    const { error } = await this.#shell.run(commands, folder);
+    if (error !== undefined) return void this.faults.push(`the way ${way.action} fails: ${error}`);
+    const alone = { ...this.#subject, origin: { ...origin, seats: [origin.seats[member]!] }, member: 0 };
+    const outcome = await start(alone, undefined);
+    if (outcome.kind !== "serves") return void this.faults.push(`after the way ${way.action}: ${describe(outcome)}`);
+    const kept = revisionsAt(origin.history, salvage!.index).low;
+    return void this.faults.push(...errorsOfSalvage(alone, salvage!.loss!, outcome, kept));
+  }
+
+  async #checkRepaired(who: string): Promise<void> {
+    const after = await diagnose(this.#subject);
+    if (typeof after !== "string" && after.report.starts && after.report.lost === null) return;
+    const verdict = typeof after === "string" ? after : `${after.report.verdict}, ${after.report.code}`;
+    this.faults.push(`after ${who}, doctor says: ${verdict}`);
+  }
+
+  /** @param first what the first way out loses; undefined if there is none */
+  async #tryOtherWays(report: DoctorReport, first: Loss | undefined, plainStart: Outcome): Promise<void> {
+    const subject = this.#subject;
+    if (first?.exactAt === subject.origin.history.revisions.at(-1)!.revision) return; // nothing is less
+    if (subject.isUnchecked && report.db.state === "ok") return;
+    const compare = (name: string, outcome: Outcome): void => {
+      if (outcome.kind === "breaks") this.faults.push(`after ${name}: an error without a code: ${outcome.error}`);
+      const loss = this.#lossOf(outcome);
+      if (loss === undefined || !isLess(loss, first)) return;
+      const advice = first === undefined ? "doctor has no way out" : `doctor's first way loses ${describeLoss(first)}`;
+      this.faults.push(`${advice}, but ${name} loses ${describeLoss(loss)}`);
+    };
+    compare("a start", plainStart);
+    for (const { name, commands } of otherWays(subject, report)) {
+      this.#restore();
+      this.ways.push("not printed");
+      const { error } = await this.#shell.run(commands, subject.folder);
+      if (error !== undefined) continue;
+      if (subject.isOwned) chownTree(subject.folder);
+      compare(name, await this.#start());
     }
-    const after = await diagnose(subject.dataDir, subject.walDir);
-    if (after instanceof CodedError || !after.report.starts || after.report.lost !== null) {
-      const verdict = after instanceof CodedError ? after.message : `${after.report.verdict}, ${after.report.code}`;
-      this.#faults.push(`after doctor --fix, doctor says: ${verdict}`);
-    }
-    if (changesLeader(diagnosis.report)) await this.#companions?.forget();
-    const outcome = await this.#start();
-    this.#faults.push(...faultsOf(subject, outcome).map((fault) => `after doctor --fix: ${fault}`));
-    if (outcome.kind === "serves") {
-      this.#faults.push(...errorsOfLoss("doctor --fix", subject, diagnosis.report.lost, evidence, outcome));
-    } else if (outcome.kind === "refuses" && !isRejectedForOldFiles(subject, diagnosis.report, evidence, outcome)) {
-      this.#faults.push(`after doctor --fix the start fails: ${outcome.code}: ${outcome.detail}`);
-    }
-    return describe(outcome);
   }
 }
 
-function hasLogOfAnother({ origin, member }: Case, { facts }: Diagnosis): boolean {
+/** The commands of a way out, with values for its placeholders; undefined if it has none, or needs a backup that does not exist. */
+function commandsOf(subject: Case, { action, commands, template }: WayOut): readonly string[] | undefined {
+  if (commands.length > 0 || action === "start") return commands;
+  const { origin, member, backup } = subject;
+  if (template === undefined || (backup === undefined && template.join().includes("BACKUP"))) return undefined;
   const seat = origin.seats[member]!;
-  if (origin.seats.length > 1) {
-    const name = ownerOf(facts)?.name;
-    return name !== undefined && name !== seat.name;
-  }
-  // In a cluster of one, db or a snapshot shows that the log is another's.
-  if (facts.db.state !== "missing" || facts.snapshots.length > 0 || facts.log.state === "missing") return false;
-  return identityOf(facts).member !== memberIdText(computeMemberId([peerUrl(seat)], TOKEN));
+  const others = origin.seats.filter((each) => each !== seat);
+  const values: Readonly<Record<string, string>> = {
+    BACKUP: shellWord(backup ?? ""),
+    CLIENT_URLS: others.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`).join(),
+    ID: memberIdOf(subject),
+    NAME: seat.name,
+    URLS: peerUrl(seat),
+  };
+  return template.map((line) => line.replaceAll(/\b[A-Z_]+\b/g, (word) => values[word] ?? word));
+}
+
+function isOfAnother(subject: Case, { member }: DoctorReport, evidence: Evidence): boolean {
+  if (member === null || member === memberIdOf(subject)) return false;
+  // In a cluster of one, any file of its own shows that the others are not.
+  return subject.origin.seats.length > 1 || evidence.newest === 0;
 }
 
 function describe(outcome: Outcome): string {
-  if (outcome.kind === "serves") return `serves revision ${outcome.seen.revision}`;
+  if (outcome.kind === "serves") return "serves";
   return outcome.kind === "refuses" ? outcome.code : "an error without a code";
-}
-
-/** The loss that a way out states in words, such as `entries 12 to 17`. */
-function lossOf({ loses }: WayOut): DoctorReport["lost"] {
-  if (loses === null) return null;
-  const found = /^entr(?:y|ies) (\d+)(?: to (\d+))?$/.exec(loses);
-  if (found === null) return { entries: null, reason: loses };
-  const low = Number(found[1]);
-  return { entries: { low, high: Number(found[2] ?? low) }, reason: loses };
 }

@@ -12,17 +12,21 @@ import {
   openSync,
   readdirSync,
   readSync,
+  rmSync,
   truncateSync,
   writeSync,
   type Stats,
 } from "node:fs";
 import { join } from "node:path";
+import type { Member } from "./damage/scene.js";
 
 const PIECE_BYTES = 1 << 20;
 const piece = Buffer.alloc(PIECE_BYTES);
 const ZEROS = Buffer.alloc(PIECE_BYTES);
 const SMALL_FILE_BYTES = 1 << 20;
-const SEGMENT_SPARE_BYTES = 1 << 16;
+const SPARE_STEP_BYTES = 1 << 16;
+/** Pages that end in zeros stay whole. */
+const SPARE_BYTES_MIN = 1 << 14;
 
 /** Bytes before the zeros at the end of a file. */
 export function usedBytes(path: string): number {
@@ -60,14 +64,32 @@ export function copyTree(from: string, to: string): void {
 }
 
 /**
- * Shortens the zeros after the last record of a segment, which etcd prepares 64 MB at a time: reading them takes most of the time of a start.
+ * Shortens the zeros at the end of the files in a folder. etcd prepares 64 MB of a segment and 16 MB of `db`, and reading them would take most of
+ * the time of a case.
  */
-export function shortenSegments(walDir: string): void {
-  for (const name of readdirSync(walDir).filter((each) => each.endsWith(".wal"))) {
-    const path = join(walDir, name);
-    const size = Math.ceil((usedBytes(path) + 1) / SEGMENT_SPARE_BYTES) * SEGMENT_SPARE_BYTES;
+export function shortenFiles(folder: string): void {
+  for (const name of readdirSync(folder).filter((each) => /^db$|\.wal$|\.tmp$/.test(each))) {
+    const path = join(folder, name);
+    const size = Math.ceil((usedBytes(path) + SPARE_BYTES_MIN) / SPARE_STEP_BYTES) * SPARE_STEP_BYTES;
     if (size < lstatSync(path).size) truncateSync(path, size);
   }
+}
+
+/** The names of the segments in a folder, in order. */
+export const segmentsIn = (walDir: string): string[] =>
+  readdirSync(walDir)
+    .filter((name) => name.endsWith(".wal"))
+    .sort();
+
+/** Deletes the segments that the newest snapshot has made unnecessary, as a running server does. Returns whether there were any. */
+export function deleteOldSegments({ walDir, snapDir }: Member): boolean {
+  const indexOf = (name: string): number => Number.parseInt(name.split("-")[1]!, 16);
+  const snapshots = readdirSync(snapDir).filter((name) => name.endsWith(".snap"));
+  const newest = Math.max(0, ...snapshots.map(indexOf));
+  const names = segmentsIn(walDir);
+  const needed = names.findLastIndex((name) => indexOf(name) < newest);
+  for (const name of names.slice(0, Math.max(0, needed))) rmSync(join(walDir, name));
+  return needed > 0;
 }
 
 function copySparse(from: string, to: string, { size, mtimeMs }: Stats): void {

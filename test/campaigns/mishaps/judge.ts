@@ -1,8 +1,9 @@
 /** Compares what a start did with what was recorded, and with what `walnut doctor` had said. */
 import type { Case } from "./case.js";
-import type { DoctorReport } from "./diagnosis.js";
+import type { DoctorReport, StatedLoss } from "./diagnosis.js";
 import type { Evidence } from "./evidence.js";
 import type { History } from "./history.js";
+import { describeKeys, lossOf } from "./loss.js";
 import type { Outcome } from "./start.js";
 
 /** The revision that was acknowledged when entry `index` was applied. It can be one of two, since some entries write no key. */
@@ -28,11 +29,8 @@ export function faultsOf({ origin, isUnchecked }: Case, outcome: Outcome): strin
   const { history } = origin;
   const { seen, hash, compactRevision, users } = outcome;
   const faults: string[] = [];
-  const recorded = history.revisions.find(({ revision }) => revision === seen.revision);
-  if (recorded === undefined && seen.revision > 1) faults.push(`revision ${seen.revision} was never acknowledged`);
-  if (recorded !== undefined && recorded.digest !== seen.digest) {
-    faults.push(`revision ${seen.revision} has other keys or values than were written (${seen.keys} keys)`);
-  }
+  const { exactAt, wrong } = lossOf(history, seen, seen.revision);
+  if (exactAt === undefined) faults.push(`revision ${seen.revision} is not what was written: ${describeKeys(wrong)}`);
   const expectedHash = history.hashes.find(([revision]) => revision === seen.revision)?.[1];
   if (compactRevision === history.compactRevision && expectedHash !== undefined && expectedHash !== hash) {
     faults.push(`hashKV at revision ${seen.revision} is ${hash}, expected ${expectedHash}`);
@@ -56,14 +54,15 @@ export function errorsOfVerdict(subject: Case, report: DoctorReport, evidence: E
     return [`doctor: ${said}; the start: ${outcome.code}: ${outcome.detail}`];
   }
   if (!report.starts) return [`doctor: ${said}; the start succeeds`];
-  return errorsOfLoss("doctor", subject, report.lost, evidence, outcome);
+  const entries = report.lost?.entries ?? null;
+  return errorsOfLoss("doctor", subject, { kind: "entries", entries }, evidence, outcome);
 }
 
 /**
  * Whether only the leader can know that this member had acknowledged more: `doctor` says that the leader must be changed first, or nothing in the
  * files shows it.
  */
-export function isRejectedForOldFiles(
+function isRejectedForOldFiles(
   { isRemembered, origin }: Case,
   report: DoctorReport,
   evidence: Evidence,
@@ -74,8 +73,15 @@ export function isRejectedForOldFiles(
 }
 
 /** Whether a way out begins with the election of another leader. */
-export const changesLeader = ({ waysOut }: Pick<DoctorReport, "waysOut">): boolean =>
+const changesLeader = ({ waysOut }: Pick<DoctorReport, "waysOut">): boolean =>
   waysOut.some(({ commands }) => commands.some((command) => command.startsWith("walnut move-leader ")));
+
+/** Whether `doctor`, given all members, leaves the sound ones alone. */
+export function errorsAboutOthers(reports: readonly DoctorReport[]): string[] {
+  return reports
+    .filter(({ verdict }) => verdict !== "healthy")
+    .map(({ directory, verdict }) => `doctor calls the sound member ${directory} ${verdict}`);
+}
 
 /**
  * Whether a serving member has lost exactly what was said.
@@ -85,7 +91,7 @@ export const changesLeader = ({ waysOut }: Pick<DoctorReport, "waysOut">): boole
 export function errorsOfLoss(
   who: string,
   { origin }: Case,
-  lost: DoctorReport["lost"],
+  { kind, entries }: StatedLoss,
   evidence: Evidence,
   outcome: Outcome & { readonly kind: "serves" },
 ): string[] {
@@ -97,16 +103,14 @@ export function errorsOfLoss(
       ? []
       : [`${who}: nothing is lost; the cluster serves revision ${revision} instead of ${last}`];
   }
-  const known = revisionsAt(history, evidence.newest);
-  if (lost === null) {
-    return revision >= known.low
-      ? []
-      : [`${who}: nothing is lost; revision ${revision} is served instead of ${known.low}`];
+  if (entries === null || entries === undefined) {
+    // What is only possibly lost is in none of the files.
+    const known = revisionsAt(history, kind === "since-backup" ? evidence.backup : evidence.newest).low;
+    return revision >= known ? [] : [`${who}: revision ${known} is kept; revision ${revision} is served`];
   }
-  if (lost.entries === null) return [];
-  const kept = revisionsAt(history, lost.entries.low - 1);
+  const kept = revisionsAt(history, entries.low - 1);
   if (revision >= kept.low && revision <= kept.high) return [];
-  const { low, high } = lost.entries;
+  const { low, high } = entries;
   return [
     `${who}: entries ${low} to ${high} are lost, so revision ${kept.low} is left; revision ${revision} is served`,
   ];

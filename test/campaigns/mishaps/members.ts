@@ -13,6 +13,8 @@ export interface StorageSettings {
   readonly catchUpEntries: number;
   /** Only Walnut's segments can be small. */
   readonly segmentBytes?: number;
+  /** etcd purges the others when it starts. */
+  readonly segmentsKept?: number;
 }
 
 /** Time between heartbeats, and without a leader until an election: short, because all members share this machine. */
@@ -22,6 +24,8 @@ const ELECTION_MS = 500;
 /** A running member. */
 export interface RunningMember {
   readonly client: EtcdClient;
+  /** Host and port for clients. */
+  readonly address: string;
   /** Stops it in order. */
   stop(): Promise<void>;
 }
@@ -39,12 +43,14 @@ export function etcdMembers(release: EtcdRelease, settings: StorageSettings): St
         `--experimental-snapshot-catchup-entries=${settings.catchUpEntries}`,
         `--heartbeat-interval=${HEARTBEAT_MS}`,
         `--election-timeout=${ELECTION_MS}`,
+        `--max-wals=${settings.segmentsKept ?? 0}`,
         "--bcrypt-cost=4",
         "--unsafe-no-fsync",
       ],
     });
     return {
       client: server.client,
+      address: `127.0.0.1:${seat.clientPort}`,
       stop: async () => void (await (seats.length === 1 ? server.stop() : server.kill())), // members that stop together wait for each other
     };
   };
@@ -61,10 +67,12 @@ export interface WalnutMemberOptions extends Partial<StorageSettings> {
 export class WalnutMember implements RunningMember {
   readonly walnut: Walnut;
   readonly client: EtcdClient;
+  readonly address: string;
 
   private constructor(walnut: Walnut) {
     this.walnut = walnut;
-    this.client = new EtcdClient(new URL(walnut.clientUrls[0]!).host);
+    this.address = new URL(walnut.clientUrls[0]!).host;
+    this.client = new EtcdClient(this.address);
   }
 
   /** @throws the error of the start */
@@ -91,6 +99,7 @@ export class WalnutMember implements RunningMember {
         initialClusterState: joins === true ? "existing" : "new",
         heartbeatMs: HEARTBEAT_MS,
         electionMs: ELECTION_MS,
+        strictReconfigCheck: false, // it rejects changes during the first five seconds of a cluster
         ...(walDir === undefined ? {} : { walDir }),
         ...settings,
       },

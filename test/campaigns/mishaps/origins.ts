@@ -1,10 +1,14 @@
 /**
  * The healthy data directories that mishaps happen to: written by real etcd and by Walnut, with one member and with three, together with an older
- * copy of each (the "backup") and a record of everything that was acknowledged.
+ * copy of each (the "backup"), two saved snapshots, and a record of everything that was acknowledged.
+ *
+ * An aged directory is one as production leaves it: the start of its log is purged, its history is compacted, and a page of `db` holds a small
+ * part of its keys. The log continues the recent snapshot, but not the old one.
  *
  * In a cluster of three the last member is down for a while, and then receives a snapshot: its log has a gap, and its older copy is a member that
  * still has to receive one.
  */
+import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { etcd } from "../../support/binaries.js";
@@ -13,73 +17,106 @@ import { all, eventually } from "../../support/cluster.js";
 import { freePort } from "../../support/ports.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { MemberConfig } from "../../support/servers.js";
-import { copyTree, shortenSegments } from "./files.js";
-import { Recorder, type History } from "./history.js";
+import { run } from "../../support/tools.js";
+import { lastRevisionIn } from "./damage/pages.js";
+import { databaseAt, memberAt } from "./damage/scene.js";
+import { copyTree, deleteOldSegments, segmentsIn, shortenFiles } from "./files.js";
+import { Recorder, writeBallast, type History } from "./history.js";
 import { etcdMembers, walnutMembers, type RunningMember, type StartMember, type StorageSettings } from "./members.js";
 
-/** The recorded directories of one cluster. */
-export interface Origin {
+/** How the directories of a cluster are written. */
+export interface Recipe {
   readonly name: string;
+  readonly members: 1 | 3;
+  /** The server that writes the first part, and the one that continues after the backup. */
+  readonly servers: readonly ["etcd" | "walnut", "etcd" | "walnut"];
+  readonly isAged: boolean;
+}
+
+/** The recorded directories of one cluster. */
+export interface Origin extends Recipe {
   readonly folder: string;
   /** Names and ports. Their `dataDir` is where they were written. */
   readonly seats: readonly MemberConfig[];
   readonly history: History;
 }
 
-/** `now` is the newest state, `backup` the older one; `received` has the last member directly after it received a snapshot. */
-export type Copy = "now" | "backup" | "received";
+/**
+ * `now` is the newest state after a stop, `crashed` the same as a crash leaves it, and `backup` the older one; `received` has the last member
+ * directly after it received a snapshot.
+ */
+export type Copy = "now" | "crashed" | "backup" | "received";
 
 /** The data directory of a member in one of the copies. */
 export const directoryOf = (origin: Origin, copy: Copy, member: number): string =>
   join(origin.folder, copy, origin.seats[member]!.name);
 
-interface Recipe {
-  readonly name: string;
-  readonly members: 1 | 3;
-  /** The server that writes the first part, and the one that continues after the backup. */
-  readonly start: () => readonly [StartMember, StartMember];
-}
+/** The path of a file from `snapshot save`. */
+export const savedSnapshotOf = ({ folder }: Pick<Origin, "folder">, age: "old" | "recent"): string =>
+  join(folder, `${age}.db`);
 
 const SETTINGS: StorageSettings = { snapshotCount: 25, catchUpEntries: 5 };
-const SMALL_SEGMENTS: StorageSettings = { ...SETTINGS, segmentBytes: 6_000 };
-/** Writes before the backup, between the backup and the snapshot for the last member, and after it. */
-const WRITES = [40, 45, 15] as const;
+const SEGMENT_BYTES = 6_000;
+const KEYS = { young: 30, aged: 300 } as const;
+/** Writes in each part of a directory's life. */
+const WRITES = { beforeOldSnapshot: 10, aging: 30, beforeBackup: 30, beforeTransfer: 45, last: 14 } as const;
+/** Revisions that a compaction leaves. */
+const KEPT = { young: 42, aged: 10 } as const;
+const WITHIN_MS = 60_000;
 
-const ofEtcd = (): StartMember => etcdMembers(etcd("newest"), SETTINGS);
-const ofWalnut = (): StartMember => walnutMembers(SMALL_SEGMENTS);
-
-/** Clusters of three are at an odd and an even place, so that each of two workers has one. */
-const RECIPES: readonly Recipe[] = [
-  { name: "etcd-1", members: 1, start: () => [ofEtcd(), ofEtcd()] },
-  { name: "etcd-3", members: 3, start: () => [ofEtcd(), ofEtcd()] },
-  { name: "walnut-1", members: 1, start: () => [ofWalnut(), ofWalnut()] },
+/** The recipes, each with its number of cases among 36: two thirds are aged, and a sixth are clusters, which take longest. */
+const RECIPES: readonly (readonly [cases: number, recipe: Recipe])[] = [
+  [10, { name: "etcd-aged-1", members: 1, servers: ["etcd", "etcd"], isAged: true }],
+  [10, { name: "walnut-aged-1", members: 1, servers: ["walnut", "walnut"], isAged: true }],
+  [2, { name: "etcd-aged-3", members: 3, servers: ["etcd", "etcd"], isAged: true }],
+  [2, { name: "walnut-aged-3", members: 3, servers: ["walnut", "walnut"], isAged: true }],
+  [3, { name: "etcd-1", members: 1, servers: ["etcd", "etcd"], isAged: false }],
+  [4, { name: "walnut-1", members: 1, servers: ["walnut", "walnut"], isAged: false }],
   // Only so, a small directory of etcd has several segments.
-  { name: "etcd-after-walnut-1", members: 1, start: () => [ofWalnut(), ofEtcd()] },
-  { name: "walnut-3", members: 3, start: () => [ofWalnut(), ofWalnut()] },
+  [3, { name: "etcd-after-walnut-1", members: 1, servers: ["walnut", "etcd"], isAged: false }],
+  [1, { name: "etcd-3", members: 3, servers: ["etcd", "etcd"], isAged: false }],
+  [1, { name: "walnut-3", members: 3, servers: ["walnut", "walnut"], isAged: false }],
 ];
+/** In turns, so that any run of cases has about these shares. */
+const ROUND = Array.from({ length: Math.max(...RECIPES.map(([cases]) => cases)) }, (_, turn) =>
+  RECIPES.filter(([cases]) => cases > turn).map(([, recipe]) => recipe),
+).flat();
 
-/** Whether the case with this number is about a member of a cluster of three, which takes three times as long. */
-export const isClusterCase = (number: number): boolean => RECIPES[number % RECIPES.length]!.members > 1;
+/** The recipe of the directory that the case with this number is about. */
+export const recipeOf = (number: number): Recipe => ROUND[number % ROUND.length]!;
 
-/** Writes the directories into `folder`, or reads those that an earlier run left there. */
-export async function prepareOrigins(folder: string, seed: number, report: (text: string) => void): Promise<Origin[]> {
+/** How often all recipes have had their turn before this case. */
+export const roundOf = (number: number): number => Math.floor(number / ROUND.length);
+
+/** The name of the cluster of one whose files are copied into those of this one by mistake. */
+export const strangerTo = ({ name }: Recipe): string => (name === "etcd-1" ? "walnut-1" : "etcd-1");
+
+/** Writes the directories for these cases into `folder`, or reads those that an earlier run left there. */
+export async function prepareOrigins(folder: string, seed: number, numbers: readonly number[]): Promise<Origin[]> {
   mkdirSync(folder, { recursive: true });
-  const origins: Origin[] = [];
-  for (const recipe of RECIPES) {
-    const path = join(folder, recipe.name);
-    if (!existsSync(join(path, "origin.json"))) {
-      report(`writing ${recipe.name}`);
+  const names = new Set(numbers.map(recipeOf).flatMap((recipe) => [recipe.name, strangerTo(recipe)]));
+  const recipes = RECIPES.map(([, recipe]) => recipe).filter(({ name }) => names.has(name));
+  // Most of the time is spent waiting for elections. Clusters are written one at a time, so that no member misses its heartbeats.
+  const writeMissing = async (members: number): Promise<void> => {
+    for (const recipe of recipes.filter((each) => each.members === members)) {
+      const path = join(folder, recipe.name);
+      if (existsSync(join(path, "origin.json"))) continue;
       rmSync(path, { recursive: true, force: true });
       await write(path, recipe, new SeededRandom(seed));
     }
-    origins.push(readOrigin(path));
-  }
-  return origins;
+  };
+  await all([writeMissing(1), writeMissing(3)]);
+  return recipes.map(({ name }) => readOrigin(join(folder, name)));
 }
 
 /** Reads the record beside the directories. */
-export function readOrigin(folder: string): Origin {
+function readOrigin(folder: string): Origin {
   return { ...(JSON.parse(readFileSync(join(folder, "origin.json"), "utf8")) as Omit<Origin, "folder">), folder };
+}
+
+function starterOf(server: "etcd" | "walnut", isAged: boolean): StartMember {
+  if (server === "walnut") return walnutMembers({ ...SETTINGS, segmentBytes: SEGMENT_BYTES });
+  return etcdMembers(etcd("newest"), isAged ? { ...SETTINGS, segmentsKept: 1 } : SETTINGS);
 }
 
 async function write(folder: string, recipe: Recipe, random: SeededRandom): Promise<void> {
@@ -90,23 +127,29 @@ async function write(folder: string, recipe: Recipe, random: SeededRandom): Prom
     seats.push({ name, dataDir, clientPort: await freePort(), peerPort: await freePort() });
   }
   mkdirSync(join(folder, "written"), { recursive: true });
-  const recorder = new Recorder(random);
-  const [first, second] = recipe.start();
-  const cluster = new OriginalCluster(first, seats);
+  const { isAged, servers } = recipe;
+  const age = isAged ? "aged" : "young";
+  const recorder = new Recorder(random, recipe.name, KEYS[age]);
+  const cluster = new OriginalCluster(starterOf(servers[0], isAged), seats);
   const keep = (copy: Copy): void => {
     copyTree(join(folder, "written"), join(folder, copy));
-    for (const { name } of seats) shortenSegments(join(folder, copy, name, "member", "wal"));
+    for (const { name } of seats) Object.values(memberAt(join(folder, copy, name))).forEach(shortenFiles);
   };
   try {
     await cluster.start(seats);
     await recorder.prepare(cluster.client);
-    await recorder.write(cluster.client, WRITES[0]);
+    if (isAged) await recorder.fill(cluster.client);
+    await recorder.write(cluster.client, WRITES.beforeOldSnapshot);
+    await cluster.save(savedSnapshotOf({ folder }, "old"));
+    if (isAged) await makeOld(cluster, recorder, recipe, seats);
+    await recorder.write(cluster.client, WRITES.beforeBackup);
+    await cluster.save(savedSnapshotOf({ folder }, "recent"));
     await cluster.stop();
     keep("backup");
-    cluster.continueWith(second);
+    cluster.continueWith(starterOf(servers[1], isAged));
 
     await cluster.start(seats.length === 1 ? seats : seats.slice(0, -1));
-    await recorder.write(cluster.client, WRITES[1]);
+    await recorder.write(cluster.client, WRITES.beforeTransfer);
     if (seats.length > 1) {
       await cluster.start(seats.slice(-1));
       await cluster.settled(recorder.revision);
@@ -114,17 +157,55 @@ async function write(folder: string, recipe: Recipe, random: SeededRandom): Prom
       keep("received");
       await cluster.start(seats);
     }
-    await recorder.compact(cluster.client);
-    await recorder.write(cluster.client, WRITES[2]);
-    await cluster.settled(recorder.revision);
+    await recorder.compact(cluster.client, KEPT[age]);
+    // The last write has a transaction of its own in `db`.
+    for (const count of [WRITES.last, 1]) {
+      await recorder.write(cluster.client, count);
+      await cluster.settled(recorder.revision);
+      await committed(seats, recorder.revision);
+    }
+    if (seats.length === 1) keep("crashed");
     const history = await recorder.finish(cluster.client);
     await cluster.stop();
     keep("now");
     rmSync(join(folder, "written"), { recursive: true });
-    writeFileSync(join(folder, "origin.json"), JSON.stringify({ name: recipe.name, seats, history }));
+    writeFileSync(join(folder, "origin.json"), JSON.stringify({ ...recipe, seats, history }));
   } finally {
     await cluster.stop();
   }
+}
+
+/** Compacts the history, and writes until the start of the log is purged. */
+async function makeOld(
+  cluster: OriginalCluster,
+  recorder: Recorder,
+  { servers }: Recipe,
+  seats: readonly MemberConfig[],
+): Promise<void> {
+  const members = seats.map(({ dataDir }) => memberAt(dataDir));
+  await recorder.write(cluster.client, WRITES.aging);
+  await recorder.compact(cluster.client, KEPT.aged);
+  while (members.some(({ walDir }) => segmentsIn(walDir).length === 1)) {
+    await writeBallast(cluster.client);
+    await cluster.read();
+  }
+  await recorder.write(cluster.client, WRITES.aging); // enough for a snapshot
+  await cluster.settled(recorder.revision);
+  await cluster.stop();
+  if (servers[0] === "walnut") members.forEach(deleteOldSegments); // it would do that after half a minute
+  await cluster.start(seats);
+  await eventually("the start of the log to be purged", WITHIN_MS, () => {
+    const firsts = members.map(({ walDir }) => segmentsIn(walDir)[0]!);
+    return Promise.resolve(firsts.some((name) => name.startsWith("0000000000000000-")) ? firsts.join() : true);
+  });
+}
+
+/** Waits until `db` of each member has this revision. */
+async function committed(seats: readonly MemberConfig[], revision: number): Promise<void> {
+  await eventually("db to be committed", WITHIN_MS, () => {
+    const found = seats.map(({ dataDir }) => lastRevisionIn(databaseAt(dataDir)));
+    return Promise.resolve(found.every((each) => each === revision) ? true : `revisions ${found.join()}`);
+  });
 }
 
 /** The running members while the directories are written. */
@@ -152,9 +233,21 @@ class OriginalCluster {
     this.#running.push(...(await all(seats.map(async (seat) => this.#start(seat, this.#seats)))));
   }
 
+  /** `etcdctl snapshot save` */
+  async save(path: string): Promise<void> {
+    const flag = `--endpoints=${this.#running[0]!.address}`;
+    const { code, stderr } = await run(etcd("newest").etcdctl, [flag, "snapshot", "save", path]);
+    assert.equal(code, 0, stderr);
+  }
+
+  /** Reads from each member, which waits until it has applied what is committed. */
+  async read(): Promise<void> {
+    await all(this.#running.map(async ({ client }) => client.revision()));
+  }
+
   /** Waits until all running members have applied the same entries. */
   async settled(revision: number): Promise<void> {
-    await eventually("the members to apply the same entries", 60_000, async () => {
+    await eventually("the members to apply the same entries", WITHIN_MS, async () => {
       const answers = await Promise.all(this.#running.map(async ({ client }) => client.status()));
       const isSettled = answers.every((each) => each.revision === revision && each.appliedIndex === answers[0]!.index);
       return isSettled ? true : answers.map((each) => `${each.appliedIndex} of ${each.index}`).join(", ");

@@ -8,7 +8,8 @@ import { CodedError, describeError } from "../../../src/base/errors.js";
 import { eventually } from "../../support/cluster.js";
 import type { MemberConfig } from "../../support/servers.js";
 import { ORDINARY_USER, type Case } from "./case.js";
-import { copyTree, listing } from "./files.js";
+import { memberAt } from "./damage/scene.js";
+import { copyTree, listing, shortenFiles } from "./files.js";
 import { look, usersOf, type Seen } from "./history.js";
 import { WalnutMember } from "./members.js";
 import { directoryOf, type Origin } from "./origins.js";
@@ -134,6 +135,7 @@ export class Companions {
     const member = await WalnutMember.start(seat, this.#seats);
     await this.caughtUp(member);
     await member.stop();
+    Object.values(memberAt(seat.dataDir)).forEach(shortenFiles);
     return seat.dataDir;
   }
 

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { makeCase, subjectOf } from "./case.js";
 import type { DoctorReport, WayOut } from "./diagnosis.js";
-import { Examination } from "./examination.js";
+import { Examination, replacesMember, type ChooseRun } from "./examination.js";
 import type { Origin } from "./origins.js";
 import { CommandShell } from "./shell.js";
 import { Companions } from "./start.js";
@@ -15,21 +15,22 @@ export interface CaseReport {
   readonly number: number;
   /** The directory and what happened to it. */
   readonly what: string;
-  /** `serves`, or the error code of the start. */
+  /** The kinds of its mishaps. */
+  readonly kinds: readonly string[];
+  readonly verdict: string;
+  /** What the start did, and what the first way out has lost. */
   readonly result: string;
   /** Empty if everything was as it should be. */
   readonly faults: readonly string[];
-  /** Number of ways out whose commands were run in a shell. */
-  readonly ways: number;
+  /** For each way out that came up: `printed`, `omitted` or `not printed`. */
+  readonly ways: readonly string[];
 }
 
 /**
- * Which ways out are run in a shell, since processes are slow: all; the first for each verdict, error code and title, and then one in 20; or only
- * the first of each title.
+ * Which ways out are run. `all`: each one, and the first of each action with the built program. `quick`: no built program, and a member is replaced
+ * only the first time for each verdict, since its cluster must start again afterwards.
  */
-export type WaysRun = "all" | "sample" | "titles";
-
-const SAMPLE_ONE_IN = 20;
+export type WaysRun = "all" | "quick";
 
 /** What the parent sends first. */
 export interface WorkerSetup {
@@ -46,8 +47,8 @@ export class CaseRunner {
   readonly #setup: WorkerSetup;
   readonly #shell: CommandShell;
   #companions: Companions | undefined;
-  /** How often each kind of way out has come up. */
-  readonly #ways = new Map<string, number>();
+  /** The kinds of ways out that have come up. */
+  readonly #known = new Set<string>();
 
   constructor(setup: WorkerSetup) {
     this.#setup = setup;
@@ -60,32 +61,28 @@ export class CaseRunner {
     const companions = await this.#companionsOf(number);
     const healthy = subjectOf(origins, number).isRemembered ? await companions!.remember() : undefined;
     if (healthy === undefined) await companions?.forget();
-    const subject = makeCase(origins, seed, number, caseFolder, healthy);
+    const subject = await makeCase(origins, seed, number, caseFolder, healthy);
     const examination = new Examination(subject, companions, this.#shell, (report, way) =>
-      this.#choosesWay(report, way),
+      this.#chooseRun(report, way),
     );
-    const { result, faults } = await examination.run();
+    const result = await examination.run();
+    const { faults, ways } = examination;
     examination.clear(keepsFailures && faults.length > 0);
     if (examination.hasReplacedMember) await this.stop();
-    const { origin, member, happened } = subject;
-    const what = happened.length === 0 ? "left as it is" : happened.join(", ");
-    const others = companions === undefined ? "" : healthy === undefined ? ", after an election" : ", same leader";
-    return {
-      number,
-      what: `${origin.name} ${origin.seats[member]!.name}${others}: ${what}`,
-      result,
-      faults,
-      ways: examination.ways,
-    };
+    const { origin, member, circumstances, happened } = subject;
+    const others = companions === undefined ? [] : [healthy === undefined ? "after an election" : "same leader"];
+    const where = [`${origin.name} ${origin.seats[member]!.name}`, ...others, ...circumstances].join(", ");
+    const what = `${where}: ${happened.map(({ description }) => description).join(", ") || "left as it is"}`;
+    return { number, what, kinds: happened.map(({ kind }) => kind), ...result, faults, ways };
   }
 
-  #choosesWay({ verdict, code }: DoctorReport, { title }: WayOut): boolean {
-    const { ways } = this.#setup;
-    if (ways === "all") return true;
-    const kind = ways === "titles" ? title : `${verdict} ${code} ${title}`;
-    const count = this.#ways.get(kind) ?? 0;
-    this.#ways.set(kind, count + 1);
-    return count === 0 || (ways === "sample" && count % SAMPLE_ONE_IN === 0);
+  #chooseRun({ verdict }: DoctorReport, way: WayOut): ReturnType<ChooseRun> {
+    const isAll = this.#setup.ways === "all";
+    const kind = isAll ? way.action : `${verdict} ${replacesMember(way)}`;
+    const isFirst = !this.#known.has(kind);
+    this.#known.add(kind);
+    if (isAll) return isFirst ? "shipped" : "resident";
+    return isFirst || !replacesMember(way) ? "resident" : "omitted";
   }
 
   async #companionsOf(number: number): Promise<Companions | undefined> {

@@ -1,54 +1,10 @@
-/**
- * The mishaps: what happens to the files of a stopped member. Each is drawn from a random stream and describes itself, so that a failure can be
- * understood and repeated.
- */
-import {
-  chmodSync,
-  chownSync,
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readSync,
-  renameSync,
-  rmSync,
-  truncateSync,
-  writeSync,
-} from "node:fs";
+/** Mishaps to the files and folders of a stopped member. */
+import { chmodSync, chownSync, existsSync, readdirSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { copyTree, usedBytes } from "./files.js";
-
-/** The directory to which a mishap happens, and those from which files are taken. */
-export interface Scene {
-  readonly random: SeededRandom;
-  readonly dataDir: string;
-  readonly walDir: string;
-  /** An older copy of the same directory. */
-  readonly backup: Member;
-  /** Another member of the cluster; in a cluster of one, the member of another cluster. */
-  readonly other: Member;
-  /** The directory before it received a snapshot, and directly after it; only for the member that received one. */
-  readonly transfer: { readonly before: Member; readonly after: Member } | undefined;
-  /** Gives the directory to the ordinary user as whom the start then runs. */
-  useOwner(): void;
-}
-
-/** The folders of a member. */
-export interface Member {
-  readonly snapDir: string;
-  readonly walDir: string;
-}
-
-/** Makes the change and describes it; undefined if it cannot happen here. */
-type Mishap = (scene: Scene) => string | undefined;
+import { copyTree, usedBytes } from "../files.js";
+import { memberAt, patch, type Member, type Mishap, type Mishaps, type Scene } from "./scene.js";
 
 const SECTOR_BYTES = 512;
-
-export const memberAt = (dataDir: string): Member => ({
-  snapDir: join(dataDir, "member", "snap"),
-  walDir: join(dataDir, "member", "wal"),
-});
 
 const snapDirOf = (scene: Scene): string => memberAt(scene.dataDir).snapDir;
 
@@ -155,19 +111,6 @@ const duplicate: Mishap = (scene) => {
   return `${basename(file)} copied to ${basename(target)}`;
 };
 
-/** Writes bytes into a file, without changing its size. */
-function patch(file: string, offset: number, change: (bytes: Buffer) => void, length: number): void {
-  const fd = openSync(file, "r+");
-  try {
-    const bytes = Buffer.alloc(length);
-    const count = readSync(fd, bytes, 0, length, offset);
-    change(bytes.subarray(0, count));
-    writeSync(fd, bytes, 0, count, offset);
-  } finally {
-    closeSync(fd);
-  }
-}
-
 const zeroSectors: Mishap = (scene) => {
   const file = anyFile(scene);
   if (file === undefined) return undefined;
@@ -233,33 +176,17 @@ const otherOwner: Mishap = (scene) => {
   return `${basename(file)} belongs to another user`;
 };
 
-/** The mishaps with their weights. */
-const MISHAPS: readonly (readonly [number, Mishap])[] = [
-  [10, remove],
-  [3, removeFolder],
-  [6, empty],
-  [10, truncate],
-  [8, replaceByOther],
-  [10, replaceByBackup],
-  [4, folderFromBackup],
-  [6, duplicate],
-  [12, zeroSectors],
-  [12, flipBit],
-  [8, interruptedTransfer],
-  [3, otherOwner],
+export const FILE_MISHAPS: Mishaps = [
+  [10, "file removed", remove],
+  [3, "folder removed", removeFolder],
+  [6, "file emptied", empty],
+  [10, "file truncated", truncate],
+  [8, "file of another member", replaceByOther],
+  [10, "file of the backup", replaceByBackup],
+  [4, "folder of the backup", folderFromBackup],
+  [6, "file copied", duplicate],
+  [12, "sectors zeroed", zeroSectors],
+  [12, "bit flipped", flipBit],
+  [8, "crash during a transfer", interruptedTransfer],
+  [3, "file of another user", otherOwner],
 ];
-
-/** Lets one or two mishaps happen. Returns their descriptions. */
-export function strike(scene: Scene): string[] {
-  const { random } = scene;
-  const happened: string[] = [];
-  const count = random.weighted([
-    [3, 1],
-    [1, 2],
-  ]);
-  while (happened.length < count) {
-    const description = random.weighted(MISHAPS)(scene);
-    if (description !== undefined) happened.push(description);
-  }
-  return happened;
-}

@@ -1,0 +1,39 @@
+/** Draws the mishaps of a case from a random stream. Each describes itself, so that a failure can be understood and repeated. */
+import { DIVERGENCES } from "./divergence.js";
+import { FILE_MISHAPS } from "./file-mishaps.js";
+import { PAGE_MISHAPS } from "./page-mishaps.js";
+import type { Mishaps, Scene } from "./scene.js";
+
+/** A mishap that has happened. */
+export interface Happened {
+  readonly kind: string;
+  readonly description: string;
+}
+
+const DIVERGED_ONE_IN = 2;
+const SECOND_ONE_IN = 4;
+
+/** Whether the member has other keys than the rest of its cluster now, in a sound `db`. */
+export const isDivergence = ({ kind }: Happened): boolean => DIVERGENCES.some(([, each]) => each === kind);
+
+/**
+ * Lets one or two mishaps happen.
+ *
+ * @param mayDiverge whether there are other members to compare with
+ */
+export async function strike(scene: Scene, mayDiverge: boolean): Promise<Happened[]> {
+  const { random } = scene;
+  if (mayDiverge && random.oneIn(DIVERGED_ONE_IN)) return [await draw(scene, DIVERGENCES)];
+  // Pages are found in a sound file, so their turn is first.
+  const happened = [await draw(scene, random.oneIn(3) ? PAGE_MISHAPS : FILE_MISHAPS)];
+  if (random.oneIn(SECOND_ONE_IN)) happened.push(await draw(scene, FILE_MISHAPS));
+  return happened;
+}
+
+async function draw(scene: Scene, mishaps: Mishaps): Promise<Happened> {
+  for (;;) {
+    const [, kind, mishap] = scene.random.weighted(mishaps.map((each) => [each[0], each] as const));
+    const description = await mishap(scene);
+    if (description !== undefined) return { kind, description };
+  }
+}

@@ -215,7 +215,8 @@ function countMembers(facts: DirectoryFacts): number {
   const known = storedMembersOf(facts).length;
   if (known > 0) return known;
   const history = historyOf(facts);
-  return history === undefined ? 0 : memberCountOf(history);
+  if (history !== undefined) return memberCountOf(history);
+  return facts.snapshots.findLast(({ members }) => members.length > 0)?.members.length ?? 0;
 }
 
 /** The members of the cluster according to `db`, or else to the newest snapshot, or else to the log. */
@@ -290,7 +291,11 @@ function orSalvage(facts: DirectoryFacts, other: Recovery | undefined, memberCou
   if (memberCount > 1 && (loss !== null || identityOf(facts).cluster === null)) return other;
   const reach = reachFrom(historyOf(facts)?.ranges ?? [], index);
   if (other !== undefined && other.reach >= reach) return other;
-  return { from: "salvage", keepsLog: true, index, reach, healedAt: undefined };
+  // The log is repaired after db. If it has lost entries, the leader must be changed, as for any other repair.
+  const end = Math.max(index, lastKnownIndex(facts));
+  const log = facts.log.state === "ok" ? facts.log.history : undefined;
+  const isWhole = log !== undefined && log.damagedTail === undefined && log.lastIndex >= end;
+  return { from: "salvage", keepsLog: true, index, reach, healedAt: memberCount > 1 && !isWhole ? end + 1 : undefined };
 }
 
 /** Whether `db` was replaced by that of another cluster. Where the log was replaced, `db` is the member's own. */

@@ -21,7 +21,9 @@ import { Backend, boltEngine, BUCKETS, revisionBytes } from "../../../storage/mv
 import { createWal } from "../../../storage/wal/index.js";
 import type { Examined } from "../clusters.js";
 import { conditionOf } from "../conditions.js";
-import { examine, fix, purge } from "../testing/examine.js";
+import { judge } from "../judge.js";
+import { withSalvageFacts } from "../salvage/read-salvage.js";
+import { examine, fix, purge, segmentsOf } from "../testing/examine.js";
 import { waysOut } from "../ways-out.js";
 import { clusterWays } from "../ways/new-cluster.js";
 import type { ClusterVerdict } from "./judge-cluster.js";
@@ -184,4 +186,36 @@ test("without a majority, the db of a damaged member comes before a survivor tha
       ["force-new-cluster", { low: 4 + PUTS - LAG, high: 3 + PUTS }],
     ],
   );
+});
+
+test("without a log and a db, the snapshot files show that a member is one of several", async () => {
+  const disk = await cluster("aged");
+  await disk.removeTree(layoutOf(M1).walDir);
+  disk.writeAll(layoutOf(M1).dbPath, new Uint8Array(4096).fill(1));
+  const { facts } = await examine(disk, M1);
+  assert.ok(facts.snapshots.length > 0);
+  assert.equal(waysOut(facts, judge(facts))[0]?.action, "replace-member");
+});
+
+test("the leader is changed after a salvage only if the log has lost entries, too", async () => {
+  const disk = await cluster("aged");
+  const { dbPath } = layoutOf(M1);
+  disk.writeAll(
+    dbPath,
+    disk
+      .readAll(dbPath)
+      .slice()
+      .fill(0, 0, 2 * 4096),
+  );
+  const firstWay = async (): Promise<unknown> => {
+    const machine = machineOf(disk);
+    const facts = await timePassesUntil(machine, withSalvageFacts(machine.platform, (await examine(disk, M1)).facts));
+    // Whether the file alone proves that nothing is lost does not matter here.
+    const whole = { ...facts, salvage: { sources: [], report: { ...facts.salvage!.report, loss: null } } };
+    return waysOut(whole, judge(whole))[0]?.action;
+  };
+  assert.equal(await firstWay(), "fix");
+  const last = (await segmentsOf(disk, M1)).at(-1)!;
+  disk.writeAll(last, disk.readAll(last).slice(0, 300));
+  assert.equal(await firstWay(), "change-leader");
 });

@@ -12,14 +12,14 @@ import type { CaseReport } from "./mishaps/worker.js";
 
 /** The same mishaps in every run: a new seed is for the campaign (docs/testing.md). */
 const SEED = "1";
-const MISHAPS = 68;
+const MISHAPS = 64;
 
-/** The first cases, without those of young clusters, whose directories would take long to write. */
+/** The first cases, with only one of the clusters: their directories take long to write. */
 function chooseNumbers(): number[] {
   const numbers: number[] = [];
   for (let number = 0; numbers.length < MISHAPS; number++) {
-    const { members, isAged } = recipeOf(number);
-    if (members === 1 || isAged) numbers.push(number);
+    const { members, name } = recipeOf(number);
+    if (members === 1 || name === "walnut-aged-3") numbers.push(number);
   }
   return numbers;
 }

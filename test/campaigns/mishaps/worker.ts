@@ -87,10 +87,10 @@ export class CaseRunner {
 
   async #companionsOf(number: number): Promise<Companions | undefined> {
     const { origin, member } = subjectOf(this.#setup.origins, number);
-    if (origin.seats.length === 1) return undefined;
     const running = this.#companions;
     if (running?.origin === origin && running.absent === member) return running;
     await this.stop();
+    if (origin.seats.length === 1) return undefined;
     this.#companions = await Companions.start(origin, member, join(this.#setup.folder, `others-${origin.name}`));
     return this.#companions;
   }

@@ -83,9 +83,10 @@ export async function repairDirectory(
       await new SnapshotStore(platform, layout.snapDir).save(snapshot);
       done.push(`Wrote a snapshot of entry ${index}.`);
     }
-    // A snapshot from after the end of the new log would mean that entries are missing.
-    for (const { name, index } of facts.snapshots) {
-      if (index > recovery.reach) done.push(await moveAside(disk, joinPath(layout.snapDir, name)));
+    // A snapshot from after the end of the new log would mean that entries are missing, and one of another cluster that the log is not this member's.
+    for (const { name, index, state } of facts.snapshots) {
+      const isForeign = state === "of another cluster" && index !== recovery.index; // that one was replaced above
+      if (index > recovery.reach || isForeign) done.push(await moveAside(disk, joinPath(layout.snapDir, name)));
     }
     await markMissingEntries(disk, layout, recovery);
     done.push(...(await replaceDatabase(disk, facts, recovery)));

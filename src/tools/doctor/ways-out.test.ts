@@ -17,7 +17,7 @@ import {
 } from "../../server/member/testing/fixture.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { Examined } from "./clusters.js";
-import { isEtcdStuck } from "./judge.js";
+import { historyOf, isEtcdStuck } from "./judge.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
 import { LOSES_NOTHING, withoutEndpointsVariable } from "./ways/way-out.js";
@@ -145,4 +145,33 @@ test("a restore gives the files to the service user, and moves nothing onto an e
   const [, chown, moves] = waysOut(facts, verdict)[1]!.commands;
   assert.equal(chown, `chown -R 111 ${DATA_DIR}/restored`);
   assert.ok(moves!.startsWith(`test -d ${DATA_DIR}/restored/member && mv ${memberDir} ${memberDir}.2.broken && `));
+});
+
+test("after a gap in the log, the way from a backup names the last entry, so that an older backup is refused", async () => {
+  const { disk } = await used();
+  await purge(disk);
+  await disk.removeFile((await segmentsOf(disk))[1]!);
+  await disk.removeFile(dbPath);
+  const { facts, verdict } = await examine(disk);
+  const { ranges, lastIndex } = historyOf(facts)!;
+  assert.equal(ranges.length, 2);
+  assert.match(waysOut(facts, verdict)[0]!.template!.join("\n"), new RegExp(`--to ${lastIndex} --base BACKUP`));
+});
+
+test("a new log does not leave a snapshot of another cluster beside it", async () => {
+  const { disk } = await used();
+  await disk.removeTree(walDir);
+  const { facts, verdict } = await examine(disk);
+  const foreign = { ...facts.snapshots[0]!, state: "of another cluster" } as const;
+  const after = await fix(disk, { facts: { ...facts, snapshots: facts.snapshots.with(0, foreign) }, verdict });
+  assert.equal(after.verdict.kind, "healthy");
+  assert.ok(after.facts.snapshots.every(({ name }) => name !== foreign.name));
+});
+
+test("damage in earlier segments, however much, does not hide the way from a backup", async () => {
+  const { disk } = await used();
+  const [first] = await segmentsOf(disk);
+  disk.writeAll(first!, disk.readAll(first!).slice(0, 1_500));
+  await disk.removeFile(dbPath);
+  assert.equal(waysOf(await examine(disk))[0], "recover-base: nothing");
 });

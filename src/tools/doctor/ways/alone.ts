@@ -38,10 +38,14 @@ function recoverFromBackup(facts: DirectoryFacts, reach: number): WayOut[] {
   const last = history?.ranges.at(-1);
   if (history === undefined || last === undefined || last.high <= reach) return [];
   // `recover` stops at damage after its base, so every damaged place must lie before the last range, or after it.
-  const damaged = facts.log.state === "damaged" ? facts.log.damage.length : 0;
-  if (damaged > history.ranges.length - 1 + Number(history.endsInDamage)) return [];
+  const damage = facts.log.state === "damaged" ? facts.log.damage : [];
+  const damaged = damage.length;
+  const first = history.segments.findLast(({ index }) => index <= last.low)?.name ?? "";
+  const late = damage.filter(({ segment }) => segment >= first).length;
+  if (late > Number(history.ranges.length > 1) + Number(history.endsInDamage)) return [];
   const backupIndexMin = Math.max(damaged > 0 ? last.low : last.low - 1, history.restoredAt + 1);
-  const { command, source } = recoverCommand(facts, BACKUP);
+  // With `end`, a backup from before a gap would be recovered only up to that gap, without an error.
+  const { command, source } = recoverCommand(facts, BACKUP, history.ranges.length > 1 ? last.high : "end");
   const remark = `Replace ${BACKUP} with the path of the newest backup. walnut recover says so if it is too old.`;
   return [
     {

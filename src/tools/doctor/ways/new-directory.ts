@@ -34,12 +34,13 @@ export function unusedPath({ fileSystem }: DirectoryFacts, path: string, suffix 
 export function recoverCommand(
   facts: DirectoryFacts,
   base?: string,
+  to: number | "end" = "end",
 ): { readonly command: string; readonly source: SnapshotSource } {
   const { directory, walDir } = facts;
   const path = unusedPath(facts, joinPath(directory, "recovered"), ".db");
   const flags = [
     ...(walDir === undefined ? [] : [`--wal-dir ${shellPath(walDir)}`]),
-    "--to end",
+    `--to ${to}`,
     ...(base === undefined ? [] : [`--base ${shellPath(base)}`]),
   ];
   const command = `walnut recover ${shellPath(directory)} ${flags.join(" ")} -o ${shellPath(path)}`;

@@ -20,6 +20,8 @@ export interface Canary {
   }[];
   /** Number of cluster members with which it is visible; random when omitted. */
   readonly members?: number;
+  /** Set if only few of the runs with authentication meet it: then all runs have authentication. */
+  readonly hasAuth?: true;
 }
 
 /** A change in one file. */
@@ -650,6 +652,7 @@ export const CANARIES: readonly Canary[] = [
     name: "nested-transactions-not-checked",
     what: "permissions are not checked in nested transactions",
     changes: [change("src/server/auth/request-checks.js", "this.txn(caller, request.value);", "")],
+    hasAuth: true,
   },
   {
     name: "previous-pair-without-permission",

@@ -102,7 +102,8 @@ async function runCanaries(settings: Settings): Promise<number> {
 /** Returns whether a seed detected the bug. */
 async function runCanary(settings: Settings, canary: Canary): Promise<boolean> {
   checkApplies(canary);
-  const swarm = canary.members === undefined ? settings.swarm : { members: canary.members, ...settings.swarm };
+  const { members, hasAuth } = canary;
+  const swarm = { ...(members === undefined ? {} : { members }), ...(hasAuth && { hasAuth }), ...settings.swarm };
   const { violations, seeds } = await run({ ...settings, swarm, canary, stopsEarly: true, twiceEvery: 0 });
   const [first] = violations.sort((a, b) => a.seed - b.seed);
   if (first === undefined) {

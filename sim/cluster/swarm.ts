@@ -63,6 +63,8 @@ export interface CrowdPlan {
 export interface SwarmOptions {
   /** Members of the cluster; random when omitted. */
   readonly members?: number;
+  /** Enables authentication in every run that can have it; otherwise a third do. */
+  readonly hasAuth?: true;
   /** Calls of all clients; random when omitted. */
   readonly operations?: number;
 }
@@ -130,7 +132,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       mix: drawMix(random),
     },
     watchers: Array.from({ length: random.pick([0, 1, 2, 3]) }, () => drawWatcher(random, keys)),
-    auth: random.oneIn(3) ? drawAuth(random) : undefined,
+    auth: random.oneIn(3) || options.hasAuth === true ? drawAuth(random) : undefined,
     operations,
     chaosMs,
     faults: drawFaults(random),

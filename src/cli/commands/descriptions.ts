@@ -226,10 +226,8 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   ],
   undo: [
     "List the keys that requests deleted or overwrote, and restore them in a running cluster",
-    "walnut undo default.etcd --index=1419                          # only lists the keys",
-    "walnut undo default.etcd --index=1419 --endpoints=127.0.0.1:2379",
-    "walnut undo default.etcd --from=rev:880 --to=rev:957 --prefix=app/",
-    "walnut undo /var/lib/etcd --namespace=shop --base=backup.db    # a deleted Kubernetes namespace",
+    "walnut undo default.etcd --from=rev:880 --to=rev:957 --endpoints=127.0.0.1:2379",
+    "walnut undo /var/lib/etcd --namespace=shop    # only lists what a deleted Kubernetes namespace had",
   ],
   user: ["Manage users and their roles"],
   "user add": ["Add a user", "walnut user add alice", "walnut user add alice --no-password"],

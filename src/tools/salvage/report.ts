@@ -5,13 +5,13 @@ import type { PageDamage } from "./file/state.js";
  * What may be wrong with a key after a salvage, the worst first:
  *
  * - `lost`: it is missing, and may have existed
+ * - `unverified`: its value is from a damaged page, or from a request that may have failed or whose revision is not known
  * - `stale`: it may have been changed or deleted in a lost revision
  * - `revived`: it is from an older copy, and may have been changed or deleted since
- * - `unverified`: its value is from a damaged page, or from a request that may have failed or whose revision is not known
  * - `renumbered`: its value is right, but its version and revisions may not be
  * - `history`: it is right, and an earlier version is lost
  */
-export const FATES = ["lost", "stale", "revived", "unverified", "renumbered", "history"] as const;
+export const FATES = ["lost", "unverified", "stale", "revived", "renumbered", "history"] as const;
 export type Fate = (typeof FATES)[number];
 
 export interface KeyLoss {

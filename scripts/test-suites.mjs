@@ -54,8 +54,8 @@ export const SUITES = {
   },
   long: {
     command: "npm run test:long",
-    about: "the packed package, the examples, hostile HTTP/2 clients",
-    has: (path) => /^test\/(?:package|embed|grpc)\//.test(path),
+    about: "the command, whole simulated clusters, the packed package, hostile HTTP/2 clients",
+    has: (path) => /^(?:test\/(?:cli|package|embed|grpc)|sim\/cluster)\//.test(path),
     jobs: 3,
     needs: {},
   },

@@ -128,6 +128,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["history", DIR, missing],
     ["doctor", missing],
     ["diff", missing, DIR],
+    ["db", "salvage", DIR, "-o", "salvaged.db"], // it has no damage
     ["open", missing],
     ["archive", "verify", missing],
     ["archive", "run", missing, "--to", "archive"],

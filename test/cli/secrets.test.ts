@@ -118,6 +118,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["wal", "repair", dir],
     ["db", "check", dir],
     ["db", "stats", dir],
+    ["db", "salvage", dir, "-o", join(folder, "salvaged.db")],
     ["archive", "verify", dir],
   ];
   const withoutJson = /^(wal repair|wal verify|db|export|archive)/;

@@ -37,7 +37,7 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["migrate --data-dir=default.etcd --target-version=3.5", /^/],
 ];
 /** These have tests of their own below. */
-const OTHERS = ["archive run", "archive fetch", "open"];
+const OTHERS = ["archive run", "archive fetch", "db salvage", "open"];
 
 function bareMachine(): Root {
   const root = new Root();
@@ -132,6 +132,12 @@ test("the executable on a machine without Node", async (t) => {
 
   for (const [command, output] of ON_FILES)
     await t.test(command, async () => assert.match(await walnut(command), output));
+
+  await t.test("db salvage", async () => {
+    root.write("/data/damaged.db", readFileSync(root.path("/data/backup.db")).fill(0, 0, 2 * 4096)); // both meta pages
+    assert.match(await walnut("db salvage damaged.db -o salvaged.db --accept-loss"), /^Wrote salvaged\.db/m);
+    assert.match(await walnut("export salvaged.db"), /greeting/);
+  });
 
   await t.test("archive fetch", async () => {
     await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install /data/remote/%f %p"], AS_USER);

@@ -42,7 +42,7 @@ test("each source file of tests is listed once, by its folder or by what it need
   assert.deepEqual(stdout.trim().replace(/ {2,}/g, ": ").split("\n"), [
     "npm test: src/unit.test.ts",
     "npm run test:compat: test/cli/compared.test.ts",
-    "npm test: test/cli/plain.test.ts",
+    "npm run test:long: test/cli/plain.test.ts",
     "npm run test:cluster: test/cluster/three.test.ts",
     "npm run test:long: test/package/bundled.test.ts",
     "npm run test:peers -- DIR: test/peers/newer.test.ts",

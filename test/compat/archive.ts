@@ -10,6 +10,8 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { until } from "../../src/base/testing/until.js";
+import { listSnapshots } from "../../src/tools/archive/layout.js";
 import { replay } from "../../src/tools/replay/index.js";
 import { ArchiverProcess } from "../support/archiver-process.js";
 import { serverNamed, type ServerBinary } from "../support/binaries.js";
@@ -109,6 +111,9 @@ export async function archiveUnderLoad(
       report(`${load.acknowledged} puts: killed the ${step % 2 === 1 ? "archiver" : "server"}`);
     }
     await load.reach(options.puts);
+    // A short load can end before the first snapshot is due.
+    const { disk } = nodePlatform({ log: { level: "warn" } });
+    await until(async () => (await listSnapshots(disk, archive)).length > 0, "the archive has a snapshot");
     await load.stop();
     seconds = (performance.now() - begin) / 1000;
     const { index } = await server.client.status();

@@ -6,5 +6,6 @@ export * from "./options.js";
 export type * from "./services.js";
 export type * from "./watches/watch-contract.js";
 export type * from "../../storage/membership/peer-transport.js";
+export type { FollowerState } from "./cluster/steering.js";
 export { Member, type MemberDependencies, type MemberHooks, type MemberObservation } from "./member.js";
-export { makeFolderWithParents, type BootProgress } from "./start/boot.js";
+export { makeFolderWithParents, type BootProgress, type Identity } from "./start/boot.js";

@@ -39,6 +39,7 @@ import type { ClusterRequests } from "./cluster/cluster-requests.js";
 import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
 import type { LoggedRequests } from "./log/logged-requests.js";
 import type { Leadership } from "./cluster/leadership.js";
+import type { Steering } from "./cluster/steering.js";
 import type { OwnVersion } from "./cluster/own-version.js";
 import type { ClusterView } from "./cluster/reconfiguration.js";
 import type { AbortSignalLike } from "./contract.js";
@@ -66,6 +67,10 @@ export interface StartControl {
 
 export interface MemberHooks extends StartControl {
   readonly onBootProgress?: (progress: BootProgress) => void;
+  /** Replaces the flags that say which cluster a member without data founds or joins. It may take as long as it needs. */
+  readonly identify?: BootHooks["identify"];
+  /** Called when the data directory was read, before the member talks to others. A rejection ends the start. */
+  readonly onBooted?: (member: Member) => Promise<void>;
   /** The member has failed and must be discarded. Called once. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -105,6 +110,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly watches: WatchStreams;
   readonly streams: OpenStreams;
   readonly cluster: ClusterRequests;
+  readonly steering: Steering;
   readonly maintenance: MaintenanceRequests;
   readonly requests: LoggedRequests;
   readonly leadership: Leadership;
@@ -143,6 +149,7 @@ export class Member implements MemberServices, FailureHandler {
           new OperationCounts(),
         );
       },
+      identify: hooks.identify,
       timings: storageTimings(metrics, platform.clock),
       ...(hooks.onBootProgress === undefined ? {} : { onProgress: hooks.onBootProgress }),
     };
@@ -185,6 +192,7 @@ export class Member implements MemberServices, FailureHandler {
     this.watches = parts.watches;
     this.streams = parts.streams;
     this.cluster = parts.cluster;
+    this.steering = parts.steering;
     this.maintenance = parts.maintenance;
     this.requests = parts.requests;
     this.leadership = parts.leadership;
@@ -208,6 +216,7 @@ export class Member implements MemberServices, FailureHandler {
     metrics.set("etcd_server_id", 1, { server_id: memberIdText(this.memberId) });
     metrics.set("etcd_server_quota_backend_bytes", current.quotaBytes ?? 0);
     metrics.beforeScrape(stateMetrics(metrics, () => this.#stateNow()));
+    await this.#context.hooks.onBooted?.(this);
     if (options.initialCorruptCheck) await corruption.checkAtStart();
     links.connect(messages, booted.joined);
     if (options.initialElectionTickAdvance) ticks.advanceAtStart();

@@ -12,6 +12,7 @@ import { AppliedRequests } from "./tables/applied-requests.js";
 import type { BootHooks, Booted } from "./start/boot.js";
 import { ClusterRequests } from "./cluster/cluster-requests.js";
 import { ClusterVersionMonitor } from "./cluster/cluster-version.js";
+import { Steering } from "./cluster/steering.js";
 import { OwnVersion } from "./cluster/own-version.js";
 import { CorruptionCheck } from "./maintenance/corruption-check.js";
 import { CurrentTables } from "./tables/current-tables.js";
@@ -81,6 +82,7 @@ export interface MemberParts {
   readonly writes: KeyWrites;
   readonly leases: LeaseRequests;
   readonly cluster: ClusterRequests;
+  readonly steering: Steering;
   readonly maintenance: MaintenanceRequests;
   readonly auth: LoggedAuthCalls;
   readonly leaseKeeper: LeaseKeeper;
@@ -206,6 +208,21 @@ export function connectParts(d: PartsDependencies): MemberParts {
     ids,
     loop,
   });
+  const steering = new Steering({
+    clock,
+    node,
+    storage,
+    membership,
+    lifecycle,
+    leadership,
+    current,
+    links,
+    handover,
+    reads,
+    proposals,
+    ids,
+    loop,
+  });
   const auth = new LoggedAuthCalls({ current, credentials, access, own, reads, requests, log });
 
   // ---- leases and watches ------------------------------------------------------------------------------------------
@@ -288,6 +305,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     abstention,
     links,
     handover,
+    steering,
     exchange,
     access,
     leases,
@@ -347,6 +365,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     maintenance,
     leases,
     cluster,
+    steering,
     auth,
     leaseKeeper,
     versions,

@@ -24,6 +24,7 @@ import { queueMicrotask } from "../../base/platform/node/real-time.js";
 import type { HashKVResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "../../base/proto/index.js";
 import { type Message, MessageType } from "../../base/proto/raft.js";
 import type {
+  AutopilotTransport,
   DatabaseStream,
   LocalIdentity,
   PeerTransport,
@@ -32,6 +33,7 @@ import type {
   PeerVersions,
   RemoteCluster,
 } from "../../storage/membership/peer-transport.js";
+import { autopilotRoute, AUTOPILOT_PATH } from "./autopilot-route.js";
 import { Dialer } from "./dialer.js";
 import { noPeerMetrics, type PeerMetrics } from "./metrics.js";
 import { Prober } from "./prober.js";
@@ -79,6 +81,10 @@ const MIN_CLUSTER_VERSION = "3.0.0";
 export class HttpPeers implements PeerTransport {
   /** The bound URLs, with the actual ports. */
   readonly listenUrls: readonly string[];
+  readonly autopilot: AutopilotTransport = {
+    serve: (answer) => this.#port.serveAlways(AUTOPILOT_PATH, autopilotRoute(answer)),
+    ask: (urls, question, timeoutMs) => this.#client.askAutopilot(urls, question, timeoutMs),
+  };
   readonly #port: PeerPort;
   readonly #dialer: Dialer;
   readonly #client: PeerClient;

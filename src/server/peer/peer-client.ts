@@ -10,7 +10,13 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponse,
 } from "../../base/proto/index.js";
-import type { LocalIdentity, PeerVersions, RemoteCluster } from "../../storage/membership/peer-transport.js";
+import type {
+  AutopilotTransport,
+  LocalIdentity,
+  PeerVersions,
+  RemoteCluster,
+} from "../../storage/membership/peer-transport.js";
+import { AUTOPILOT_PATH } from "./autopilot-route.js";
 import { type Answer, type Call, Calls, type CallsDependencies } from "./calls.js";
 import { PeerError, PeerRefusal } from "./errors.js";
 import { CLUSTER_ID_HEADER, ERROR_CODE_HEADER, idFromText } from "./headers.js";
@@ -88,6 +94,23 @@ export class PeerClient {
       if (answer.status !== 200) throw promoteError(answer.status, answer.text, answer.header(ERROR_CODE_HEADER));
       return decodeMembers(answer.text);
     });
+  }
+
+  askAutopilot(urls: readonly string[], body: string, timeoutMs: number): ReturnType<AutopilotTransport["ask"]> {
+    const call: Call = {
+      method: "POST",
+      path: AUTOPILOT_PATH,
+      headers: { "Content-Type": "application/json" },
+      body,
+      timeoutMs,
+    };
+    const ask = async (url: string): Promise<{ readonly text: string } | "absent"> => {
+      const { status, text } = await this.#send(url, call);
+      if (status === 404) return "absent";
+      if (status !== 200) throw refusedBy(url, status, text);
+      return { text };
+    };
+    return this.#first(urls, ask, true);
   }
 
   /** Renews a lease at the leader. Returns its TTL in seconds. */

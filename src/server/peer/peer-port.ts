@@ -50,6 +50,8 @@ export class PeerPort {
   readonly #sockets = new Set<net.Socket>();
   readonly #urls: string[] = [];
   #handler: PeerHandler | undefined;
+  /** By path; they do not depend on `serve`. */
+  readonly #early = new Map<string, PeerHandler>();
   /** Each ends the wait of a request that came before `serve`. */
   readonly #waiting = new Set<() => void>();
 
@@ -96,6 +98,11 @@ export class PeerPort {
     for (const endWait of this.#waiting) endWait();
   }
 
+  /** Sets the handler of one path, which is served before `serve`, too. */
+  serveAlways(path: string, handler: PeerHandler): void {
+    this.#early.set(path, handler);
+  }
+
   /** Closes all connections. Resolves when they are closed. */
   async close(): Promise<void> {
     const closed = this.#servers.map((server) => new Promise<void>((resolve) => void server.close(() => resolve())));
@@ -109,7 +116,8 @@ export class PeerPort {
    * requests cannot wait: the members of a new cluster ask each other before they start.
    */
   #handle(request: HttpRequest): ReturnType<PeerHandler> {
-    if (this.#handler !== undefined) return this.#handler(request);
+    const handler = this.#early.get(request.path) ?? this.#handler;
+    if (handler !== undefined) return handler(request);
     if (!request.path.startsWith("/raft/stream/")) return notServing(request);
     return this.#whileStarting().then(() => (this.#handler ?? notServing)(request));
   }

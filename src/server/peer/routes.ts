@@ -18,6 +18,7 @@ import { memberIdText } from "../../storage/membership/index.js";
 import { queueMicrotask } from "../../base/platform/node/real-time.js";
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse, leasepb } from "../../base/proto/index.js";
 import { decodeMessage, type Message, MessageType } from "../../base/proto/raft.js";
+import { AUTOPILOT_PATH } from "./autopilot-route.js";
 import { PeerError } from "./errors.js";
 import {
   CLUSTER_ID_HEADER,
@@ -125,6 +126,8 @@ export class Routes {
         return this.#renewLease(request);
       case "/leases/internal":
         return this.#leaseTimeToLive(request);
+      case AUTOPILOT_PATH:
+        throw new NegativeAnswer(404, "404 page not found"); // asked by the members that have it
     }
     if (path.startsWith("/raft/stream/")) return this.#stream(request, headers);
     if (path.startsWith("/members/promote/")) return this.#promote(request, headers);

@@ -52,6 +52,18 @@ export function computeMemberId(peerUrls: readonly string[], clusterToken: strin
   return firstEightBytes(utf8FromText([...peerUrls].sort(compareText).join("") + clusterToken + stamp));
 }
 
+/** The members of a new cluster, in ascending order of ID. @param urlsByName the peer URLs of each */
+export function initialMembers(urlsByName: ReadonlyMap<string, readonly string[]>, clusterToken: string): Member[] {
+  const members = [...urlsByName].map(([name, peerUrls]) => ({
+    id: computeMemberId(peerUrls, clusterToken),
+    peerUrls: [...peerUrls].sort(),
+    isLearner: false,
+    name,
+    clientUrls: [],
+  }));
+  return members.sort((a, b) => compareIds(a.id, b.id));
+}
+
 /** The ID of a cluster from its initial members' IDs. */
 export function computeClusterId(memberIds: readonly bigint[]): bigint {
   const bytes = new Uint8Array(8 * memberIds.length);

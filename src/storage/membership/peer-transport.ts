@@ -36,6 +36,18 @@ export interface DatabaseStream {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
+/** The questions that members with autopilot ask each other, also before they have a member ID. Their content is autopilot's own. */
+export interface AutopilotTransport {
+  /** Answers from now on. Without it, the peer port says that it has no autopilot. */
+  serve(answer: (question: string) => Promise<string>): void;
+  /** `absent` from a member without autopilot, such as etcd; undefined if none of the URLs answers within the time. */
+  ask(
+    urls: readonly string[],
+    question: string,
+    timeoutMs: number,
+  ): Promise<{ readonly text: string } | "absent" | undefined>;
+}
+
 /** Requests between members. All URLs are peer URLs, which are tried in order. */
 export interface PeerTransport {
   /** Starts to serve the peer port, and to connect to the members added with `Peers.add`. */

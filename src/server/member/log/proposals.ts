@@ -11,7 +11,7 @@ import { requestIdOf, type RequestId } from "../../../base/proto/request-id.js";
 import { RaftError, type RawNode } from "../../../raft/index.js";
 import type { Outcome, OutcomeReceiver } from "../tables/outcome.js";
 import type { Receiver } from "../contract.js";
-import type { RequestError } from "../errors.js";
+import { RequestError } from "../errors.js";
 import { type Wait, Waiters } from "./waiters.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import type { Leadership } from "../cluster/leadership.js";
@@ -73,6 +73,16 @@ export class Proposals implements OutcomeReceiver {
 
   changeConfiguration(change: ConfChange): Promise<Answer> {
     return new Promise((resolve, reject) => this.#add(requestIdOf(change.id), change, { resolve, reject }));
+  }
+
+  /** Like `changeConfiguration`, but a change that raft drops is not tried again. */
+  changeConfigurationNow(change: ConfChange): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const id = requestIdOf(change.id);
+      if (this.#waiters.wait(id, this.#d.clock.now(), { resolve, reject }) === undefined) return;
+      if (this.#tryPropose({ count: 1, change })) this.#d.loop.schedule();
+      else this.#waiters.refuse(id, new RequestError("SERVER_NOT_LEADER", "this member accepts no proposals now"));
+    });
   }
 
   #add(id: RequestId, what: Uint8Array | ConfChange, receiver: Receiver<Answer>): void {

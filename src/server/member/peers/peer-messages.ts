@@ -6,6 +6,7 @@ import { type Message, MessageType } from "../../../base/proto/raft.js";
 import { RaftError, type RawNode } from "../../../raft/index.js";
 import type { Access } from "../access/access.js";
 import type { ClusterRequests } from "../cluster/cluster-requests.js";
+import type { Steering } from "../cluster/steering.js";
 import type { Abstention } from "../start/damaged-end.js";
 import { MemberError } from "../errors.js";
 import { invalidProposalReason } from "../log/forwarded-proposals.js";
@@ -31,6 +32,7 @@ export interface PeerMessagesDependencies {
   readonly abstention: Abstention;
   readonly links: PeerLinks;
   readonly handover: Handover;
+  readonly steering: Steering;
   readonly exchange: SnapshotExchange;
   readonly access: Access;
   readonly leases: LeaseRequests;
@@ -57,6 +59,7 @@ export class PeerMessages implements PeerReceiver {
     if (message.from === leadership.leader) abstention.onLeaderMessage();
     if (message.type === MessageType.heartbeatResponse && membership.member(message.from) !== undefined) {
       handover.onHeartbeatResponse(message);
+      this.#d.steering.onHeartbeatResponse(message.from);
     }
     const why = invalidProposalReason(message);
     if (why !== undefined) {

@@ -22,10 +22,9 @@ import { invariant, CodedError, describeError } from "../../../base/errors.js";
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
 import { boltEngine, Backend, makeBoltEngine } from "../../../storage/mvcc/index.js";
 import {
-  compareIds,
   computeClusterId,
-  computeMemberId,
   encodeMember,
+  initialMembers,
   memberIdText,
   type Member,
 } from "../../../storage/membership/member.js";
@@ -106,6 +105,8 @@ export interface BootHooks {
   /** Reads the tables in `db`. Called before anything is changed: a damaged page is a reason to refuse. */
   readonly openTables: (backend: Backend) => Promise<void>;
   readonly timings: StorageTimings;
+  /** Called only for a directory that was never used. */
+  readonly identify?: (() => Promise<Identity>) | undefined;
 }
 
 /** @throws MemberError, or an error of the module that failed; the directory is unchanged then */
@@ -121,7 +122,8 @@ export async function boot(
   const opened: { close(): Promise<void> }[] = [];
   try {
     if (restart) return await restartOrFallBack(platform, options, layout, hooks, opened);
-    const identity = await identify(platform, transport, options);
+    if (hooks.identify !== undefined) await checkNeverUsed(platform, options, layout, hooks);
+    const identity = await (hooks.identify?.() ?? identify(platform, transport, options));
     return await startMember(platform, options, layout, hooks, opened, identity);
   } catch (error) {
     await closeAfterFailure(opened);
@@ -137,7 +139,7 @@ async function closeAfterFailure(opened: { close(): Promise<void> }[]): Promise<
 // ---- a new member -------------------------------------------------------------------------------------------------
 
 /** The IDs and the cluster of a member without a log. */
-interface Identity {
+export interface Identity {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   /** Initial members of a new cluster, including this one; empty when joining a cluster. */
@@ -175,6 +177,23 @@ async function identify(
     joined: [],
     version: serverVersionOf(options.emulate, undefined),
   };
+}
+
+/** The checks of `startMember`, without creating anything. */
+async function checkNeverUsed(
+  platform: Platform,
+  options: MemberOptions,
+  layout: Layout,
+  hooks: BootHooks,
+): Promise<void> {
+  checkUnused(layout, 0, await snapshotIndexes(platform.disk, layout));
+  if (((await platform.disk.stat(layout.dbPath))?.size ?? 0) === 0) return;
+  const backend = await openBackend(platform, options, layout, hooks);
+  try {
+    checkUnused(layout, loadProgress(backend).consistentIndex, []);
+  } finally {
+    await backend.close();
+  }
 }
 
 function mustHaveTransport(transport: PeerTransport | undefined, options: MemberOptions): PeerTransport {
@@ -241,21 +260,10 @@ async function startMember(
 }
 
 function initialCluster(options: MemberOptions): { members: Member[]; self: Member; clusterId: bigint } {
-  const members = initialMembers(options);
+  const members = initialMembers(options.initialCluster, options.initialClusterToken);
   const self = members.find((member) => member.name === options.name);
   invariant(self !== undefined, "checked options contain this member");
   return { members, self, clusterId: computeClusterId(members.map((member) => member.id)) };
-}
-
-function initialMembers(options: MemberOptions): Member[] {
-  const members = [...options.initialCluster].map(([name, peerUrls]) => ({
-    id: computeMemberId(peerUrls, options.initialClusterToken),
-    peerUrls: [...peerUrls].sort(),
-    isLearner: false,
-    name,
-    clientUrls: [],
-  }));
-  return members.sort((a, b) => compareIds(a.id, b.id));
 }
 
 /** Creates the folders with durable names, from the data directory down. */

@@ -1,0 +1,222 @@
+/**
+ * Runs a member, and runs it again where an operator would: after moving aside files that are of no use any more. Each start has its own ports
+ * and its own `Member`, like a new process.
+ *
+ *     open the ports → move the files aside, if the last run asks for it → arrive or return → serve, with rounds → close
+ */
+import { CodedError } from "../../base/errors.js";
+import type { Platform } from "../../base/platform/index.js";
+import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../member/index.js";
+import { decideSetAside } from "./decide-set-aside.js";
+import { AutopilotError } from "./errors.js";
+import type { Journal } from "./journal.js";
+import { Admissions } from "./members/admissions.js";
+import { arrive, checkReturn } from "./members/before-start.js";
+import { MembersPart } from "./members/members-part.js";
+import type { PilotContext, RunningPart } from "./part.js";
+import { runRounds } from "./rounds.js";
+import { Run, type Ports } from "./run.js";
+import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
+import { readSettingFile } from "./setting-files.js";
+import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
+import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } from "./wanted-list.js";
+
+export interface AutopilotDependencies {
+  readonly platform: Platform;
+  readonly journal: Journal;
+  /** Opens the ports again, for a further start. */
+  readonly reopen: () => Promise<Ports>;
+  /** The member has ended for a reason that autopilot cannot help, after it had begun to serve. Its ports are closed. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** Why the files of the last run are of no use. */
+interface Unusable {
+  readonly cause: AsideCause;
+  readonly finding: string;
+  readonly clusterId: bigint | undefined;
+}
+
+const CAUSES: Readonly<Record<string, AsideCause>> = {
+  MEMBER_REMOVED: "removed",
+  RAFT_LOG_LOST: "outdated",
+  AUTOPILOT_OUTDATED: "outdated",
+  AUTOPILOT_UNUSED: "unused",
+};
+
+export class Autopilot {
+  readonly #settings: AutopilotSettings;
+  readonly #options: MemberOptions;
+  readonly #d: AutopilotDependencies;
+  #run: Run | undefined;
+  /** That of the current run's member, from when it has booted. */
+  #clusterId: bigint | undefined;
+  #running: Promise<void> | undefined;
+  #stop: AutopilotError | undefined;
+  #hasServed = false;
+
+  constructor(settings: AutopilotSettings, options: MemberOptions, dependencies: AutopilotDependencies) {
+    this.#settings = settings;
+    this.#options = options;
+    this.#d = dependencies;
+  }
+
+  /**
+   * Resolves when the member serves for the first time, which may take as long as the others stay away. Call it once.
+   *
+   * @throws MemberError, or the error of the module that failed; AutopilotError `AUTOPILOT_STOPPED`. The ports are closed then
+   */
+  start(ports: Ports): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#running = this.#runAll(ports, resolve).catch((error: unknown) => {
+        if (!this.#hasServed) reject(error);
+        else if (this.#stop === undefined) this.#d.onFailure(error);
+        else if (error !== this.#stop) throw error;
+      });
+    });
+  }
+
+  /** Stops the member, also during its start, and closes the ports. */
+  async stop(): Promise<void> {
+    this.#stop ??= new AutopilotError("AUTOPILOT_STOPPED", "the member was stopped");
+    this.#run?.end(this.#stop);
+    await this.#running;
+  }
+
+  async #runAll(first: Ports, onServing: () => void): Promise<never> {
+    const context = await this.#openContext().catch(async (error: unknown) => {
+      await first.close(undefined);
+      throw error;
+    });
+    let unusable: Unusable | undefined;
+    for (let ports = first; ; ports = await this.#d.reopen()) {
+      const run = new Run(context, ports);
+      this.#run = run;
+      this.#clusterId = undefined;
+      if (this.#stop !== undefined) run.end(this.#stop);
+      const cause = await this.#runOnce(run, unusable, ports === first, onServing);
+      unusable = this.#stop === undefined ? await this.#unusableAfter(context, cause) : undefined;
+      if (unusable === undefined) throw cause;
+    }
+  }
+
+  async #openContext(): Promise<PilotContext> {
+    const { platform, journal } = this.#d;
+    const [settings, options] = [this.#settings, this.#options];
+    checkOptions(options);
+    checkSettings(settings, options);
+    const lists = await ListSource.open(() => this.#readList());
+    return { platform, settings, options, timing: timingOf(options), journal, lists };
+  }
+
+  async #readList(): Promise<WantedList> {
+    const { initialCluster, initialClusterToken: token } = this.#options;
+    const path = this.#settings.membersFile;
+    if (path === undefined) return wantedList(initialCluster, token);
+    return parseMembersFile(
+      path,
+      await readSettingFile(this.#d.platform.disk, "--autopilot-members-file", path),
+      token,
+    );
+  }
+
+  /** @returns the cause of its end, when everything is closed */
+  async #runOnce(run: Run, unusable: Unusable | undefined, isFirst: boolean, onServing: () => void): Promise<unknown> {
+    let member: Member | undefined;
+    try {
+      if (unusable !== undefined) await setAsideWhenSafe(run, unusable);
+      member = await this.#startMember(run, isFirst);
+      run.ports.serve(member);
+      this.#hasServed = true;
+      onServing();
+    } catch (error) {
+      run.end(error);
+    }
+    const cause = await run.ended;
+    await run.ports.close(member);
+    return cause;
+  }
+
+  async #startMember(run: Run, isFirst: boolean): Promise<Member> {
+    const { platform, settings, options } = run.context;
+    const managesMembers = settings.parts.includes("members");
+    const forceNewCluster = options.forceNewCluster && isFirst;
+    await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
+    run.throwIfAborted();
+    let isNew = false;
+    const identify = async (): ReturnType<typeof arrive> => {
+      isNew = true;
+      await checkOwnPlace(run.context);
+      return arrive(run);
+    };
+    return run.ports.startMember(
+      // With `new`, a log without entries would be taken for that of a founder by the flags.
+      { ...options, forceNewCluster, ...(managesMembers ? { initialClusterState: "existing" } : {}) },
+      {
+        identify: managesMembers ? identify : undefined,
+        onBooted: async (member) => {
+          this.#clusterId = member.clusterId;
+          run.throwIfAborted();
+          if (managesMembers && !isNew && !forceNewCluster) await checkReturn(run, member);
+          startParts(run, member);
+        },
+        signal: run,
+        onFailure: (error) => run.end(error),
+      },
+    );
+  }
+
+  /** Undefined if autopilot cannot help. */
+  async #unusableAfter({ settings, options, lists }: PilotContext, error: unknown): Promise<Unusable | undefined> {
+    if (!(error instanceof CodedError) || !settings.parts.includes("members")) return undefined;
+    const cause = CAUSES[String(error.code)];
+    const self = { name: options.name, peerUrls: options.initialAdvertisePeerUrls };
+    if (cause === undefined || !isListed(await lists.refresh(), self)) return undefined;
+    const finding = cause === "removed" ? "this member was removed from the cluster, but is on the list" : error.detail;
+    return { cause, finding, clusterId: this.#clusterId };
+  }
+}
+
+/** The checks of a new cluster's flags, with the list in place of `--initial-cluster`. A member that is not on a file's list waits for that. */
+async function checkOwnPlace({ platform, settings, options, lists }: PilotContext): Promise<void> {
+  const initialCluster = new Map(lists.list.places.map(({ name, peerUrls }) => [name, peerUrls]));
+  if (settings.membersFile !== undefined && !initialCluster.has(options.name)) return;
+  await checkInitialCluster({ ...options, initialCluster, initialClusterState: "new" }, (urls) =>
+    resolvePeerUrls(platform, urls),
+  );
+}
+
+function startParts(run: Run, member: Member): void {
+  const { context } = run;
+  const admissions = new Admissions(member, context.settings.checksPeerCertificates);
+  run.responder.onRunning(member, admissions);
+  const parts: RunningPart[] = [];
+  if (context.settings.parts.includes("members"))
+    parts.push(new MembersPart(context, member, admissions, (cause) => run.end(cause)));
+  void runRounds(run, member, parts);
+}
+
+async function setAsideWhenSafe(run: Run, { cause, finding, clusterId }: Unusable): Promise<void> {
+  const { platform, options, lists, journal, timing } = run.context;
+  const { disk, clock } = platform;
+  const { dataDir } = options;
+  const layout = layoutOf(dataDir, options.walDir);
+  const part = cause === "damaged" ? "repair" : "members";
+  const began = clock.now();
+  for (;;) {
+    const others = (await lists.refresh()).places.filter(({ name }) => name !== options.name);
+    const answers = await run.ask(cause === "unused" ? [] : others, () => ({ id: run.self.process, confirm: true }));
+    const before = await foldersAside(disk, layout);
+    const times = { wallNow: clock.wallNow(), waitedMs: clock.now() - began, patienceMs: timing.givenUpMs };
+    const decision = decideSetAside({ cause, finding, dataDir, clusterId, answers, before, ...times });
+    if (decision.kind === "set-aside") {
+      const suffix = nextSuffix(cause, times.wallNow, before);
+      journal.onAction(part, "set-aside", `${finding}; its files are moved to ${layout.memberDir}${suffix}`);
+      return setAside(disk, layout, suffix);
+    }
+    journal.onWait(part, decision);
+    await run.pause(decision.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+  }
+}

@@ -1,0 +1,114 @@
+/** Asks the others until a member may start: carries out `decideArrival` for one without data, and `decideReturn` for one with data. */
+import { isOlderVersion, NEWEST_VERSION, serverVersionOf } from "../../../base/versions/index.js";
+import type { RemoteCluster } from "../../../storage/membership/peer-transport.js";
+import { MemberError, type Identity, type Member } from "../../member/index.js";
+import { AutopilotError } from "../errors.js";
+import type { Question } from "../report.js";
+import type { Run } from "../run.js";
+import { readSettingFile } from "../setting-files.js";
+import { runningOf, type Answer, type Place } from "../survey.js";
+import { decideArrival } from "./decide-arrival.js";
+import { decideReturn } from "./decide-return.js";
+
+/** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read */
+export async function arrive(run: Run): Promise<Identity> {
+  const { journal, lists, timing, settings } = run.context;
+  let agreed: RemoteCluster | undefined;
+  let answers: Answer[] = [];
+  run.responder.onEmpty(0n);
+  for (;;) {
+    const list = await lists.refresh();
+    answers = await run.ask(list.places, await questionsAfter(run, answers));
+    const version = await clusterVersionOf(run, answers);
+    const hasRootPassword = settings.rootPasswordFile !== undefined;
+    const arrival = decideArrival({ self: run.self, list, answers, agreed, hasRootPassword });
+    switch (arrival.kind) {
+      case "agree":
+        agreed = arrival.cluster;
+        run.responder.onEmpty(agreed.clusterId);
+        break;
+      case "renumber":
+        run.responder.renumber();
+        break;
+      case "wait":
+        journal.onWait("members", arrival);
+        await run.pause(arrival.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+        break;
+      case "found":
+      case "join": {
+        const { kind, cluster, memberId, reason } = arrival;
+        journal.onAction("members", kind, reason);
+        const [founders, joined] = kind === "found" ? [cluster.members, []] : [[], cluster.members];
+        return { memberId, clusterId: cluster.clusterId, founders, joined, version };
+      }
+    }
+  }
+}
+
+/** The password goes only to a member that has asked for it. It is read each time, so that a corrected file needs no restart. */
+async function questionsAfter({ context, self }: Run, before: readonly Answer[]): Promise<(place: Place) => Question> {
+  const path = context.settings.rootPasswordFile;
+  const asking = before.filter((answer) => runningOf(answer)?.needsRoot === true);
+  if (path === undefined || asking.length === 0) return () => ({ id: self.process });
+  const password = (await readSettingFile(context.platform.disk, "--autopilot-root-password-file", path)).replace(
+    /\r?\n$/,
+    "",
+  );
+  return (place) => {
+    const clusterId = asking.find(({ peerUrls }) => peerUrls.join() === place.peerUrls.join())?.cluster?.clusterId;
+    return { id: self.process, root: clusterId === undefined ? undefined : { clusterId, password } };
+  };
+}
+
+/** The version that a new member acts as. */
+async function clusterVersionOf(run: Run, answers: readonly Answer[]): Promise<Identity["version"]> {
+  const { emulate } = run.context.options;
+  const versions = await Promise.all(
+    answers.map(async (answer) => {
+      if (answer.cluster === undefined) return "";
+      return (
+        runningOf(answer)?.clusterVersion ?? (await run.ports.transport?.fetchVersions(answer.peerUrls))?.cluster ?? ""
+      );
+    }),
+  );
+  run.throwIfAborted();
+  const [oldest] = versions
+    .filter((version) => /^\d+\.\d+/.test(version))
+    .sort((a, b) => (isOlderVersion(a, b) ? -1 : 1));
+  const newest = emulate ?? NEWEST_VERSION;
+  if (oldest !== undefined && isOlderVersion(newest, oldest)) {
+    throw new MemberError(
+      "CLUSTER_MISMATCH",
+      `the cluster has the version ${oldest}, and this server supports up to ${newest}; start a server of that version (--emulate)`,
+    );
+  }
+  return serverVersionOf(emulate, oldest);
+}
+
+/** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
+export async function checkReturn(run: Run, member: Member): Promise<void> {
+  const { journal, lists, timing } = run.context;
+  const { clusterId, memberId } = member;
+  const { term, durableIndex, appliedIndex } = member.observe();
+  const lastIndex = Math.max(durableIndex, appliedIndex);
+  if (term === 0 && lastIndex === 0)
+    throw new AutopilotError("AUTOPILOT_UNUSED", "the first start ended before the log had an entry");
+  const { members, hasRemovedAny } = member.steering.logged();
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const isOnlyVoter = voters.length === 1 && voters[0]!.id === memberId;
+  for (;;) {
+    const answers = await run.ask((await lists.refresh()).places, () => ({ id: memberId }));
+    const verdict = decideReturn({ self: run.self, clusterId, lastIndex, isOnlyVoter, hasRemovedAny, answers });
+    switch (verdict.kind) {
+      case "start":
+        return;
+      case "removed":
+        throw new MemberError("MEMBER_REMOVED", verdict.reason);
+      case "outdated":
+        throw new AutopilotError("AUTOPILOT_OUTDATED", verdict.reason);
+      case "wait":
+        journal.onWait("members", verdict);
+        await run.pause(verdict.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+    }
+  }
+}

@@ -1,0 +1,273 @@
+/**
+ * Decides the next change of a running cluster. Only the leader changes the members, because only it knows who follows; a follower asks for
+ * the leadership if the leader has no autopilot and there is something to do.
+ *
+ * Invariants: a change needs a majority of working voters before and after it; a voter that the leader hears is removed only for not being on
+ * the list; a new member is always a learner, with an ID that was never used.
+ */
+import { memberIdText, type Member } from "../../../storage/membership/member.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
+import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
+import { hasAnswered, namesOf, runningOf, type Answer, type Place } from "../survey.js";
+import { isListed, isSamePlace, type WantedList } from "../wanted-list.js";
+import { listsWait, managesMembers, quorumWait, twoClustersWait } from "./waits.js";
+
+/** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
+export interface MemberFacts extends Member {
+  /** Time since it last answered a heartbeat, or since the leader knows it. */
+  readonly silentMs: number;
+  /** Time for which it has kept up with the log without a break. */
+  readonly keptUpMs: number;
+  /** Time since the leader knows it. */
+  readonly knownMs: number;
+  /** What answered at its URLs, unless that is another member or an empty one. */
+  readonly answer: Answer | undefined;
+}
+
+/** A process without data at a place of the list. */
+export interface Newcomer extends Answer {
+  readonly process: bigint;
+  /** Whether it has shown the password of root, or need not. */
+  readonly isAllowed: boolean;
+}
+
+export interface ClusterFacts {
+  readonly timing: Timing;
+  readonly list: WantedList;
+  readonly clusterId: bigint;
+  readonly selfId: bigint;
+  readonly leaderPriority: number;
+  /** 0n without one. */
+  readonly leader: bigint;
+  /** Time since this member last knew a leader. */
+  readonly leaderlessMs: number;
+  readonly members: readonly MemberFacts[];
+  /** Those whose number is not a member's ID and never was, the longest waiting first. */
+  readonly newcomers: readonly Newcomer[];
+  /** From all other places of the list. */
+  readonly answers: readonly Answer[];
+  /** How often this member has recently asked for a transfer of leadership, and given up a learner. Each doubles its patience. */
+  readonly transfers: number;
+  readonly learnersGivenUp: number;
+  /** Time since it last asked for a transfer. */
+  readonly sinceTransferMs: number;
+}
+
+export type Change =
+  | { readonly kind: "add"; readonly id: bigint; readonly peerUrls: readonly string[]; readonly reason: string }
+  | { readonly kind: "promote" | "remove" | "give-up" | "transfer"; readonly id: bigint; readonly reason: string };
+
+/** @returns undefined when all is as wanted */
+export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
+  const { leader, selfId, timing } = facts;
+  if (leader === 0n) {
+    if (facts.leaderlessMs < timing.givenUpMs / 2) return waitFor("election", "the cluster is electing a leader");
+    return quorumWait(facts.newcomers);
+  }
+  if (leader !== selfId) return decideAsFollower(facts);
+  if (workingVoters(facts).length < quorumOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
+  const next = differingLists(facts) ?? firstOf(facts, [replace, promote, removeUnlisted, admit, explainRest]);
+  if (next !== undefined && next.kind !== "wait") return next;
+  return yieldToPriority(facts, next !== undefined) ?? next;
+}
+
+type Rule = (facts: ClusterFacts) => Change | Wait | undefined;
+
+/** The first change of any rule; without one, the first wait. So one member that must wait does not hold up another. */
+function firstOf(facts: ClusterFacts, rules: readonly Rule[]): Change | Wait | undefined {
+  const results = rules.flatMap((rule) => rule(facts) ?? []);
+  return results.find(({ kind }) => kind !== "wait") ?? results[0];
+}
+
+const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
+const votersOf = ({ members }: ClusterFacts): MemberFacts[] => members.filter(({ isLearner }) => !isLearner);
+const workingVoters = (facts: ClusterFacts): MemberFacts[] =>
+  votersOf(facts).filter(({ silentMs }) => silentMs < facts.timing.workingMs);
+const describe = (member: Member): string => `${namesOf([member])} (${memberIdText(member.id)})`;
+
+/** Whether its process is there, by any sign. */
+function isAlive({ timing }: ClusterFacts, { silentMs, answer }: MemberFacts): boolean {
+  return silentMs < timing.silentMs || answer?.cluster !== undefined || answer?.report !== undefined;
+}
+
+/** The newcomers that may be added. */
+function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
+  return newcomers.filter((each) => each.isAllowed && managesMembers(each) && each.report!.list === list.text);
+}
+
+/** The members whose name or URL a newcomer has. */
+const rivalsOf = ({ members }: ClusterFacts, place: Place): MemberFacts[] =>
+  members.filter((member) => isSamePlace(member, place));
+
+function differingLists(facts: ClusterFacts): Wait | undefined {
+  const listed = votersOf(facts).filter((member) => isListed(facts.list, member));
+  return listsWait(
+    facts.list,
+    listed.flatMap(({ answer }) => answer ?? []),
+  );
+}
+
+/** Removes the ID of a member that has come back without its data. */
+function replace(facts: ClusterFacts): Change | Wait | undefined {
+  const rivals = admissible(facts).flatMap((newcomer) => rivalsOf(facts, newcomer));
+  const gone = rivals.find((rival) => !isAlive(facts, rival));
+  if (gone !== undefined)
+    return { kind: "remove", id: gone.id, reason: `${describe(gone)} is silent, and an empty member has its place` };
+  const [living] = rivals;
+  return (
+    living && waitFor("old-id-alive", `an empty member has the name or URL of ${describe(living)}, which is not silent`)
+  );
+}
+
+function promote(facts: ClusterFacts): Change | Wait | undefined {
+  const { timing, list, members } = facts;
+  const learners = members.filter((member) => member.isLearner && isListed(list, member));
+  const ready = learners.find(({ clientUrls, keptUpMs }) => clientUrls.length > 0 && keptUpMs >= timing.stableMs);
+  if (ready !== undefined) return { kind: "promote", id: ready.id, reason: `${describe(ready)} keeps up with the log` };
+  const isInTheWay = admissible(facts).some((newcomer) => rivalsOf(facts, newcomer).length === 0);
+  const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp; // or two large ones would displace each other for ever
+  const stuck = learners.find(({ silentMs, knownMs }) => silentMs >= timing.givenUpMs || knownMs >= catchUpMs);
+  if (isInTheWay && stuck !== undefined) {
+    return {
+      kind: "give-up",
+      id: stuck.id,
+      reason: `the learner ${describe(stuck)} does not catch up, and another member waits`,
+    };
+  }
+  const [learner] = learners;
+  return (
+    learner &&
+    waitFor("catching-up", `the learner ${memberIdText(learner.id)} is promoted when it keeps up with the log`)
+  );
+}
+
+/** The voters that remain and have not confirmed this member's list. */
+function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
+  const { list, selfId } = facts;
+  const hasList = ({ id, answer }: MemberFacts): boolean =>
+    id === selfId || (answer?.cluster !== undefined && managesMembers(answer) && answer.report!.list === list.text);
+  return votersOf(facts).filter((member) => isListed(list, member) && !hasList(member));
+}
+
+function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
+  const { list, members, selfId } = facts;
+  const unlisted = members.filter((member) => !isListed(list, member));
+  if (unlisted.length === 0) return undefined;
+  const names = namesOf(unlisted);
+  const unconfirmed = unconfirmedVoters(facts);
+  if (unconfirmed.length > 0) {
+    return askFor(
+      "list-unconfirmed",
+      `not on the list: ${names}. Removal needs the same list on all voters that remain, also on ${namesOf(unconfirmed)}`,
+    );
+  }
+  const removal = (member: Member): Change => ({
+    kind: "remove",
+    id: member.id,
+    reason: `${describe(member)} is not on the list`,
+  });
+  const useless = unlisted.find((member) => member.isLearner || !isAlive(facts, member));
+  if (useless !== undefined) return removal(useless);
+  const voters = votersOf(facts);
+  if (voters.length <= list.places.length) {
+    return waitFor(
+      "successor",
+      `not on the list: ${names}. A working voter is removed only after the listed members have joined`,
+    );
+  }
+  const working = workingVoters(facts);
+  const leaving = unlisted.find(({ id }) => id !== selfId) ?? unlisted[0]!;
+  const remaining = working.filter(({ id }) => id !== leaving.id);
+  if (remaining.length < quorumOf(voters.length - 1)) {
+    return waitFor("too-few-voters", `not on the list: ${names}. Too few working voters would remain`);
+  }
+  if (leaving.id !== selfId) return removal(leaving);
+  const successor = bestSuccessor(facts, remaining);
+  if (successor === undefined)
+    return waitFor("successor", "this leader is not on the list; it hands over when another voter keeps up");
+  return {
+    kind: "transfer",
+    id: successor.id,
+    reason: `this leader is not on the list, and ${describe(successor)} is`,
+  };
+}
+
+function admit(facts: ClusterFacts): Change | undefined {
+  if (facts.members.some(({ isLearner }) => isLearner)) return undefined;
+  const newcomer = admissible(facts).find((each) => rivalsOf(facts, each).length === 0);
+  if (newcomer === undefined) return undefined;
+  const { process, peerUrls, name } = newcomer;
+  return {
+    kind: "add",
+    id: process,
+    peerUrls,
+    reason: `${name} is on the list and empty; it is added as the learner ${memberIdText(process)}`,
+  };
+}
+
+/** Why the cluster is not as wanted, although there is nothing to change. */
+function explainRest(facts: ClusterFacts): Wait | undefined {
+  const { list, newcomers, answers, members, clusterId } = facts;
+  const lists = listsWait(list, newcomers);
+  if (lists !== undefined) return lists;
+  const unknown = newcomers.filter(({ isAllowed }) => !isAllowed);
+  if (unknown.length > 0)
+    return askFor("no-credentials", `no valid password of root from ${namesOf(unknown)}: see the log there`);
+  const foreign = answers.filter(({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId);
+  if (foreign.length > 0) return twoClustersWait([...members.filter(({ id }) => id === facts.selfId), ...foreign]);
+  const isMissing = (answer: Answer): boolean =>
+    !hasAnswered(answer) && rivalsOf(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);
+  const missing = answers.filter(isMissing);
+  if (missing.length === 0) return undefined;
+  return waitFor(
+    "no-answer",
+    `no answer from ${namesOf(missing)}. A member takes its place when it is started, with or without its data`,
+  );
+}
+
+// ---- leadership ---------------------------------------------------------------------------------------------------
+
+const priorityOf = ({ answer }: MemberFacts): number => answer?.report?.leaderPriority ?? LEADER_PRIORITY_DEFAULT;
+
+/** Each transfer interrupts writes for a moment, so repeated ones come more and more slowly. */
+const transferPauseMs = ({ timing, transfers }: ClusterFacts): number => timing.stableMs * 2 ** transfers;
+
+function bestSuccessor(facts: ClusterFacts, candidates: readonly MemberFacts[]): MemberFacts | undefined {
+  if (facts.sinceTransferMs < transferPauseMs(facts)) return undefined;
+  return candidates
+    .filter(
+      (member) =>
+        member.id !== facts.selfId && isListed(facts.list, member) && member.keptUpMs >= transferPauseMs(facts),
+    )
+    .toSorted((a, b) => priorityOf(b) - priorityOf(a))[0];
+}
+
+/** @param isBusy whether something is not as wanted: then the next leader needs autopilot, or it would be asked to hand back */
+function yieldToPriority(facts: ClusterFacts, isBusy: boolean): Change | undefined {
+  const isFit = ({ answer }: MemberFacts): boolean =>
+    answer?.cluster !== undefined && (!isBusy || managesMembers(answer));
+  const successor = bestSuccessor(facts, workingVoters(facts).filter(isFit));
+  if (successor === undefined || priorityOf(successor) <= facts.leaderPriority) return undefined;
+  const reason = `${describe(successor)} has the leader priority ${priorityOf(successor)}, and this member ${facts.leaderPriority}`;
+  return { kind: "transfer", id: successor.id, reason };
+}
+
+function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
+  const { members, leader, selfId, list } = facts;
+  const leading = members.find(({ id }) => id === leader);
+  if (leading?.answer?.cluster === undefined || managesMembers(leading.answer)) return undefined;
+  const pilots = votersOf(facts).filter(
+    ({ id, answer }) => id === selfId || (answer !== undefined && managesMembers(answer) && runningOf(answer)),
+  );
+  if (pilots[0]?.id !== selfId) return undefined;
+  const hasWork =
+    admissible(facts).length > 0 ||
+    members.some((member) => member.isLearner && isListed(list, member) && member.answer?.cluster !== undefined) ||
+    (members.some((member) => !isListed(list, member)) && unconfirmedVoters(facts).length === 0);
+  const wait = differingLists(facts);
+  if (wait !== undefined || !hasWork) return wait ?? listsWait(list, facts.newcomers);
+  const reason = `the members must be changed, and the leader ${describe(leading)} has no autopilot for them`;
+  return facts.sinceTransferMs < transferPauseMs(facts)
+    ? waitFor("leadership", reason)
+    : { kind: "transfer", id: selfId, reason };
+}

@@ -1,0 +1,21 @@
+/** Counts how often something has happened in the last hour. */
+
+/** The time within which repeats of an action count, in milliseconds. */
+export const REPEAT_WINDOW_MS = 3_600_000;
+
+export class RecentEvents {
+  #times: number[] = [];
+
+  add(now: number): void {
+    this.#times = [...this.#times.filter((at) => now - at < REPEAT_WINDOW_MS), now];
+  }
+
+  count(now: number): number {
+    return this.#times.filter((at) => now - at < REPEAT_WINDOW_MS).length;
+  }
+
+  /** Time of the last one; minus infinity without any. */
+  get newest(): number {
+    return this.#times.at(-1) ?? Number.NEGATIVE_INFINITY;
+  }
+}

@@ -1,0 +1,151 @@
+/**
+ * What members with autopilot ask and tell each other, as JSON (docs/formats/peer.md). A question changes nothing in the cluster: the leader
+ * itself asks at the URLs of its list who is there, and decides on that.
+ *
+ * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.
+ */
+import { memberIdText, type Member } from "../../storage/membership/member.js";
+import { AutopilotError } from "./errors.js";
+
+export interface Question {
+  /** The member ID of who asks; without one, its `Report.process`. */
+  readonly id: bigint;
+  /** Asks for `Running.hasQuorum`. */
+  readonly confirm?: boolean | undefined;
+  /** For a member that has said `needsRoot`. */
+  readonly root?: { readonly clusterId: bigint; readonly password: string } | undefined;
+}
+
+/** A member that runs, with or without a quorum. */
+export interface Running {
+  readonly kind: "running";
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  /** 0n without one. */
+  readonly leader: bigint;
+  readonly term: number;
+  /** Entries up to this index are committed and on its disk, so its log never ends before it again. */
+  readonly storedIndex: number;
+  readonly members: readonly Member[];
+  /** Empty until the cluster has decided on one. */
+  readonly clusterVersion: string;
+  /** Whether a new member must know the password of root. */
+  readonly needsRoot: boolean;
+  /** Whether a majority has confirmed the leader since the question arrived; false unless that was asked. */
+  readonly hasQuorum: boolean;
+  readonly asker: {
+    readonly isRemoved: boolean;
+    /** The highest `storedIndex` that the asker has reported to this process. */
+    readonly storedIndex: number;
+    readonly isPasswordWrong: boolean;
+  };
+}
+
+export type Standing =
+  /** It has files, or has not looked yet. */
+  | { readonly kind: "starting" }
+  /** `agreed` is the ID of the cluster that it is ready to found, or 0n. */
+  | { readonly kind: "empty"; readonly agreed: bigint }
+  | Running;
+
+export interface Report {
+  /** Random, and new at each start. An empty member joins with it as its ID. */
+  readonly process: bigint;
+  readonly name: string;
+  readonly parts: readonly string[];
+  readonly leaderPriority: number;
+  /** `WantedList.text`. */
+  readonly list: string;
+  readonly standing: Standing;
+}
+
+export function encode(message: Question | Report): string {
+  return JSON.stringify(message, (_name, value: unknown) => (typeof value === "bigint" ? memberIdText(value) : value));
+}
+
+/** @throws AutopilotError `AUTOPILOT_MALFORMED` */
+export function decodeQuestion(json: string): Question {
+  return question(parse(json), "the question");
+}
+
+/** @throws AutopilotError `AUTOPILOT_MALFORMED` */
+export function decodeReport(json: string): Report {
+  return report(parse(json), "the report");
+}
+
+/** Checks and converts a JSON value. */
+type Reader<Value> = (value: unknown, where: string) => Value;
+
+function malformed(where: string, expected: string): never {
+  throw new AutopilotError("AUTOPILOT_MALFORMED", `${where} is not ${expected}`);
+}
+
+function parse(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch {
+    return malformed("the message", "JSON");
+  }
+}
+
+const text: Reader<string> = (value, where) => (typeof value === "string" ? value : malformed(where, "a string"));
+const flag: Reader<boolean> = (value, where) =>
+  typeof value === "boolean" ? value : malformed(where, "true or false");
+const count: Reader<number> = (value, where) =>
+  typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? value : malformed(where, "a whole number");
+const id: Reader<bigint> = (value, where) =>
+  typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value) ? BigInt(`0x${value}`) : malformed(where, "an ID");
+
+function optional<Value>(read: Reader<Value>): Reader<Value | undefined> {
+  return (value, where) => (value === undefined ? undefined : read(value, where));
+}
+
+function list<Value>(read: Reader<Value>): Reader<Value[]> {
+  return (value, where) => (Array.isArray(value) ? value.map((item) => read(item, where)) : malformed(where, "a list"));
+}
+
+function object<Value>(fields: { readonly [Name in keyof Value]-?: Reader<Value[Name]> }): Reader<Value> {
+  return (value, where) => {
+    if (typeof value !== "object" || value === null) return malformed(where, "an object");
+    const readers = Object.entries<Reader<unknown>>(fields);
+    return Object.fromEntries(readers.map(([name, read]) => [name, read(Reflect.get(value, name), name)])) as Value;
+  };
+}
+
+const question = object<Question>({
+  id,
+  confirm: optional(flag),
+  root: optional(object<NonNullable<Question["root"]>>({ clusterId: id, password: text })),
+});
+
+const running = object<Running>({
+  kind: () => "running",
+  clusterId: id,
+  memberId: id,
+  leader: id,
+  term: count,
+  storedIndex: count,
+  members: list(object<Member>({ id, name: text, peerUrls: list(text), clientUrls: list(text), isLearner: flag })),
+  clusterVersion: text,
+  needsRoot: flag,
+  hasQuorum: flag,
+  asker: object<Running["asker"]>({ isRemoved: flag, storedIndex: count, isPasswordWrong: flag }),
+});
+
+/** A kind of a later version counts as `starting`, on which nobody acts. */
+const standing: Reader<Standing> = (value, where) => {
+  const { kind } = object<{ kind: string }>({ kind: text })(value, where);
+  if (kind === "running") return running(value, where);
+  return kind === "empty"
+    ? { kind, ...object<{ agreed: bigint }>({ agreed: id })(value, where) }
+    : { kind: "starting" };
+};
+
+const report = object<Report>({
+  process: id,
+  name: text,
+  parts: list(text),
+  leaderPriority: count,
+  list: text,
+  standing,
+});

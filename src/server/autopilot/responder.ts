@@ -1,0 +1,106 @@
+/** Answers the questions of other members, for one start of this one. */
+import { CodedError } from "../../base/errors.js";
+import type { Member } from "../member/index.js";
+import type { Admissions } from "./members/admissions.js";
+import type { PilotContext } from "./part.js";
+import { decodeQuestion, encode, type Question, type Running, type Standing } from "./report.js";
+import { runningOf, type Answer } from "./survey.js";
+
+export class Responder {
+  readonly #context: PilotContext;
+  #process: bigint;
+  #state:
+    | Exclude<Standing, Running>
+    | { readonly kind: "running"; readonly member: Member; readonly admissions: Admissions } = {
+    kind: "starting",
+  };
+  /** The highest `storedIndex` of each other member, by its ID. */
+  readonly #storedIndexes = new Map<bigint, number>();
+
+  constructor(context: PilotContext) {
+    this.#context = context;
+    this.#process = this.#randomId();
+  }
+
+  /** `Report.process`. */
+  get process(): bigint {
+    return this.#process;
+  }
+
+  renumber(): void {
+    this.#process = this.#randomId();
+  }
+
+  /** @param agreed the cluster that it is ready to found, or 0n */
+  onEmpty(agreed: bigint): void {
+    this.#state = { kind: "empty", agreed };
+  }
+
+  onRunning(member: Member, admissions: Admissions): void {
+    this.#state = { kind: "running", member, admissions };
+  }
+
+  /** Remembers how far the others are, to recognize one that comes back on an old copy of its disk. */
+  onAnswers(answers: readonly Answer[], clusterId: bigint): void {
+    for (const peer of answers.flatMap((answer) => runningOf(answer) ?? [])) {
+      if (peer.clusterId !== clusterId) continue;
+      this.#storedIndexes.set(peer.memberId, Math.max(peer.storedIndex, this.#storedIndexes.get(peer.memberId) ?? 0));
+    }
+  }
+
+  /** @throws AutopilotError `AUTOPILOT_MALFORMED` */
+  async answer(text: string): Promise<string> {
+    const { options, settings, lists } = this.#context;
+    const question = decodeQuestion(text);
+    const state = this.#state;
+    const standing = state.kind === "running" ? await this.#running(state.member, state.admissions, question) : state;
+    const { parts, leaderPriority } = settings;
+    return encode({
+      process: this.#process,
+      name: options.name,
+      parts,
+      leaderPriority,
+      list: lists.list.text,
+      standing,
+    });
+  }
+
+  async #running(member: Member, admissions: Admissions, question: Question): Promise<Running> {
+    admissions.onQuestion(question);
+    const hasQuorum = question.confirm === true && (await hasQuorumNow(member));
+    const { leader, term, appliedIndex, durableIndex } = member.observe();
+    return {
+      kind: "running",
+      clusterId: member.clusterId,
+      memberId: member.memberId,
+      leader,
+      term,
+      storedIndex: Math.min(appliedIndex, durableIndex),
+      members: member.steering.members(),
+      clusterVersion: member.cluster.clusterVersion() ?? "",
+      needsRoot: admissions.needsRoot,
+      hasQuorum,
+      asker: {
+        isRemoved: member.steering.isRemoved(question.id),
+        storedIndex: this.#storedIndexes.get(question.id) ?? 0,
+        isPasswordWrong: admissions.isPasswordWrong(question),
+      },
+    };
+  }
+
+  #randomId(): bigint {
+    const id = this.#context.platform.random.bytes(8).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+    return id === 0n ? this.#randomId() : id;
+  }
+}
+
+async function hasQuorumNow({ leadership, steering }: Member): Promise<boolean> {
+  if (!leadership.hasLeader) return false;
+  try {
+    await steering.confirmQuorum();
+    return true;
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return false;
+  }
+}

@@ -6,6 +6,7 @@
  * canary that does not match the code any more is an error, instead of running an unchanged server.
  */
 import { readFileSync } from "node:fs";
+import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
 import { patched, type Patch } from "./canary-hooks.js";
 
 export interface Canary {
@@ -22,6 +23,8 @@ export interface Canary {
   readonly members?: number;
   /** Set if only few of the runs with authentication meet it: then all runs have authentication. */
   readonly hasAuth?: true;
+  /** Set for a bug of autopilot, which has its own runs. */
+  readonly autopilot?: true;
 }
 
 /** A change in one file. */
@@ -728,6 +731,7 @@ export const CANARIES: readonly Canary[] = [
       change("src/raft/core.js", "this.term = term;\n        this.vote = vote;\n    }", "this.term = term;\n    }"),
     ],
   },
+  ...AUTOPILOT_CANARIES,
 ];
 
 /** @throws Error when there is no canary with this name */

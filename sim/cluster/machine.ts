@@ -7,8 +7,8 @@
  */
 import { invariant } from "../../src/base/errors.js";
 import { SECTOR_BYTES } from "../../src/base/limits.js";
-import type { LogFields, Network } from "../../src/base/platform/index.js";
-import { Member, type MemberOptions } from "../../src/server/member/index.js";
+import type { LogFields, Network, Platform } from "../../src/base/platform/index.js";
+import { Member, type MemberDependencies, type MemberOptions } from "../../src/server/member/index.js";
 import { layoutOf } from "../../src/storage/data-directory/index.js";
 import { SimDisk } from "../disk.js";
 import type { FaultKind } from "../faults.js";
@@ -123,6 +123,14 @@ export class MemberProcess implements Owner {
   }
 }
 
+/** A process with its interfaces. */
+export interface Spawned {
+  readonly process: MemberProcess;
+  readonly platform: Platform;
+  /** What one start of a member needs besides. */
+  readonly connect: () => Required<Pick<MemberDependencies, "peers" | "credentials">>;
+}
+
 export interface MachineEnvironment {
   readonly scheduler: Scheduler;
   readonly network: SimPeerNetwork;
@@ -198,7 +206,8 @@ export class Machine implements NetworkMachine {
 
   // ---- processes ---------------------------------------------------------------------------------------------------
 
-  start(options: MemberOptions): MemberProcess {
+  /** Begins a process, for a caller that runs its own code in it. */
+  spawn(options: MemberOptions): Spawned {
     invariant(this.process === undefined, () => `${this.name} is already running`);
     const { scheduler, network, counts } = this.#environment;
     const process = new MemberProcess(this, ++this.#lives, options);
@@ -208,15 +217,19 @@ export class Machine implements NetworkMachine {
     const random = this.#random.stream(`life/${process.number}`);
     const log = this.log.logFor(() => scheduler.now);
     log.info(`run ${process.number} of ${this.name} begins`);
-    Member.start(
-      {
-        platform: { disk: this.disk, clock, random, network: noNetwork, log },
+    return {
+      process,
+      platform: { disk: this.disk, clock, random, network: noNetwork, log },
+      connect: () => ({
         peers: new SimPeerTransport(network, this, process, clock),
         credentials: simCredentials(clock, random.stream("credentials"), this.tokenSeconds),
-      },
-      options,
-      { onFailure: (error) => this.#failed(process, error) },
-    ).then(
+      }),
+    };
+  }
+
+  start(options: MemberOptions): MemberProcess {
+    const { process, platform, connect } = this.spawn(options);
+    Member.start({ platform, ...connect() }, options, { onFailure: (error) => this.#failed(process, error) }).then(
       (member) => {
         if (process.gone) return;
         process.member = member;

@@ -6,6 +6,7 @@
  */
 import { execFileSync, fork, type ChildProcess } from "node:child_process";
 import { parseArgs } from "node:util";
+import { missedDecisions } from "./autopilot/decisions.js";
 import { CANARIES, canaryNamed, checkApplies, type Canary } from "./canaries.js";
 import { Counts } from "./counts.js";
 import { missedSituations } from "./situations.js";
@@ -41,6 +42,7 @@ const HELP = `npm run sim -- [options]
   --seed S           Run a single seed; show the members' logs after a violation
   --members N        Number of members of the cluster (random: 1, 3 or 5)
   --operations N     Approximate number of client calls per run (random)
+  --autopilot        Run clusters with autopilot; with --canaries, only its canaries
   --workers N        Number of processes (2)
   --twice-every N    Run every Nth seed twice and compare the traces (100; 0 disables this)
   --canary NAME      Add a known bug to the server; the seeds must detect it
@@ -57,6 +59,7 @@ async function main(): Promise<number> {
       operations: { type: "string" },
       workers: { type: "string", default: "2" },
       "twice-every": { type: "string", default: "100" },
+      autopilot: { type: "boolean", default: false },
       canary: { type: "string" },
       canaries: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
@@ -75,6 +78,7 @@ async function main(): Promise<number> {
     swarm: {
       ...(values.members === undefined ? {} : { members: wholeNumber("members", values.members) }),
       ...(values.operations === undefined ? {} : { operations: wholeNumber("operations", values.operations) }),
+      ...(values.autopilot && { autopilot: true }),
     },
     canary: values.canary === undefined ? undefined : canaryNamed(values.canary),
     stopsEarly: false,
@@ -85,16 +89,22 @@ async function main(): Promise<number> {
   const campaign = await run(settings);
   for (const violation of campaign.violations) console.log(describeViolation(settings, violation));
   console.log(describeCampaign(campaign));
-  // A campaign with a restricted kind of clusters does not have to reach all situations.
-  const missed = Object.keys(settings.swarm).length > 0 ? [] : missedSituations(campaign.seeds, campaign.counts);
+  const missed = missedBy(campaign, settings.swarm);
   for (const situation of missed) console.log(`not reached in ${campaign.seeds} seeds: ${situation}`);
   return campaign.violations.length === 0 && missed.length === 0 ? 0 : 1;
 }
 
+function missedBy({ seeds, counts }: Campaign, swarm: SwarmOptions): string[] {
+  if (swarm.autopilot === true) return missedDecisions(seeds, counts);
+  // A campaign with a restricted kind of clusters does not have to reach all situations.
+  return Object.keys(swarm).length > 0 ? [] : missedSituations(seeds, counts);
+}
+
 async function runCanaries(settings: Settings): Promise<number> {
   const missed: string[] = [];
-  for (const canary of CANARIES) if (!(await runCanary(settings, canary))) missed.push(canary.name);
-  console.log(`${CANARIES.length - missed.length} of ${CANARIES.length} canaries detected`);
+  const canaries = CANARIES.filter(({ autopilot }) => settings.swarm.autopilot !== true || autopilot === true);
+  for (const canary of canaries) if (!(await runCanary(settings, canary))) missed.push(canary.name);
+  console.log(`${canaries.length - missed.length} of ${canaries.length} canaries detected`);
   for (const name of missed) console.log(`not detected in ${settings.seeds} seeds: ${name}`);
   return missed.length === 0 ? 0 : 1;
 }
@@ -102,8 +112,13 @@ async function runCanaries(settings: Settings): Promise<number> {
 /** Returns whether a seed detected the bug. */
 async function runCanary(settings: Settings, canary: Canary): Promise<boolean> {
   checkApplies(canary);
-  const { members, hasAuth } = canary;
-  const swarm = { ...(members === undefined ? {} : { members }), ...(hasAuth && { hasAuth }), ...settings.swarm };
+  const { members, hasAuth, autopilot } = canary;
+  const swarm = {
+    ...(members === undefined ? {} : { members }),
+    ...(hasAuth && { hasAuth }),
+    ...(autopilot && { autopilot }),
+    ...settings.swarm,
+  };
   const { violations, seeds } = await run({ ...settings, swarm, canary, stopsEarly: true, twiceEvery: 0 });
   const [first] = violations.sort((a, b) => a.seed - b.seed);
   if (first === undefined) {
@@ -190,7 +205,9 @@ function clearProgress(): void {
 }
 
 function describeViolation(settings: Settings, { seed, violation }: SeedResult): string {
-  const flags = Object.entries(settings.swarm).map(([name, value]) => ` --${name} ${String(value)}`);
+  const flags = Object.entries(settings.swarm).map(
+    ([name, value]) => ` --${name}${value === true ? "" : ` ${String(value)}`}`,
+  );
   const log = settings.showsLog ? `\n${violation!.log}` : "";
   return (
     `seed ${seed} (commit ${commit()}): ${violation!.text}${log}\n` +

@@ -67,6 +67,8 @@ export interface SwarmOptions {
   readonly hasAuth?: true;
   /** Calls of all clients; random when omitted. */
   readonly operations?: number;
+  /** Runs the clusters of `autopilot/` instead. */
+  readonly autopilot?: true;
 }
 
 export function drawPlan(random: SeededRandom, options: SwarmOptions = {}): SeedPlan {
@@ -176,7 +178,7 @@ const LAGGARDS: readonly (readonly MessageType[])[] = [
   [MessageType.heartbeatResponse],
 ];
 
-function drawLinks(random: SeededRandom): LinkHabits {
+export function drawLinks(random: SeededRandom): LinkHabits {
   const wild = random.oneIn(2);
   const delayMsMin = random.pick([0.05, 0.2, 1]);
   const delayMsMax = random.pick([0.5, 2, 10]) + 1;
@@ -198,7 +200,7 @@ function drawLinks(random: SeededRandom): LinkHabits {
   };
 }
 
-function drawDisks(random: SeededRandom): DiskHabits {
+export function drawDisks(random: SeededRandom): DiskHabits {
   const slow = random.oneIn(5);
   return {
     syncMsMin: random.pick([0.05, 0.2]),

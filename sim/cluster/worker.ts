@@ -1,5 +1,6 @@
 /** Runs seeds in a separate process, one after the other, as requested by the parent. */
 import { describeError } from "../../src/base/errors.js";
+import { runAutopilotSeed } from "./autopilot/run-seed.js";
 import { runSeed, type SeedReport } from "./run-seed.js";
 import type { SwarmOptions } from "./swarm.js";
 
@@ -17,10 +18,16 @@ export type SeedResult = Omit<SeedReport, "history" | "plan"> & { readonly proce
 const unhandled: unknown[] = [];
 process.on("unhandledRejection", (reason) => unhandled.push(reason));
 
+async function runOnce(seed: number, options: SwarmOptions): Promise<Omit<SeedResult, "processorMs">> {
+  if (options.autopilot === true) return runAutopilotSeed(seed);
+  const { history: _history, plan: _plan, ...report } = await runSeed(seed, options);
+  return report;
+}
+
 async function carryOut({ seed, options, twice }: SeedOrder): Promise<SeedResult> {
   const before = process.cpuUsage();
   unhandled.length = 0;
-  const { history: _history, plan: _plan, ...first } = await runSeed(seed, options);
+  const first = await runOnce(seed, options);
   const { user, system } = process.cpuUsage(before);
   const result = { ...first, processorMs: (user + system) / 1000 };
   if (result.violation !== undefined) return result;
@@ -28,7 +35,7 @@ async function carryOut({ seed, options, twice }: SeedOrder): Promise<SeedResult
     return { ...result, violation: { rule: "unhandled-rejection", text: describeError(unhandled[0]), log: "" } };
   }
   if (!twice) return result;
-  const { traceHash } = await runSeed(seed, options);
+  const { traceHash } = await runOnce(seed, options);
   if (traceHash === result.traceHash) return result;
   const text = `the trace was ${result.traceHash}, the second time ${traceHash}`;
   return { ...result, violation: { rule: "determinism", text, log: "" } };

@@ -69,9 +69,10 @@ export class Autopilot {
    * @throws MemberError, or the error of the module that failed; AutopilotError `AUTOPILOT_STOPPED`. The ports are closed then
    */
   start(ports: Ports): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#running = this.#runAll(ports, resolve).catch((error: unknown) => {
-        if (!this.#hasServed) reject(error);
+    return new Promise((resolve) => {
+      const running = this.#runAll(ports, resolve);
+      this.#running = running.catch((error: unknown) => {
+        if (!this.#hasServed) resolve(running);
         else if (this.#stop === undefined) this.#d.onFailure(error);
         else if (error !== this.#stop) throw error;
       });

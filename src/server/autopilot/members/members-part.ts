@@ -32,14 +32,17 @@ export class MembersPart implements RunningPart {
   }
 
   async onRound(answers: readonly Answer[]): Promise<boolean> {
-    const { journal, lists, timing } = this.#context;
+    const { platform, journal, lists, timing } = this.#context;
     const { term, appliedTerm, durableIndex, leader } = this.#member.observe();
     const facts = this.#gather(answers);
     if (term === 0 && durableIndex === 0 && facts.leaderlessMs >= timing.givenUpMs) {
       this.#endRun(new AutopilotError("AUTOPILOT_UNUSED", "no leader has sent anything to this new member"));
       return false;
     }
+    if (leader === 0n && facts.leaderlessMs < timing.silentMs) return true; // an ordinary election
     if (leader !== 0n && appliedTerm !== term) return true; // its list of members may be old
+    const { leadership } = this.#member;
+    if (leadership.isLeader && platform.clock.now() - leadership.since < timing.workingMs) return true; // it cannot tell yet who is silent
     const decision = decideChange(facts);
     if (decision === undefined || decision.kind === "wait") {
       const fault =

@@ -1,0 +1,162 @@
+/** All hosts of a run, with what their service managers and their configuration management do. */
+import type { LogFields } from "../../../src/base/platform/index.js";
+import type { Message } from "../../../src/base/proto/raft.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import type { Member } from "../../../src/server/member/index.js";
+import type { CrashMode } from "../../disk-state.js";
+import { Counts } from "../counts.js";
+import { SimPeerNetwork } from "../peer-network.js";
+import { Scheduler } from "../scheduler.js";
+import { Trace } from "../trace.js";
+import type { ViolationError } from "../violation.js";
+import { Host, type HostEvents } from "./host.js";
+import { Laws } from "./laws.js";
+import type { PilotPlan } from "./plan.js";
+import { Questions } from "./questions.js";
+
+/** The names that a list can have. */
+export const NAMES = ["m1", "m2", "m3", "m4", "m5", "m6"];
+const CRASH_MODES: readonly (CrashMode | undefined)[] = [undefined, "lost", "prefix", "any"];
+/** Time after which a member that has exited is started again. */
+const RESTART_MS = 3_000;
+
+export class Fleet implements HostEvents {
+  readonly scheduler = new Scheduler();
+  readonly trace = new Trace();
+  readonly counts = new Counts();
+  readonly network: SimPeerNetwork;
+  readonly questions: Questions;
+  readonly laws: Laws;
+  readonly plan: PilotPlan;
+  /** One for each name. */
+  readonly hosts: Host[];
+  /** A machine for a second process with the name of another. */
+  duplicate: Host | undefined;
+  /** What the lists of all hosts are, or will soon be. */
+  list: readonly string[];
+  /** Is told each action of autopilot. */
+  onAction: (host: Host) => void = () => undefined;
+  readonly #all: Host[] = [];
+  readonly #random: SeededRandom;
+
+  constructor(plan: PilotPlan, random: SeededRandom, fail: (violation: ViolationError) => void) {
+    const ignore = (): void => undefined;
+    this.plan = plan;
+    this.#random = random;
+    this.laws = new Laws(plan, this.scheduler, this.#all, fail);
+    this.network = new SimPeerNetwork(this.scheduler, random.stream("network"), this.trace, this.counts, {
+      onSend: ({ machine }, message) =>
+        this.laws.onSend(
+          this.#all.find((host) => host.machine === machine)!,
+          message,
+        ),
+      onSnapshotStream: ignore,
+      onOpen: ignore,
+    });
+    this.network.habits = plan.links;
+    this.questions = new Questions(this, random.stream("questions"), (...answer) => this.laws.onAnswer(...answer));
+    this.list = NAMES.slice(0, plan.members);
+    this.hosts = NAMES.map((name) => this.addHost(name, name));
+    for (const host of this.hosts) this.questions.routes.set(host.name, host);
+  }
+
+  get events(): HostEvents {
+    return this;
+  }
+
+  get listed(): Host[] {
+    return this.hosts.filter(({ name }) => this.list.includes(name));
+  }
+
+  get all(): readonly Host[] {
+    return this.#all;
+  }
+
+  addHost(machineName: string, name: string): Host {
+    const host = new Host(this, machineName, name, this.#random);
+    host.machine.diskHabits = this.plan.disks;
+    if (this.plan.hasPriorities) host.leaderPriority = this.#random.below(3);
+    host.configure({ list: this.list });
+    this.#all.push(host);
+    return host;
+  }
+
+  /** Starts a host after this time, unless it runs by then or is not wanted. */
+  startLater(host: Host, delayMs: number): void {
+    this.scheduler.after(delayMs, undefined, () => {
+      if (host.isRunning || !(this.hosts.includes(host) || host === this.duplicate)) return;
+      if (host.hasRightPassword) this.laws.trusted.add(host);
+      host.start();
+    });
+  }
+
+  crash(host: Host, downMs: number): void {
+    if (!host.isRunning) return;
+    this.counts.add("crashes");
+    host.end(this.#random.pick(CRASH_MODES));
+    this.startLater(host, downMs);
+  }
+
+  wipe(host: Host, downMs: number): void {
+    this.counts.add("disks wiped");
+    if (host.isRunning) host.end();
+    host.machine.wipe();
+    host.configure();
+    this.laws.onWiped(host);
+    this.startLater(host, downMs);
+  }
+
+  /** Each host gets the list at its own time. New members are started with it. */
+  changeList(list: readonly string[], delayMsMax: number): void {
+    this.list = list;
+    for (const host of this.#all) {
+      this.scheduler.after(this.#random.below(delayMsMax + 1), undefined, () => {
+        host.configure({ list: this.list });
+        this.laws.listChangedAt.set(host, this.scheduler.now);
+        if (this.list.includes(host.name)) this.startLater(host, 0);
+      });
+    }
+  }
+
+  // ---- events of the hosts -----------------------------------------------------------------------------------------
+
+  onBooted(host: Host, member: Member, isNew: boolean): void {
+    if (isNew) this.laws.onFounded(host, member);
+    this.laws.onBooted(host, member, isNew);
+  }
+
+  onConnected(host: Host, member: Member): void {
+    this.laws.onConnected(host, member);
+  }
+
+  onServing(host: Host, member: Member): void {
+    this.laws.onServing(host, member);
+  }
+
+  onMessage(host: Host, message: Message): void {
+    this.laws.onMessage(host, message);
+  }
+
+  onLogLine(host: Host, message: string, fields: LogFields | undefined): void {
+    if (message === "autopilot waits") this.counts.add(`waits: ${String(fields!["cause"])}`);
+    if (message !== "autopilot acts") return;
+    const [action, reason] = [String(fields!["action"]), String(fields!["reason"])];
+    this.counts.add(`actions: ${action}`);
+    if (action === "set-aside") this.counts.add(`set aside: ${/member\.([a-z]+)-/.exec(reason)![1]}`);
+    this.trace.text(reason);
+    this.laws.onAction(host, action, reason);
+    this.onAction(host);
+  }
+
+  onExit(host: Host, error: unknown): void {
+    const isSettled = this.scheduler.now - (this.laws.listChangedAt.get(host) ?? -Infinity) > RESTART_MS;
+    this.laws.onExit(host, error, host.list.includes(host.name) && isSettled);
+    this.counts.add("exits after a removal");
+    host.end();
+    if (this.list.includes(host.name)) this.startLater(host, RESTART_MS);
+  }
+
+  onCrashPoint(host: Host): void {
+    this.crash(host, this.#random.below(1_000));
+  }
+}

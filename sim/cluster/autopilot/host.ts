@@ -1,0 +1,212 @@
+/** A machine whose service manager runs the same command for ever: the real `Autopilot`, or a member without it. */
+import { utf8FromText } from "../../../src/base/text.js";
+import type { LogFields } from "../../../src/base/platform/index.js";
+import type { Message } from "../../../src/base/proto/raft.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { Autopilot, Journal, type Ports } from "../../../src/server/autopilot/index.js";
+import {
+  defaultOptions,
+  Member,
+  type MemberHooks,
+  type MemberOptions,
+  type PeerTransport,
+} from "../../../src/server/member/index.js";
+import type { CrashMode } from "../../disk-state.js";
+import { Machine, type MachineEnvironment, type Spawned } from "../machine.js";
+import { peerUrlOf } from "../peer-transport.js";
+import type { PilotPlan } from "./plan.js";
+import type { Questions } from "./questions.js";
+
+export const ROOT_PASSWORD = "secret";
+const MEMBERS_FILE = "/data/members";
+const PASSWORD_FILE = "/data/password";
+
+/** Is told what happens on a host. */
+export interface HostEvents {
+  /** @param isNew whether it had no log */
+  onBooted(host: Host, member: Member, isNew: boolean): void;
+  /** Its member begins to talk to the others. */
+  onConnected(host: Host, member: Member): void;
+  onServing(host: Host, member: Member): void;
+  onMessage(host: Host, message: Message): void;
+  onLogLine(host: Host, message: string, fields: LogFields | undefined): void;
+  /** Its process has ended by itself. */
+  onExit(host: Host, error: unknown): void;
+  onCrashPoint(host: Host): void;
+}
+
+export interface HostEnvironment extends MachineEnvironment {
+  readonly plan: PilotPlan;
+  readonly questions: Questions;
+  readonly events: HostEvents;
+}
+
+export class Host {
+  readonly machine: Machine;
+  /** The member's name. A duplicate has that of another host. */
+  readonly name: string;
+  hasAutopilot = true;
+  leaderPriority = 1;
+  /** Its member, from when it has booted until it is closed. */
+  member: Member | undefined;
+  isConnected = false;
+  isServing = false;
+  journal: Journal | undefined;
+  #list: readonly string[] = [];
+  #password = ROOT_PASSWORD;
+  readonly #environment: HostEnvironment;
+
+  constructor(environment: HostEnvironment, machineName: string, name: string, random: SeededRandom) {
+    const { events } = environment;
+    const ignore = (): void => undefined;
+    this.#environment = environment;
+    this.name = name;
+    this.machine = new Machine(
+      environment,
+      {
+        onServing: ignore,
+        onRefused: ignore,
+        onFailure: ignore,
+        onDiskOperation: ignore,
+        onEntriesReplaced: ignore,
+        onCrashPoint: () => events.onCrashPoint(this),
+        onLogLine: (_machine, message, fields) => events.onLogLine(this, message, fields),
+      },
+      machineName,
+      random,
+    );
+  }
+
+  get isRunning(): boolean {
+    return this.machine.process !== undefined;
+  }
+
+  get list(): readonly string[] {
+    return this.#list;
+  }
+
+  get hasRightPassword(): boolean {
+    return this.#password === ROOT_PASSWORD;
+  }
+
+  /** Writes the files of its settings, which are not lost with the data. */
+  configure({
+    list = this.#list,
+    password = this.#password,
+  }: { list?: readonly string[]; password?: string } = {}): void {
+    this.#list = list;
+    this.#password = password;
+    const { disk } = this.machine;
+    disk.writeAll(MEMBERS_FILE, utf8FromText(list.map((name) => `${name}=${peerUrlOf(name)}\n`).join("")));
+    disk.writeAll(PASSWORD_FILE, utf8FromText(`${password}\n`));
+  }
+
+  get options(): MemberOptions {
+    const { plan } = this.#environment;
+    const { dataDir } = this.machine;
+    return {
+      ...defaultOptions(dataDir),
+      ...plan.options,
+      name: this.name,
+      walDir: plan.hasSeparateLog ? `${dataDir}-wal` : undefined,
+      initialAdvertisePeerUrls: [peerUrlOf(this.name)],
+      advertiseClientUrls: [`http://${this.machine.name}:2379`],
+      initialCluster: new Map(this.#list.map((name) => [name, [peerUrlOf(name)]])),
+    };
+  }
+
+  start(): void {
+    const { options, leaderPriority } = this;
+    const spawned = this.machine.spawn(options);
+    const exit = (error: unknown): void => {
+      if (!spawned.process.gone) this.#environment.events.onExit(this, error);
+    };
+    const ports = this.#openPorts(spawned);
+    if (!this.hasAutopilot) {
+      ports.startMember(options, { onFailure: exit }).then((member) => ports.serve(member), exit);
+      return;
+    }
+    const { platform } = spawned;
+    const { parts } = this.#environment.plan;
+    const files = { membersFile: MEMBERS_FILE, rootPasswordFile: PASSWORD_FILE };
+    this.journal = new Journal(platform);
+    new Autopilot({ parts, leaderPriority, ...files, checksPeerCertificates: false }, options, {
+      platform,
+      journal: this.journal,
+      reopen: () => Promise.resolve(this.#openPorts(spawned)),
+      onFailure: exit,
+    })
+      .start(ports)
+      .catch(exit);
+  }
+
+  /** Ends the process. @param powerLoss what the disk keeps; undefined if the machine goes on */
+  end(powerLoss?: CrashMode): void {
+    this.#onClosed();
+    this.journal = undefined;
+    if (powerLoss === undefined) this.machine.kill();
+    else this.machine.losePower(powerLoss);
+  }
+
+  #onClosed(): void {
+    this.member = undefined;
+    this.isConnected = false;
+    this.isServing = false;
+    this.#environment.questions.close(this);
+  }
+
+  #openPorts({ process, platform, connect }: Spawned): Ports {
+    const { questions, events } = this.#environment;
+    const { peers, credentials } = connect();
+    const observed = this.#observed(peers, () => process.gone);
+    let isNew = false;
+    return {
+      transport: {
+        autopilot: questions.transportOf(this, process),
+        fetchCluster: (urls) => peers.fetchCluster(urls),
+        fetchVersions: (urls) => peers.fetchVersions(urls),
+      },
+      startMember: (options, hooks: MemberHooks) => {
+        const { identify } = hooks;
+        return Member.start({ platform, peers: observed, credentials }, options, {
+          ...hooks,
+          identify: identify && (() => identify().finally(() => (isNew = true))),
+          onBooted: async (member) => {
+            if (process.gone) return;
+            this.member = member;
+            events.onBooted(this, member, isNew);
+            await hooks.onBooted?.(member);
+          },
+        });
+      },
+      serve: (member) => {
+        if (process.gone) return;
+        this.isServing = true;
+        events.onServing(this, member);
+      },
+      close: async (member) => {
+        if (!process.gone) this.#onClosed();
+        await member?.stop();
+      },
+    };
+  }
+
+  /** The same transport, which reports the messages that arrive. */
+  #observed(peers: PeerTransport, isGone: () => boolean): PeerTransport {
+    const { events } = this.#environment;
+    const connect = peers.connect.bind(peers);
+    peers.connect = (local, receiver) => {
+      const receive = receiver.receive.bind(receiver);
+      receiver.receive = (message) => {
+        events.onMessage(this, message);
+        receive(message);
+      };
+      if (!isGone()) {
+        this.isConnected = true;
+        events.onConnected(this, this.member!);
+      }
+      return connect(local, receiver);
+    };
+    return peers;
+  }
+}

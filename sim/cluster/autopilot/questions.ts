@@ -1,0 +1,81 @@
+/** Carries the questions of autopilot between hosts. They are lost on cut links and by chance, and they are late like other messages. */
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import type { AutopilotTransport } from "../../../src/server/member/index.js";
+import type { MachineEnvironment } from "../machine.js";
+import { machineOf } from "../peer-transport.js";
+import type { Owner } from "../scheduler.js";
+import type { Host } from "./host.js";
+
+type Answering = (question: string) => Promise<string>;
+type Reply = Awaited<ReturnType<AutopilotTransport["ask"]>>;
+
+export class Questions {
+  /** The host that the URL of each name leads to. */
+  readonly routes = new Map<string, Host>();
+  readonly #environment: MachineEnvironment;
+  readonly #random: SeededRandom;
+  readonly #onAnswer: (asker: Host, answerer: Host, text: string) => void;
+  readonly #answering = new Map<Host, Answering>();
+
+  constructor(
+    environment: MachineEnvironment,
+    random: SeededRandom,
+    onAnswer: (asker: Host, answerer: Host, text: string) => void,
+  ) {
+    this.#environment = environment;
+    this.#random = random;
+    this.#onAnswer = onAnswer;
+  }
+
+  transportOf(host: Host, process: Owner): AutopilotTransport {
+    return {
+      serve: (answer) => {
+        if (!process.gone) this.#answering.set(host, answer);
+      },
+      ask: ([url], question, timeoutMs) =>
+        this.#ask(host, process, this.routes.get(machineOf(url) ?? ""), question, timeoutMs),
+    };
+  }
+
+  close(host: Host): void {
+    this.#answering.delete(host);
+  }
+
+  #ask(from: Host, process: Owner, to: Host | undefined, question: string, timeoutMs: number): Promise<Reply> {
+    const { scheduler, trace } = this.#environment;
+    return new Promise((resolve) => {
+      const timeout = scheduler.after(timeoutMs, process, () => {
+        timeout.run = undefined;
+        resolve(undefined);
+      });
+      if (to === undefined || !this.#passes(from, to)) return;
+      const reply = (value: Reply): void => {
+        if (!this.#passes(to, from)) return;
+        scheduler.after(this.#delay(), process, () => {
+          if (timeout.run === undefined) return;
+          scheduler.cancel(timeout);
+          if (typeof value === "object") this.#onAnswer(from, to, value.text);
+          resolve(value);
+        });
+      };
+      scheduler.after(this.#delay(), to.machine, () => {
+        trace.text(question);
+        const answer = this.#answering.get(to);
+        if (answer !== undefined) void answer(question).then((text) => reply({ text }));
+        else reply(to.isConnected ? "absent" : undefined);
+      });
+    });
+  }
+
+  #passes(from: Host, to: Host): boolean {
+    const { network } = this.#environment;
+    const { lossOneIn } = network.habits;
+    return !network.isCut(from.machine.name, to.machine.name) && !(lossOneIn > 0 && this.#random.oneIn(2 * lossOneIn));
+  }
+
+  #delay(): number {
+    const { delayMsMin, delayMsMax, lateOneIn, lateMsMax } = this.#environment.network.habits;
+    const longest = lateOneIn > 0 && this.#random.oneIn(lateOneIn) ? lateMsMax : delayMsMax;
+    return delayMsMin + (longest * this.#random.below(1024)) / 1024;
+  }
+}

@@ -9,6 +9,7 @@
  * Invariant: `member` is renamed first, and the next start completes a move that was interrupted after that.
  */
 import { parentPath, type Disk } from "../../base/platform/index.js";
+import { utcText } from "../../base/utc-time.js";
 import { PART_NAMES, type Layout } from "../../storage/data-directory/index.js";
 
 /** `unused` is a log without entries, so it has no data. */
@@ -43,7 +44,7 @@ export async function foldersAside(disk: Disk, { dataDir }: Layout): Promise<Fol
 /** The suffix of the next move. Its time is after that of all others, even if the clock went back, so that the newest is never the one to go. */
 export function nextSuffix(cause: AsideCause, wallNow: number, before: readonly FolderAside[]): string {
   const at = Math.max(wallNow, ...before.map((folder) => folder.at + 1000));
-  return `.${cause}-${new Date(at).toISOString().replaceAll(/[-:]|\.\d+/g, "")}`;
+  return `.${cause}-${utcText(Math.floor(at / 1000))!.replaceAll(/[-:]/g, "")}Z`;
 }
 
 /** Moves the files, then deletes the oldest folders beyond the limit. */

@@ -50,7 +50,7 @@ export class PilotNemesis {
   #next(afterMs: number): void {
     const { scheduler, plan, counts } = this.#fleet;
     scheduler.after(afterMs, undefined, () => {
-      if (this.#isStopped) return;
+      if (this.#isStopped || plan.faults.length === 0) return;
       const fault = this.#random.pick(plan.faults);
       const host = this.#random.pick(this.#fleet.listed);
       if (this.#inject(fault, host)) counts.add(`faults: ${fault}`);

@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Answer } from "../survey.js";
+import {
+  empty,
+  listOf,
+  memberOf,
+  outcomeOf,
+  placeOf,
+  plain,
+  running,
+  silent,
+  starting,
+  THREE,
+} from "../testing/answers.js";
+import { decideArrival, type ArrivalFacts } from "./decide-arrival.js";
+
+const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFacts => ({
+  self: { ...placeOf(3), process: 103n },
+  list: THREE,
+  answers,
+  agreed: undefined,
+  hasRootPassword: false,
+  ...more,
+});
+
+const neverServed = [1, 2, 3].map((n) => memberOf(n, { clientUrls: [] }));
+const withLearner = [memberOf(1), memberOf(2), memberOf(3, { id: 103n, isLearner: true })];
+const otherList = { list: listOf(1, 2, 3, 4, 5).text };
+
+const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
+  ["all are empty", [empty(1), empty(2), empty(3)], "agree"],
+  ["one is silent", [empty(1), silent(2), empty(3)], "wait no-answer"],
+  ["one has files", [empty(1), starting(2), empty(3)], "wait no-answer"],
+  ["its own URL leads nowhere", [empty(1), empty(2), silent(3)], "wait no-answer"],
+  ["it is alone on the list", [silent(3)], "agree", { list: listOf(3) }],
+  ["it is not on the list", [empty(1), empty(2)], "wait not-listed!", { list: listOf(1, 2) }],
+  ["another list", [empty(1), empty(2, 0n, otherList), empty(3)], "wait lists-differ!"],
+  ["a cluster with another list", [running(1, {}, otherList), running(2), empty(3)], "wait lists-differ!"],
+  ["an empty process at its URL", [empty(1), empty(2), empty(3, 0n, { process: 9n })], "wait duplicate!"],
+  ["etcd at its URL", [running(1), running(2), plain(3)], "wait duplicate!"],
+  ["a cluster with its old ID", [running(1), running(2), empty(3)], "wait admission"],
+  ["a cluster that has added it", [running(1, { members: withLearner }), silent(2), empty(3)], "join"],
+  [
+    "a cluster that has removed its number",
+    [running(1, { isRemoved: true }), running(2, { members: withLearner }), empty(3)],
+    "renumber",
+  ],
+  ["two clusters", [running(1), running(2, { clusterId: 5n }), empty(3)], "wait two-clusters!"],
+  ["an election", [running(1, { leader: 0n }), running(2, { leader: 0n }), empty(3)], "wait election"],
+  ["two of three are empty", [running(1, { leader: 0n }), empty(2), empty(3)], "wait no-quorum!"],
+  ["an interrupted founding", [running(1, { term: 1, members: neverServed }), empty(2), empty(3)], "join"],
+  [
+    "the same, and one is silent",
+    [running(1, { term: 1, members: neverServed }), silent(2), empty(3)],
+    "wait admission",
+  ],
+  [
+    "an election after the founding",
+    [running(1, { members: neverServed }), running(2, { members: neverServed }), empty(3)],
+    "wait admission",
+  ],
+  ["etcd lists it under a new ID", [plain(1, neverServed), plain(2, neverServed), empty(3)], "join"],
+  ["one etcd knows that the ID has served", [plain(1, neverServed), plain(2), empty(3)], "wait no-autopilot!"],
+  ["root is needed", [running(1, { needsRoot: true }), running(2), empty(3)], "wait no-credentials!"],
+  [
+    "its password is wrong",
+    [running(1, { needsRoot: true, isPasswordWrong: true }), running(2), empty(3)],
+    "wait wrong-password!",
+    { hasRootPassword: true },
+  ],
+];
+
+for (const [title, answers, outcome, more] of CASES) {
+  test(`an empty member, ${title}: ${outcome}`, () => {
+    assert.equal(outcomeOf(decideArrival(factsOf(answers, more))), outcome);
+  });
+}
+
+test("a cluster is founded when all agree on the same one, also late; a restarted member makes it another", () => {
+  const first = decideArrival(factsOf([empty(1), empty(2), empty(3)]));
+  assert.ok(first.kind === "agree");
+  const { clusterId } = first.cluster;
+  const next = (...others: Answer[]) =>
+    decideArrival(factsOf([...others, empty(3, clusterId)], { agreed: first.cluster }));
+  assert.equal(outcomeOf(next(empty(1, clusterId), empty(2))), "wait agreement");
+  assert.equal(outcomeOf(next(empty(1, clusterId), empty(2, clusterId))), "found");
+  assert.equal(outcomeOf(next(running(1, { clusterId }), silent(2))), "found");
+  const again = next(empty(1, clusterId), empty(2, 0n, { process: 9n }));
+  assert.ok(again.kind === "agree");
+  assert.notEqual(again.cluster.clusterId, clusterId);
+  assert.ok(again.cluster.members.every(({ id }) => first.cluster.members.every((before) => before.id !== id)));
+});

@@ -1,0 +1,161 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { timingOf } from "../settings.js";
+import { CLUSTER, empty, listOf, memberOf, outcomeOf, plain, running, silent, THREE } from "../testing/answers.js";
+import type { WantedList } from "../wanted-list.js";
+import { decideChange, type ClusterFacts, type MemberFacts, type Newcomer } from "./decide-change.js";
+
+const FIVE = listOf(1, 2, 3, 4, 5);
+
+function up(n: number, list = THREE, fields: Partial<MemberFacts> = {}): MemberFacts {
+  return {
+    ...memberOf(n),
+    silentMs: 0,
+    keptUpMs: 60_000,
+    knownMs: 60_000,
+    answer: running(n, {}, { list: list.text }),
+    ...fields,
+  };
+}
+const down = (n: number, fields: Partial<MemberFacts> = {}): MemberFacts =>
+  up(n, THREE, { silentMs: 60_000, keptUpMs: 0, answer: undefined, ...fields });
+const learner = (n: number, list: WantedList, fields: Partial<MemberFacts> = {}): MemberFacts =>
+  up(n, list, { isLearner: true, ...fields });
+const newcomer = (n: number, list = THREE, isAllowed = true): Newcomer => ({
+  ...empty(n, 0n, { list: list.text }),
+  process: BigInt(100 + n),
+  isAllowed,
+});
+const all = (list: WantedList, ...numbers: number[]): MemberFacts[] => numbers.map((n) => up(n, list));
+const eager = (n: number, fields: Partial<MemberFacts> = {}): MemberFacts =>
+  up(n, THREE, { answer: running(n, {}, { leaderPriority: 2 }), ...fields });
+const etcd = (n: number): MemberFacts => up(n, THREE, { answer: plain(n) });
+
+const [swapped, withoutSelf] = [listOf(1, 2, 4), listOf(2, 3, 4)];
+
+const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = [
+  ["all is well", {}, "nothing"],
+  ["a member is down", { members: [up(1), up(2), down(3)], answers: [silent(3)] }, "wait no-answer"],
+  ["no leader for long", { leader: 0n, leaderlessMs: 60_000 }, "wait no-quorum!"],
+  ["a silent member is back empty", { members: [up(1), up(2), down(3)], newcomers: [newcomer(3)] }, "remove 3"],
+  [
+    "the same, a moment after it was heard",
+    { members: [up(1), up(2), down(3, { silentMs: 1_500 })], newcomers: [newcomer(3)] },
+    "wait old-id-alive",
+  ],
+  [
+    "the same, with another list",
+    { members: [up(1), up(2), down(3)], newcomers: [newcomer(3, FIVE)] },
+    "wait lists-differ!",
+  ],
+  [
+    "the same, without root's password",
+    { members: [up(1), up(2), down(3)], newcomers: [newcomer(3, THREE, false)] },
+    "wait no-credentials!",
+  ],
+  [
+    "two of three are back empty",
+    { members: [up(1), down(2), down(3)], newcomers: [newcomer(2), newcomer(3)] },
+    "wait no-quorum!",
+  ],
+  ["its old ID is gone", { members: [up(1), up(2)], newcomers: [newcomer(3)] }, "add 103"],
+  ["a learner has kept up", { members: [up(1), up(2), learner(3, THREE)] }, "promote 3"],
+  [
+    "a learner has only just caught up",
+    { members: [up(1), up(2), learner(3, THREE, { keptUpMs: 500 })] },
+    "wait catching-up",
+  ],
+  [
+    "a learner does not serve yet",
+    { members: [up(1), up(2), learner(3, THREE, { clientUrls: [] })] },
+    "wait catching-up",
+  ],
+  [
+    "one voter has the old list",
+    { list: FIVE, members: [...all(FIVE, 1, 2), up(3)], newcomers: [newcomer(4, FIVE)] },
+    "wait lists-differ!",
+  ],
+  [
+    "one learner at a time",
+    { list: FIVE, members: [...all(FIVE, 1, 2, 3), learner(4, FIVE, { keptUpMs: 0 })], newcomers: [newcomer(5, FIVE)] },
+    "wait catching-up",
+  ],
+  [
+    "a silent learner is in the way",
+    { list: FIVE, members: [...all(FIVE, 1, 2, 3), down(4, { isLearner: true })], newcomers: [newcomer(5, FIVE)] },
+    "give-up 4",
+  ],
+  [
+    "a slow learner is in the way",
+    {
+      list: FIVE,
+      members: [...all(FIVE, 1, 2, 3), learner(4, FIVE, { keptUpMs: 0, knownMs: 400_000 })],
+      newcomers: [newcomer(5, FIVE)],
+    },
+    "give-up 4",
+  ],
+  [
+    "a slow learner is in nobody's way",
+    { members: [up(1), up(2), learner(3, THREE, { keptUpMs: 0, knownMs: 400_000 })] },
+    "wait catching-up",
+  ],
+  ["five shrink to three", { members: all(THREE, 1, 2, 3, 4, 5) }, "remove 4"],
+  ["the same, and one that leaves is down", { members: [...all(THREE, 1, 2, 3, 4), down(5)] }, "remove 5"],
+  [
+    "the same, and one that stays is down",
+    { members: [up(1), up(2), down(3), up(4), up(5)] },
+    "wait list-unconfirmed!",
+  ],
+  [
+    "the same, and one that stays is etcd",
+    { members: [up(1), up(2), etcd(3), up(4), up(5)] },
+    "wait list-unconfirmed!",
+  ],
+  [
+    "a removal would leave too few",
+    { members: [up(1), up(2, THREE, { silentMs: 1_500 }), up(3, THREE, { silentMs: 1_500 }), up(4), up(5)] },
+    "wait too-few-voters",
+  ],
+  ["a successor has not come yet", { list: swapped, members: all(swapped, 1, 2, 3) }, "wait successor"],
+  [
+    "a successor has come",
+    { list: swapped, members: all(swapped, 1, 2, 3), newcomers: [newcomer(4, swapped)] },
+    "add 104",
+  ],
+  ["the leader is not on the list", { list: withoutSelf, members: all(withoutSelf, 1, 2, 3, 4) }, "transfer 2"],
+  ["a voter has a higher priority", { members: [up(1), up(2), eager(3)] }, "transfer 3"],
+  ["the same, and it lags", { members: [up(1), up(2), eager(3, { keptUpMs: 0 })] }, "nothing"],
+  ["the same, after many transfers", { members: [up(1), up(2), eager(3)], transfers: 6 }, "nothing"],
+  [
+    "another leader has autopilot",
+    { leader: 2n, members: [up(1), up(2), down(3)], newcomers: [newcomer(3)] },
+    "nothing",
+  ],
+  ["etcd leads, and all is well", { leader: 2n, members: [up(1), etcd(2), up(3)] }, "nothing"],
+  [
+    "etcd leads, and a member is back empty",
+    { leader: 2n, members: [up(1), etcd(2), down(3)], newcomers: [newcomer(3)] },
+    "transfer 1",
+  ],
+];
+
+for (const [title, facts, outcome] of CASES) {
+  test(`${title}: ${outcome}`, () => {
+    const usual: ClusterFacts = {
+      timing: timingOf({ electionMs: 1_000 }),
+      list: THREE,
+      clusterId: CLUSTER,
+      selfId: 1n,
+      leaderPriority: 1,
+      leader: 1n,
+      leaderlessMs: 0,
+      members: all(THREE, 1, 2, 3),
+      newcomers: [],
+      answers: [],
+      transfers: 0,
+      learnersGivenUp: 0,
+      sinceTransferMs: Infinity,
+    };
+    assert.equal(outcomeOf(decideChange({ ...usual, ...facts })), outcome);
+  });
+}

@@ -254,8 +254,10 @@ export class PilotNemesis {
     ];
     const next = this.#random.pick(choices).toSorted();
     if (fleet.duplicate !== undefined || !this.mayLose(undefined, next)) return false;
-    // A list of one whose member is empty founds a cluster.
-    if (next.length === 1 && !fleet.hosts.some((host) => host.name === next[0] && this.#isVoter(host))) return false;
+    // A list whose members are all empty founds a cluster. The voter must also stay, whichever list the leader has now.
+    const stays = ({ name }: Host): boolean =>
+      next.includes(name) && fleet.hosts.every((host) => host.list.includes(name));
+    if (!fleet.hosts.some((host) => stays(host) && this.#isVoter(host))) return false;
     fleet.changeList(next, this.#random.pick([0, 500, 5_000]));
     return true;
   }

@@ -10,6 +10,8 @@ import { AutopilotError } from "./errors.js";
 export interface Question {
   /** The member ID of who asks; without one, its `Report.process`. */
   readonly id: bigint;
+  /** Set by a member that runs. */
+  readonly isRunning?: boolean | undefined;
   /** Asks for `Running.hasQuorum`. */
   readonly confirm?: boolean | undefined;
   /** For a member that has said `needsRoot`. */
@@ -114,6 +116,7 @@ function object<Value>(fields: { readonly [Name in keyof Value]-?: Reader<Value[
 
 const question = object<Question>({
   id,
+  isRunning: optional(flag),
   confirm: optional(flag),
   root: optional(object<NonNullable<Question["root"]>>({ clusterId: id, password: text })),
 });

@@ -9,6 +9,7 @@ import { runningOf, type Answer } from "./survey.js";
 export class Responder {
   readonly #context: PilotContext;
   #process: bigint;
+  #expectedAt = Number.NEGATIVE_INFINITY;
   #state:
     | Exclude<Standing, Running>
     | { readonly kind: "running"; readonly member: Member; readonly admissions: Admissions } = {
@@ -25,6 +26,12 @@ export class Responder {
   /** `Report.process`. */
   get process(): bigint {
     return this.#process;
+  }
+
+  /** Whether a running member has asked a moment ago: then a cluster has this one on its list. */
+  get isExpected(): boolean {
+    const { platform, timing } = this.#context;
+    return platform.clock.now() - this.#expectedAt < 3 * timing.calmRoundMs;
   }
 
   renumber(): void {
@@ -52,6 +59,7 @@ export class Responder {
   async answer(text: string): Promise<string> {
     const { options, settings, lists } = this.#context;
     const question = decodeQuestion(text);
+    if (question.isRunning === true) this.#expectedAt = this.#context.platform.clock.now();
     const state = this.#state;
     const standing = state.kind === "running" ? await this.#running(state.member, state.admissions, question) : state;
     const { parts, leaderPriority } = settings;

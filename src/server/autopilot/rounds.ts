@@ -12,7 +12,7 @@ export async function runRounds(run: Run, member: Member, parts: readonly Runnin
   try {
     for (;;) {
       const places = otherPlaces(await lists.refresh(), member);
-      const answers = await run.ask(places, () => ({ id: member.memberId }));
+      const answers = await run.ask(places, () => ({ id: member.memberId, isRunning: true }));
       run.responder.onAnswers(answers, member.clusterId);
       let isBusy = false;
       for (const part of parts) {

@@ -21,7 +21,14 @@ export async function arrive(run: Run): Promise<Identity> {
     answers = await run.ask(list.places, await questionsAfter(run, answers));
     const version = await clusterVersionOf(run, answers);
     const hasRootPassword = settings.rootPasswordFile !== undefined;
-    const arrival = decideArrival({ self: run.self, list, answers, agreed, hasRootPassword });
+    const arrival = decideArrival({
+      self: run.self,
+      list,
+      answers,
+      agreed,
+      hasRootPassword,
+      isExpected: run.responder.isExpected,
+    });
     switch (arrival.kind) {
       case "agree":
         agreed = arrival.cluster;

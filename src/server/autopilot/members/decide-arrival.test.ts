@@ -21,6 +21,7 @@ const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFa
   answers,
   agreed: undefined,
   hasRootPassword: false,
+  isExpected: false,
   ...more,
 });
 
@@ -30,6 +31,7 @@ const otherList = { list: listOf(1, 2, 3, 4, 5).text };
 
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
   ["all are empty", [empty(1), empty(2), empty(3)], "agree"],
+  ["all are empty, and a cluster asks for it", [empty(1), empty(2), empty(3)], "wait expected", { isExpected: true }],
   ["one is silent", [empty(1), silent(2), empty(3)], "wait no-answer"],
   ["one has files", [empty(1), starting(2), empty(3)], "wait no-answer"],
   ["its own URL leads nowhere", [empty(1), empty(2), silent(3)], "wait no-answer"],

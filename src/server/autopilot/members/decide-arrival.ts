@@ -20,6 +20,8 @@ export interface ArrivalFacts {
   /** The cluster that this process has agreed to found. */
   readonly agreed: RemoteCluster | undefined;
   readonly hasRootPassword: boolean;
+  /** Whether a running member has recently asked this one. */
+  readonly isExpected: boolean;
 }
 
 export type Arrival =
@@ -62,13 +64,19 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
   return listsWait(list, others) ?? joinAsListed(self, others) ?? admissionWait(facts, others);
 }
 
-function decideFounding({ self, list, answers, agreed }: ArrivalFacts, others: readonly Answer[]): Arrival {
+function decideFounding({ self, list, answers, agreed, isExpected }: ArrivalFacts, others: readonly Answer[]): Arrival {
   // Its own answer shows that the others reach this process, and not another one with its name.
   const silent = (others.length === 0 ? [] : answers).filter((answer) => !hasAnswered(answer));
   if (silent.length > 0) {
     return waitFor(
       "no-answer",
       `no answer from ${namesOf(silent)}. A cluster is founded only when all listed members have answered that they are empty`,
+    );
+  }
+  if (isExpected) {
+    return waitFor(
+      "expected",
+      "all listed members are empty, but a running cluster asks for this one. To join it, put one of its voters on the list",
     );
   }
   const processes = [self.process, ...others.map(({ report }) => report!.process)].map(memberIdText).sort();

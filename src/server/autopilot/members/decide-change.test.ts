@@ -123,6 +123,11 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
     "add 104",
   ],
   ["the leader is not on the list", { list: withoutSelf, members: all(withoutSelf, 1, 2, 3, 4) }, "transfer 2"],
+  [
+    "the list names only new members",
+    { list: listOf(4, 5, 6), newcomers: [newcomer(4, listOf(4, 5, 6))] },
+    "wait list-foreign!",
+  ],
   ["a voter has a higher priority", { members: [up(1), up(2), eager(3)] }, "transfer 3"],
   ["the same, and it lags", { members: [up(1), up(2), eager(3, { keptUpMs: 0 })] }, "nothing"],
   ["the same, after many transfers", { members: [up(1), up(2), eager(3)], transfers: 6 }, "nothing"],

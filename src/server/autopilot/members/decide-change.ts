@@ -8,7 +8,7 @@
 import { memberIdText, type Member } from "../../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
-import { hasAnswered, namesOf, runningOf, type Answer, type Place } from "../survey.js";
+import { hasAnswered, namesOf, type Answer, type Place } from "../survey.js";
 import { isListed, isSamePlace, type WantedList } from "../wanted-list.js";
 import { listsWait, managesMembers, quorumWait, twoClustersWait } from "./waits.js";
 
@@ -66,7 +66,10 @@ export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
   }
   if (leader !== selfId) return decideAsFollower(facts);
   if (workingVoters(facts).length < quorumOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
-  const next = differingLists(facts) ?? firstOf(facts, [replace, promote, removeUnlisted, admit, explainRest]);
+  const next =
+    foreignList(facts) ??
+    differingLists(facts) ??
+    firstOf(facts, [makeWay, replace, promote, removeUnlisted, admit, explainRest]);
   if (next !== undefined && next.kind !== "wait") return next;
   return yieldToPriority(facts, next !== undefined) ?? next;
 }
@@ -98,6 +101,18 @@ function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
 /** The members whose name or URL a newcomer has. */
 const rivalsOf = ({ members }: ClusterFacts, place: Place): MemberFacts[] =>
   members.filter((member) => isSamePlace(member, place));
+
+/** Whether it runs, and has this part of autopilot. */
+const isPilot = ({ answer }: MemberFacts): boolean => answer?.cluster !== undefined && managesMembers(answer);
+
+/** The members of such a list cannot find this cluster. */
+function foreignList(facts: ClusterFacts): Wait | undefined {
+  if (votersOf(facts).some((member) => isListed(facts.list, member))) return undefined;
+  return askFor(
+    "list-foreign",
+    `the list ${facts.list.text} names no voter of this cluster. Keep one on it until the new members have joined`,
+  );
+}
 
 function differingLists(facts: ClusterFacts): Wait | undefined {
   const listed = votersOf(facts).filter((member) => isListed(facts.list, member));
@@ -175,16 +190,24 @@ function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
       `not on the list: ${names}. A working voter is removed only after the listed members have joined`,
     );
   }
-  const working = workingVoters(facts);
-  const leaving = unlisted.find(({ id }) => id !== selfId) ?? unlisted[0]!;
-  const remaining = working.filter(({ id }) => id !== leaving.id);
-  if (remaining.length < quorumOf(voters.length - 1)) {
+  const leaving = unlisted.find(({ id }) => id !== selfId);
+  if (leaving === undefined) return undefined; // see `makeWay`
+  if (workingVoters(facts).filter(({ id }) => id !== leaving.id).length < quorumOf(voters.length - 1)) {
     return waitFor("too-few-voters", `not on the list: ${names}. Too few working voters would remain`);
   }
-  if (leaving.id !== selfId) return removal(leaving);
-  const successor = bestSuccessor(facts, remaining);
-  if (successor === undefined)
-    return waitFor("successor", "this leader is not on the list; it hands over when another voter keeps up");
+  return removal(leaving);
+}
+
+/** A leader that is not on the list hands over first: new members ask only those on the list. */
+function makeWay(facts: ClusterFacts): Change | Wait | undefined {
+  if (facts.members.some((member) => member.id === facts.selfId && isListed(facts.list, member))) return undefined;
+  const successor = bestSuccessor(facts, workingVoters(facts).filter(isPilot));
+  if (successor === undefined) {
+    return waitFor(
+      "successor",
+      "this leader is not on the list; it hands over when a listed voter with autopilot keeps up",
+    );
+  }
   return {
     kind: "transfer",
     id: successor.id,
@@ -257,7 +280,7 @@ function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
   const leading = members.find(({ id }) => id === leader);
   if (leading?.answer?.cluster === undefined || managesMembers(leading.answer)) return undefined;
   const pilots = votersOf(facts).filter(
-    ({ id, answer }) => id === selfId || (answer !== undefined && managesMembers(answer) && runningOf(answer)),
+    (member) => isListed(list, member) && (member.id === selfId || isPilot(member)),
   );
   if (pilots[0]?.id !== selfId) return undefined;
   const hasWork =

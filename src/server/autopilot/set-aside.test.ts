@@ -33,6 +33,14 @@ test("after a power failure at any point, db and a separate log are both in plac
   }
 });
 
+test("a move that a kill has interrupted is made durable before it is completed", async () => {
+  const disk = new SimDisk();
+  fill(disk, APART);
+  await disk.rename(APART.memberDir, APART.memberDir + nextSuffix("removed", NOW, []));
+  await completeSetAside(disk, APART);
+  assert.deepEqual(filesOf(disk.crash({ mode: "lost", random: new SeededRandom(1) })), filesOf(disk));
+});
+
 test("the newest three with data are kept, also when the clock goes back; logs without entries do not displace them", async () => {
   const disk = new SimDisk();
   const causes: AsideCause[] = ["removed", "outdated", "damaged", "damaged", "unused", "unused", "unused"];

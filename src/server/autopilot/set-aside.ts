@@ -69,6 +69,7 @@ export async function completeSetAside(disk: Disk, layout: Layout): Promise<void
   if ((await disk.stat(memberDir)) !== undefined || (await disk.stat(walDir)) === undefined) return;
   const newest = (await foldersAside(disk, layout)).at(-1);
   if (newest === undefined || (await disk.stat(walDir + newest.suffix)) !== undefined) return;
+  await disk.syncFolder(layout.dataDir); // the process that moved `member` may have been killed before its sync
   await disk.rename(walDir, walDir + newest.suffix);
   await disk.syncFolder(parentPath(walDir));
 }

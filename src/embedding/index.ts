@@ -4,6 +4,8 @@ export type { WalnutEvents } from "./leader-events.js";
 export type { ClusterOptions, InitialCluster, Urls, WalnutOptions, WorkerOptions } from "./options/types.js";
 export type { Leader } from "./running-member.js";
 export type {
+  AutopilotOptions,
+  AutopilotPart,
   ClientLimits,
   ClientTls,
   MemberService,

@@ -13,21 +13,39 @@ export interface LocalMember extends RunningMember {
 export async function startLocalMember(options: ServerOptions, host: Host): Promise<LocalMember> {
   // Each reason once. It can change: other members come, and on a slow disk the list of members is applied late.
   const warned = new Set<string>();
-  const onWaiting = (view: ClusterView): void => {
-    const text = describeWait(options.member?.name ?? "default", view);
+  const warnOnce = (text: string): void => {
     if (!warned.has(text)) host.warn(text);
     warned.add(text);
   };
-  const server = await MemberServer.start(options, { signal: host.signal, onWaiting });
-  const { member, parts, clientUrls, clientHttpUrls, metricsUrls } = server;
-  warnIfAlone(options, parts, host);
-  parts.leadership.onChange(() => host.onLeader(leaderOf(parts)));
-  host.onLeader(leaderOf(parts));
+  const name = options.member?.name ?? "default";
+  const server = await MemberServer.start(options, {
+    signal: host.signal,
+    awaitsPromotion: true,
+    onWaiting: (view) => warnOnce(describeWait(name, view)),
+    onAutopilotWait: (reason) => warnOnce(`the member ${JSON.stringify(name)} waits: ${reason}`),
+    onMember: followLeaders(host),
+  });
+  const { member, clientUrls, clientHttpUrls, metricsUrls } = server;
+  warnIfAlone(options, server.parts, host);
   return {
     facts: { memberId: member.memberId, name: member.name, clientUrls, clientHttpUrls, metricsUrls },
     member,
-    renewLease: (id) => parts.leases.renewUnchecked(id),
+    renewLease: (id) => server.parts.leases.renewUnchecked(id),
     stop: () => server.stop(),
+  };
+}
+
+/** Tells the host the leader of the member that serves, if one does. */
+function followLeaders(host: Host): (member: Member | undefined) => void {
+  let serving: Member | undefined;
+  return (member) => {
+    serving = member;
+    if (member === undefined) return host.onLeader(undefined);
+    host.onMemberId(member.memberId);
+    member.leadership.onChange(() => {
+      if (serving === member) host.onLeader(leaderOf(member));
+    });
+    host.onLeader(leaderOf(member));
   };
 }
 
@@ -50,7 +68,8 @@ function describeWait(name: string, view: ClusterView): string {
 }
 
 /** Such a member looks healthy, and so do the others, each with keys of its own. */
-function warnIfAlone({ dataDir, member: options }: ServerOptions, member: Member, host: Host): void {
+function warnIfAlone({ dataDir, member: options, autopilot }: ServerOptions, member: Member, host: Host): void {
+  if (autopilot !== undefined && autopilot.parts?.includes("members") !== false) return; // it adds the others
   const listed = options?.initialCluster?.size ?? 1;
   if (listed === 1 || options?.forceNewCluster === true || member.clusterView().members.length > 1) return;
   host.warn(

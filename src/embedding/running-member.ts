@@ -9,7 +9,7 @@ export interface Leader {
   readonly name: string;
 }
 
-/** What does not change while a member runs. */
+/** What a member has when it first serves. Only the ID can change: `Host.onMemberId`. */
 export interface MemberFacts {
   readonly memberId: bigint;
   readonly name: string;
@@ -33,6 +33,8 @@ export interface Host {
   readonly signal: AbortSignal | undefined;
   /** Called before the start resolves, and at each change. It may be called in the middle of the member's work, and must not throw. */
   onLeader(leader: Leader | undefined): void;
+  /** Called before the start resolves, and when autopilot has started the member again; before `onLeader` in both cases. */
+  onMemberId(id: bigint): void;
   /** For what a person must see although the log is silent. */
   warn(text: string): void;
 }

@@ -19,7 +19,7 @@ import type { Host, Leader, RunningMember } from "./running-member.js";
 
 /** A running member with its ports. Listeners that are added right after the start are told the present leader. */
 export class Walnut extends EventEmitter<WalnutEvents> {
-  /** The member's ID in its cluster. */
+  /** The member's ID in its cluster. It changes when autopilot lets the member join again. */
   readonly memberId: bigint;
   readonly name: string;
   /** The URLs for clients, with the ports that the system chose. */
@@ -64,8 +64,15 @@ export class Walnut extends EventEmitter<WalnutEvents> {
       if (server.onFailure !== undefined) server.onFailure(error);
       else warn(`the member has failed and serves no more (handle this with "onFailure"): ${describeError(error)}`);
     };
-    const host: Host = { signal, onLeader: (leader) => leaders.set(leader), warn };
-    return new Walnut(read, await startMember({ ...server, onFailure }, read.worker, host), leaders);
+    let walnut: Walnut | undefined = undefined;
+    const host: Host = {
+      signal,
+      onMemberId: (memberId) => void (walnut && Object.assign(walnut, { memberId })),
+      onLeader: (leader) => leaders.set(leader),
+      warn,
+    };
+    walnut = new Walnut(read, await startMember({ ...server, onFailure }, read.worker, host), leaders);
+    return walnut;
   }
 
   /**

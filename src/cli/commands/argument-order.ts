@@ -2,6 +2,7 @@
  * Finds the command in a command line, and converts the line to the order and the forms that the parser accepts. As in etcdctl and etcdutl, the flags
  * of a command may stand before its words and between them.
  */
+import { mayStandAlone } from "../server/flag-description.js";
 import { flagDescription, isFlagName } from "../server/flags.js";
 import { GROUPS, OFFLINE_GROUPS, OFFLINE_SINGLE, resolveCommand, resolveInGroup } from "./command-names.js";
 import { SWITCH_FLAGS, VALUE_FLAGS } from "./global-flag-table.js";
@@ -64,7 +65,7 @@ function isOfServerOnly(flag: string): boolean {
   const name = flag.replace(/^--?/, "");
   if (name === "version") return true;
   if (LOCAL_SWITCHES.has(flag)) return false;
-  return isFlagName(name) && (!flag.startsWith("--") || ["boolean", "ignored"].includes(flagDescription(name).kind));
+  return isFlagName(name) && (!flag.startsWith("--") || mayStandAlone(flagDescription(name)));
 }
 
 function nameOf(flag: string): string {

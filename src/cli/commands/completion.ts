@@ -7,6 +7,7 @@
  */
 import type { Command, Option } from "commander";
 import { ETCD_VERSIONS } from "../../base/versions/index.js";
+import { mayStandAlone } from "../server/flag-description.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.js";
 import { arrangeArguments } from "./argument-order.js";
 import type { CommandIo } from "./command-io.js";
@@ -108,8 +109,9 @@ function optionsOf(program: Command, command: Command | undefined, path: readonl
   if (path.length > 0) return [];
   // Without a command these may be the flags of a server, or global flags of the client.
   const server = (Object.keys(SERVER_FLAGS) as FlagName[]).flatMap((name): KnownOption[] => {
-    const { help, kind } = flagDescription(name);
-    return help === undefined ? [] : [{ text: `--${name}`, help, short: undefined, takesValue: kind !== "boolean" }];
+    const flag = flagDescription(name);
+    const { help } = flag;
+    return help === undefined ? [] : [{ text: `--${name}`, help, short: undefined, takesValue: !mayStandAlone(flag) }];
   });
   const globals = program.commands.find((each) => each.name() === "version")!.options.map(known);
   const all = new Map([...globals, ...server].map((option) => [option.text, option]));

@@ -14,7 +14,8 @@ import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
 import { withoutEditorMarks } from "../environment.js";
 import { hasRawBytes } from "../raw-text.js";
 import { formatGates, parseGates } from "./feature-gates.js";
-import { flagDescription, isFlagName, SERVER_FLAGS, variableOf, type FlagName } from "./flags.js";
+import { mayStandAlone } from "./flag-description.js";
+import { flagDescription, isFlagName, SERVER_FLAGS, variablesOf, type FlagName } from "./flags.js";
 import { parseDuration, parseGoBoolean, parseGoInteger } from "./go-values.js";
 import { faultInUrl, splitUrls } from "./urls.js";
 
@@ -50,9 +51,6 @@ export interface CommandLine {
   readonly asked: "help" | "version" | undefined;
 }
 
-/** Kinds of flags whose value can only follow a `=`. */
-const NEEDS_EQUALS_SIGN: ReadonlySet<string> = new Set(["boolean", "ignored"]);
-
 /** @throws ArgumentError that names the flag and what to write instead */
 export function parseArguments(args: readonly string[]): CommandLine {
   const given = new Map<FlagName, string>();
@@ -72,7 +70,7 @@ export function parseArguments(args: readonly string[]): CommandLine {
     }
     const name = known(text, source);
     let value = attached;
-    if (value === undefined) value = NEEDS_EQUALS_SIGN.has(flagDescription(name).kind) ? "true" : args[++position];
+    if (value === undefined) value = mayStandAlone(flagDescription(name)) ? "true" : args[++position];
     if (value === undefined) {
       throw new ArgumentError("FLAG_INVALID", `--${name} needs a value: --${name}=…`, { exitCode: 2 });
     }
@@ -109,9 +107,13 @@ export function parseEnvironment(
 ): { readonly given: GivenFlags; readonly warnings: readonly Warning[] } {
   const given = new Map<FlagName, string>();
   const warnings: Warning[] = [];
-  const byVariable = new Map((Object.keys(SERVER_FLAGS) as FlagName[]).map((name) => [variableOf(name), name]));
+  const byVariable = new Map(
+    (Object.keys(SERVER_FLAGS) as FlagName[]).flatMap((name) =>
+      variablesOf(name).map((variable) => [variable, name] as const),
+    ),
+  );
   for (const [variable, value = ""] of Object.entries(environment)) {
-    if (!variable.startsWith("ETCD_") || OTHER_VARIABLES.has(variable)) continue;
+    if (!/^(ETCD_|WALNUT_AUTOPILOT)/.test(variable) || OTHER_VARIABLES.has(variable)) continue;
     const name = byVariable.get(variable);
     if (name === undefined || value === "") {
       const message = "unrecognized environment variable";
@@ -122,6 +124,8 @@ export function parseEnvironment(
       const detail = `${variable} is set and --${name} is given: unset the variable or leave out the flag`;
       throw new ArgumentError("FLAG_INVALID", detail);
     }
+    if (given.has(name))
+      throw new ArgumentError("FLAG_INVALID", `${variablesOf(name).join(" and ")} are both set: unset one of them`);
     given.set(name, checked(name, value, { where: variable }));
   }
   return { given, warnings };
@@ -165,6 +169,7 @@ export function checked(name: FlagName, value: string, source: Source): string {
   };
   for (const path of pathsIn(name, text)) localPath(path, source);
   const { choices, max } = flag;
+  if (flag.kind === "parts" && ["true", "false"].includes(text)) return text;
   if (choices !== undefined && !(flag.isSeveral ? text.split(",") : [text]).every((word) => choices.includes(word))) {
     return reject(`neither ${choices.join(" nor ")}`);
   }
@@ -193,6 +198,8 @@ function canonical(kind: ReturnType<typeof flagDescription>["kind"], value: stri
   switch (kind) {
     case "boolean":
       return String(parseGoBoolean(value) ?? reject("true or false"));
+    case "parts":
+      return String(parseGoBoolean(value) ?? value.replaceAll(" ", ""));
     case "number": {
       const number = /^[+-]/.test(value) ? undefined : parseGoInteger(value);
       if (number === undefined) return reject("a whole number, 0 or more");

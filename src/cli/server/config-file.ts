@@ -124,6 +124,10 @@ function textOf(name: FlagName, value: unknown, where: string): string {
       return reject("a list of strings, such as [a, b]");
     case "boolean":
       return typeof value === "boolean" ? String(value) : reject("true or false, without quotes");
+    case "parts":
+      if (typeof value === "boolean" || typeof value === "string") return String(value);
+      if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value.join(",") || "false";
+      return reject("true, false or a list of parts, such as [space, repair]");
     case "number":
     case "integer": {
       const unitMs = TIME_UNITS[unit];

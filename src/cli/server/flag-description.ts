@@ -3,9 +3,19 @@ import type { GateName } from "./feature-gates.js";
 
 /** A row of the tables. */
 export interface FlagDescription {
-  /** A `number` is 0 or more, an `integer` may be negative; `origins` are URLs or `*`; `gates` are `NAME=BOOLEAN` pairs; `ignored` is a flag of old releases, whose value is not read. */
+  /** A `number` is 0 or more, an `integer` may be negative; `origins` are URLs or `*`; `gates` are `NAME=BOOLEAN` pairs; `parts` are true for all `choices`, false, or some of them; `ignored` is a flag of old releases, whose value is not read. */
   readonly kind:
-    "text" | "number" | "integer" | "boolean" | "duration" | "urls" | "origins" | "list" | "gates" | "ignored";
+    | "text"
+    | "number"
+    | "integer"
+    | "boolean"
+    | "duration"
+    | "urls"
+    | "origins"
+    | "list"
+    | "gates"
+    | "parts"
+    | "ignored";
   /** As etcd's help shows it; empty where there is none. */
   readonly default: string;
   /** What the flag does; undefined for a flag that has no effect here. */
@@ -22,6 +32,8 @@ export interface FlagDescription {
   readonly noEffect?: string;
   /** Set for a flag that no etcd has. It also applies beside a configuration file, which may be shared with etcd. */
   readonly isOwn?: true;
+  /** Whether its variable begins with `WALNUT_`, so that an etcd in the same environment does not warn of it. `ETCD_` works, too. */
+  readonly hasOwnVariable?: true;
   /** Whether etcd 3.5 warns that the flag is removed in 3.6. */
   readonly isDeprecated?: true;
   /** The name that this flag has from etcd 3.6 on. Both names are one setting. */
@@ -32,6 +44,9 @@ export interface FlagDescription {
 
 /** Flags by name. */
 export type Flags = Readonly<Record<string, FlagDescription>>;
+
+/** Whether a value can only follow a `=`, because the flag may stand alone. */
+export const mayStandAlone = ({ kind }: FlagDescription): boolean => ["boolean", "parts", "ignored"].includes(kind);
 
 /** The same flags with the prefix `experimental-`, which etcd 3.6 has dropped. */
 export function formerNamesOf<Name extends string>(

@@ -537,6 +537,38 @@ const FORMER_NAMES = {
   ...formerNamesOf(RENAMED),
 } as const satisfies Flags;
 
+const OWN = { isOwn: true, hasOwnVariable: true } as const;
+
+const AUTOPILOT = {
+  autopilot: {
+    ...OWN,
+    kind: "parts",
+    choices: ["space", "members", "repair"],
+    isSeveral: true,
+    default: "false",
+    help: "Let the cluster look after itself: keep its size, replace its members, repair its files. --autopilot turns on all parts, --autopilot=space,members,repair those named. The variables of these flags begin with WALNUT_, such as WALNUT_AUTOPILOT.",
+  },
+  "autopilot-leader-priority": {
+    ...OWN,
+    kind: "number",
+    max: 1_000_000,
+    default: "1",
+    help: "A leader hands over to a working voter with a higher priority.",
+  },
+  "autopilot-members-file": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of a file with one name=URL for each member, instead of --initial-cluster. It is read again while the member runs, so the cluster grows and shrinks with it.",
+  },
+  "autopilot-root-password-file": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of a file with the password of root. An empty member needs it to join where authentication is on and members do not check each other's certificates.",
+  },
+} as const satisfies Flags;
+
 const UNSAFE = {
   "force-new-cluster": {
     kind: "boolean",
@@ -554,6 +586,7 @@ const UNSAFE = {
 export const SERVER_FLAGS = {
   ...MEMBER,
   ...CLUSTERING,
+  ...AUTOPILOT,
   ...DISCOVERY,
   ...SECURITY,
   ...AUTHENTICATION,
@@ -569,6 +602,7 @@ export const SERVER_FLAGS = {
 export const FLAG_GROUPS: Readonly<Record<string, Flags>> = {
   Member: MEMBER,
   Clustering: CLUSTERING,
+  Autopilot: AUTOPILOT,
   "Discovery service": DISCOVERY,
   Security: SECURITY,
   Authentication: AUTHENTICATION,

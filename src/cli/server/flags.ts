@@ -19,8 +19,14 @@ export function isFlagName(name: string): name is FlagName {
   return Object.hasOwn(SERVER_FLAGS, name);
 }
 
+/** The variables that set a flag, the documented one first. */
+export function variablesOf(name: FlagName): string[] {
+  const prefixes = flagDescription(name).hasOwnVariable === true ? ["WALNUT", "ETCD"] : ["ETCD"];
+  return prefixes.map((prefix) => `${prefix}_${name.toUpperCase().replaceAll("-", "_")}`);
+}
+
 /** The variable that sets a flag. */
-export const variableOf = (name: FlagName): string => `ETCD_${name.toUpperCase().replaceAll("-", "_")}`;
+export const variableOf = (name: FlagName): string => variablesOf(name)[0]!;
 
 /** Why a canonical value has no effect; undefined where it has one, or where it is the default. */
 export function ignoredReason(

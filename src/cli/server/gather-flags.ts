@@ -4,7 +4,7 @@ import { describeError } from "../../base/errors.js";
 import { cleanEnvironment, type Environment } from "../environment.js";
 import { ArgumentError, localPath, parseEnvironment, type GivenFlags, type Warning } from "./arguments.js";
 import { decodeConfigText } from "./config-text.js";
-import { flagDescription, SERVER_FLAGS, variableOf, type FlagName } from "./flags.js";
+import { flagDescription, SERVER_FLAGS, variableOf, variablesOf, type FlagName } from "./flags.js";
 import { warningsOfSettings } from "./ignored-settings.js";
 
 interface Gathered {
@@ -44,7 +44,9 @@ async function fromFile(path: string, commandLine: GivenFlags, environment: Envi
   const file = parseConfigFile(decodeConfigText(read(path), path), path);
   const applies = (name: FlagName): boolean => flagDescription(name).isOwn === true && !file.given.has(name);
   const variables = (Object.keys(SERVER_FLAGS) as FlagName[]).flatMap((name) => {
-    const value = environment[variableOf(name)];
+    const value = variablesOf(name)
+      .map((variable) => environment[variable])
+      .find(Boolean);
     return value ? [[name, value] as const] : [];
   });
   const own = fromFlags(

@@ -98,6 +98,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
       dialFromAdvertisedAddress: settings.dialFromAdvertisedAddress,
       auth: settings.auth,
       http: settings.http,
+      autopilot: settings.autopilot,
       log: { custom: log },
       processMetrics: true,
       extensiveMetrics: settings.extensiveMetrics,

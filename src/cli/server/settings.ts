@@ -4,6 +4,7 @@ import { formatDuration } from "../../base/go-duration.js";
 import type { ClientHttpOptions } from "../../server/api/client-port.js";
 import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
 import type { CredentialsOptions } from "../../server/credentials/index.js";
+import type { AutopilotOptions } from "../../server/embed/options.js";
 import type { ClientLimits } from "../../server/embed/client-ports.js";
 import type { PeerTimeouts } from "../../server/embed/peer-port.js";
 import type { ClientTls, PeerTls, PortTlsOptions } from "../../server/embed/tls.js";
@@ -12,6 +13,7 @@ import { defaultOptions, type MemberOptions } from "../../server/member/options.
 import { type TlsVersion, versionsProblem } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { ArgumentError, localPath, type GivenFlags } from "./arguments.js";
+import { autopilotOf } from "./autopilot-settings.js";
 import { autoCompactionOf } from "./compaction-settings.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
@@ -40,6 +42,8 @@ export interface ServerSettings {
   readonly discovery: SrvDiscovery | undefined;
   /** Where the members of a new cluster register; undefined without a discovery service. */
   readonly discoveryService: DiscoveryService | undefined;
+  /** Undefined where it is off. */
+  readonly autopilot: AutopilotOptions | undefined;
   readonly slowCallMs: number;
   readonly extensiveMetrics: boolean;
   readonly http: ClientHttpOptions;
@@ -87,6 +91,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     const detail = `--${nameAsGiven(asGiven, "distributed-tracing-sampling-rate")}: ${samples} is not between 0 and ${SAMPLES_MAX}`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
+  const autopilot = autopilotOf(given);
   const discoveryService = discoveryServiceOf(given);
   const defaults = defaultOptions(dataDir);
   return {
@@ -160,6 +165,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     },
     discovery: srvDiscoveryOf(given),
     discoveryService,
+    autopilot,
     slowCallMs: duration("warning-unary-request-duration"),
     enablePprof: toggle("enable-pprof"),
     unsafeNoFsync: toggle("unsafe-no-fsync"),

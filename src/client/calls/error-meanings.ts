@@ -4,7 +4,7 @@
  *
  * Invariant: `mayHaveEffect` is false only if etcd checks before it proposes the request, or before it applies any of it.
  */
-import { GrpcStatus } from "../../net/grpc/status.js";
+import { GrpcStatus, NO_CONNECTION_TEXT } from "../../net/grpc/status.js";
 
 /** Why a call has failed, for causes that a program can act on. */
 export type ErrorReason =
@@ -75,6 +75,8 @@ const BY_TEXT: ReadonlyMap<string, Meaning> = new Map([
   ["etcdserver: too many requests", refused("TOO_MANY_REQUESTS")],
   ["etcdserver: corrupt cluster", refused("CLUSTER_CORRUPT")],
   ["etcdserver: not capable", REFUSED],
+  // From a Walnut whose autopilot waits.
+  [NO_CONNECTION_TEXT, REFUSED],
 
   // Sent with the status UNKNOWN by some calls of some versions.
   ["context canceled", INTERRUPTED],

@@ -3,7 +3,7 @@
  * compile.
  */
 import type { LogOptions, LogRotation } from "../../base/platform/node/index.js";
-import type { ClientTls } from "../../server/embed/index.js";
+import type { AutopilotOptions, ClientTls } from "../../server/embed/index.js";
 import type { MemberOptions } from "../../server/member/index.js";
 import type { ClusterOptions, WalnutOptions, WorkerOptions } from "./types.js";
 
@@ -124,12 +124,16 @@ const ROTATION: TableOf<LogRotation> = {
 };
 
 /** The options, after their short forms have been expanded to objects. */
-interface Expanded extends Omit<WalnutOptions, "log" | "worker" | "member" | "platform" | "signal" | "client"> {
+interface Expanded extends Omit<
+  WalnutOptions,
+  "log" | "worker" | "autopilot" | "member" | "platform" | "signal" | "client"
+> {
   readonly platform: PassedOn;
   readonly signal: PassedOn;
   readonly client: PassedOn;
   readonly log: LogOptions & { readonly custom: PassedOn };
   readonly worker: WorkerOptions;
+  readonly autopilot: Omit<AutopilotOptions, "parts"> & { readonly parts: readonly string[] };
   readonly member: Omit<MemberOptions, "advertiseClientUrls">;
 }
 
@@ -154,6 +158,7 @@ export const OPTIONS: TableOf<Expanded> = {
   auth: { authToken: "string", authTokenTtlSeconds: "number", bcryptCost: "number" },
   http: { gateway: "boolean", cors: "list", hostWhitelist: "list" },
   member: MEMBER,
+  autopilot: { parts: "list", leaderPriority: "number", membersFile: "string", rootPasswordFile: "string" },
   log: { level: "string", format: "string", outputs: "list", rotation: ROTATION, custom: "object" },
   unsafeNoFsync: "boolean",
   enablePprof: "boolean",

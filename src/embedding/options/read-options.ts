@@ -43,16 +43,25 @@ export function readOptions(given: WalnutOptions, warn: (text: string) => void):
   }
 }
 
-/** Replaces the short forms of `log` and `worker` with objects. */
+/** Replaces the short forms of `log`, `worker` and `autopilot` with objects. */
 function expanded(given: WalnutOptions, warnings: string[]): object {
   const inherited = Object.keys(OPTIONS).map((name) => [name, Reflect.get(given, name)]);
-  const { log, worker } = given;
+  const { log, worker, autopilot } = given;
   return {
     ...Object.fromEntries(inherited),
     ...given,
     log: expandedLog(log, warnings),
     worker: worker === true ? {} : worker === false ? undefined : worker,
+    autopilot: expandedAutopilot(autopilot),
   };
+}
+
+function expandedAutopilot(autopilot: unknown): unknown {
+  if (autopilot === undefined || autopilot === null || autopilot === false) return undefined;
+  if (autopilot === true) return {};
+  if (Array.isArray(autopilot)) return autopilot.length === 0 ? undefined : { parts: autopilot };
+  if (typeof autopilot === "object") return autopilot;
+  return reject(`the option "autopilot" must be true, false, a list of parts or an object, found ${kindOf(autopilot)}`);
 }
 
 function expandedLog(log: unknown, warnings: string[]): unknown {
@@ -90,6 +99,8 @@ function withClusterInMember(values: Values, warnings: string[]): ServerOptions 
 /** The member's entry in `initialCluster` says where the others will look for it. */
 function withPeerUrls(options: ServerOptions): ServerOptions {
   const { name = "default", initialCluster } = options.member ?? {};
+  if (initialCluster !== undefined && options.autopilot?.membersFile !== undefined)
+    reject('the options "autopilot.membersFile" and "initialCluster" both list the members: leave out one of them');
   const own = initialCluster?.get(name);
   if (own === undefined) return options;
   return {

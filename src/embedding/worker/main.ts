@@ -27,6 +27,7 @@ async function run(): Promise<void> {
   };
   const member = await startLocalMember(withCallbacks, {
     signal: cancel.signal,
+    onMemberId: (id) => report({ kind: "member-id", id }),
     onLeader: (leader) => report({ kind: "leader", leader }),
     warn: (text) => report({ kind: "warning", text }),
   });

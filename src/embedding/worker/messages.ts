@@ -23,6 +23,7 @@ export type Order = "stop";
 export type Report =
   | { readonly kind: "started"; readonly facts: MemberFacts }
   | { readonly kind: "progress"; readonly progress: BootProgress }
+  | { readonly kind: "member-id"; readonly id: bigint }
   | { readonly kind: "leader"; readonly leader: Leader | undefined }
   | { readonly kind: "warning"; readonly text: string }
   | { readonly kind: "log"; readonly level: LogLevel; readonly message: string; readonly fields: LogFields }

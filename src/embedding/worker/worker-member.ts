@@ -84,6 +84,8 @@ export class WorkerMember {
         return this.#onStarted(report.facts);
       case "progress":
         return this.#options.onBootProgress?.(report.progress);
+      case "member-id":
+        return this.#host.onMemberId(report.id);
       case "leader":
         return this.#host.onLeader(report.leader);
       case "warning":

@@ -146,6 +146,14 @@ export class BoundPort {
     return new SharedPort(this.#server, this.address, dependencies, [...this.#waiting]);
   }
 
+  /** Like `serve`, but the address stays bound when the result stops. A further call takes over the new connections. */
+  lend(dependencies: SharedPortDependencies): SharedPort {
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    this.#server.removeAllListeners("connection");
+    return new SharedPort(this.#server, this.address, dependencies, waiting, false);
+  }
+
   /** Releases the address and closes waiting connections. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => void this.#server.close(() => resolve()));
@@ -169,7 +177,8 @@ function listen(server: net.Server, address: Address): Promise<void> {
 /** A port that serves gRPC and HTTP/1.1, with TLS, without, or both. */
 export class SharedPort {
   readonly #dependencies: SharedPortDependencies;
-  readonly #server: net.Server;
+  /** Undefined if the address is only lent. */
+  readonly #server: net.Server | undefined;
   readonly #sockets = new Set<net.Socket>();
   /** Does not listen itself: accepted connections are passed to it. */
   readonly #secure: tls.Server | undefined;
@@ -182,8 +191,9 @@ export class SharedPort {
     address: Address,
     dependencies: SharedPortDependencies,
     waiting: readonly net.Socket[],
+    ownsAddress = true,
   ) {
-    this.#server = server;
+    this.#server = ownsAddress ? server : undefined;
     this.address = address;
     this.#dependencies = dependencies;
     if (dependencies.tls !== undefined) this.#secure = this.#createSecure(dependencies.tls);
@@ -292,7 +302,8 @@ export class SharedPort {
 
   /** Stops accepting connections, lets running calls finish, and aborts them after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
-    const closed = new Promise<void>((resolve) => void this.#server.close(() => resolve()));
+    const server = this.#server;
+    const closed = server && new Promise<void>((resolve) => void server.close(() => resolve()));
     const { grpc, http } = this.#dependencies;
     await Promise.all([grpc?.stop(graceMs), http?.stop(graceMs)]);
     this.destroy();
@@ -304,7 +315,7 @@ export class SharedPort {
     this.#dependencies.grpc?.destroy();
     this.#dependencies.http?.destroy();
     for (const socket of this.#sockets) socket.destroy();
-    this.#server.close();
+    this.#server?.close();
   }
 }
 

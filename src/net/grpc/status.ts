@@ -62,3 +62,6 @@ export class GrpcError extends Error {
     this.metadata = options?.metadata ?? {};
   }
 }
+
+/** The text of `unavailable` after which etcd's Go client sends even a write to another endpoint: the call was not executed. */
+export const NO_CONNECTION_TEXT = "there is no connection available";

@@ -38,6 +38,7 @@ export interface ClientPortDependencies {
   readonly serving?: ServingState;
   /** Additional HTTP endpoints, by path. */
   readonly moreEndpoints?: ReadonlyMap<string, HttpHandler>;
+  readonly monitoringEndpoints?: HttpDependencies["monitoringEndpoints"];
   /** Called with the traffic counters of the port, which are updated as long as it is open. */
   readonly showTraffic?: (traffic: Readonly<Traffic>) => void;
   /** Returns the handlers to use instead of these. For tests that delay or refuse calls. */
@@ -65,6 +66,9 @@ export interface ClientPortOptions extends Partial<GrpcServerOptions> {
   readonly allowPlaintext?: boolean;
 }
 
+/** A bound port, or one that is lent. */
+export type ServablePort = Pick<BoundPort, "serve">;
+
 type Secure = Pick<ClientPortOptions, "tls" | "allowPlaintext">;
 
 /**
@@ -82,7 +86,7 @@ export async function openClientPort(
 
 /** Serves clients on a port that was bound before the member started; earlier connections have waited. */
 export function serveClientPort(
-  port: BoundPort,
+  port: ServablePort,
   dependencies: ClientPortDependencies,
   { traffic = "grpc+http", http: httpOptions, tls, allowPlaintext = false, ...options }: ClientPortOptions = {},
 ): SharedPort {
@@ -109,7 +113,7 @@ export function serveClientPort(
 
 /** Serves only metrics and health checks (`--listen-metrics-urls`). */
 export function serveMetricsPort(
-  port: BoundPort,
+  port: ServablePort,
   dependencies: ClientPortDependencies,
   secure: Secure = {},
 ): SharedPort {
@@ -158,7 +162,7 @@ function httpServer(
 
 /** HTTP without gRPC. Over TLS, clients prefer HTTP/2, so it is offered; gRPC calls get "unknown method". */
 function serveHttp(
-  port: BoundPort,
+  port: ServablePort,
   dependencies: ClientPortDependencies,
   http: HttpServer,
   secure: Secure,

@@ -8,11 +8,19 @@ import type { Metrics } from "../member/metrics.js";
 import type { EtcdVersion } from "../../base/versions/index.js";
 import { toClientError } from "./errors.js";
 
+/** Metrics in Prometheus' text format. */
+export interface MetricsPage {
+  readonly contentType: string;
+  readonly text: string;
+}
+
 export interface HttpDependencies {
   readonly member: MemberServices;
   readonly metrics: Metrics;
   /** The metrics of a version of etcd, in Prometheus' text format. */
-  readonly exposition: (version: EtcdVersion) => Promise<{ readonly contentType: string; readonly text: string }>;
+  readonly exposition: (version: EtcdVersion) => Promise<MetricsPage>;
+  /** Additional endpoints of the client and the metrics ports, by path. */
+  readonly monitoringEndpoints?: ReadonlyMap<string, HttpHandler> | undefined;
 }
 
 /** Throws an error with the reason when the check fails. */
@@ -32,7 +40,8 @@ export function createMetricsTable(dependencies: HttpDependencies): ReadonlyMap<
   const serializableRead: Check = () => member.reads.probe("serializable");
   return new Map<string, HttpHandler>([
     ["/health", onlyGet((request) => health(dependencies, request))],
-    ["/metrics", (request) => metrics(dependencies, request)],
+    ["/metrics", async (request) => metricsAnswer(await dependencies.exposition(member.ownVersion.version), request)],
+    ...(dependencies.monitoringEndpoints ?? []),
     ...checkEndpoints(dependencies, "livez", new Map([["serializable_read", serializableRead]])),
     ...checkEndpoints(
       dependencies,
@@ -47,7 +56,8 @@ export function createMetricsTable(dependencies: HttpDependencies): ReadonlyMap<
   ]);
 }
 
-function onlyGet(handler: HttpHandler): HttpHandler {
+/** Rejects other methods. */
+export function onlyGet(handler: HttpHandler): HttpHandler {
   return (request) => {
     if (request.method === "GET") return handler(request);
     return plainAnswer(405, "Method Not Allowed", { allow: "GET" });
@@ -60,8 +70,8 @@ function version(member: MemberServices): HttpAnswer {
   return { status: 200, headers: { "content-type": "application/json" }, body };
 }
 
-async function metrics({ exposition, member }: HttpDependencies, request: HttpRequest): Promise<HttpAnswer> {
-  const { contentType, text } = await exposition(member.ownVersion.version);
+/** Compressed if the client accepts that. */
+export function metricsAnswer({ contentType, text }: MetricsPage, request: HttpRequest): HttpAnswer {
   const headers = { "content-type": contentType };
   if (!acceptsGzip(request)) return { status: 200, headers, body: text };
   // Not in the thread pool, which a disk that hangs may fill just when the metrics are needed. A page has 100 KB, and takes under a millisecond.

@@ -6,13 +6,15 @@ export {
   type ClientPortOptions,
   type ClientTraffic,
   openClientPort,
+  type ServablePort,
   serveClientPort,
   serveMetricsPort,
 } from "./client-port.js";
 export { CLIENT_ERRORS, type ClientError, toClientError } from "./errors.js";
-export { createHttpTable, type HttpDependencies } from "./http.js";
+export { createHttpTable, type HttpDependencies, onlyGet } from "./http.js";
 export { PrometheusMetrics } from "./metrics.js";
 export { profileEndpoints } from "./profiles.js";
 export { ServingState } from "./serving-state.js";
 export { SlowCalls } from "./slow-calls.js";
+export { serveStandIn, type StandInDependencies } from "./stand-in.js";
 export { createHandlers } from "./services.js";

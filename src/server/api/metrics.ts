@@ -30,13 +30,15 @@ export class PrometheusMetrics implements Metrics, CallObserver {
   /**
    * @param options `processFigures`: include metrics of the process (memory, CPU, descriptors, event loop), which
    * keep timers running; `figures`: the metrics to keep, by default a member's; `extensive`: include the duration of
-   * calls (`--metrics extensive`); `features`: the options that are shown as feature gates
+   * calls (`--metrics extensive`); `features`: the options that are shown as feature gates; `replaces`: metrics of this process that are
+   * no longer used, whose timers are taken over
    */
   constructor(options: {
     readonly processFigures: boolean;
     readonly figures?: Readonly<Record<string, MetricDescription>>;
     readonly extensive?: boolean;
     readonly features?: FeatureOptions;
+    readonly replaces?: PrometheusMetrics | undefined;
   }) {
     for (const [name, description] of Object.entries(options.figures ?? METRICS)) {
       const settings = { name, ...description };
@@ -50,7 +52,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.#features = options.features ?? {};
     this.#scrapes = scrapesIn(this.#registry);
     this.set("etcd_server_go_version", 1, { server_go_version: `node${process.versions.node}` });
-    if (options.processFigures) this.#process = new ProcessMetrics();
+    if (options.processFigures) this.#process = (options.replaces && options.replaces.#process) ?? new ProcessMetrics();
   }
 
   /** Adds the traffic of a port to the metrics. */

@@ -108,6 +108,9 @@ export class Autopilot {
     const [settings, options] = [this.#settings, this.#options];
     checkOptions(options);
     checkSettings(settings, options);
+    // Now, and not on the day when a member needs it to come back.
+    if (settings.rootPasswordFile !== undefined)
+      await readSettingFile(platform.disk, "--autopilot-root-password-file", settings.rootPasswordFile);
     const lists = await ListSource.open(() => this.#readList());
     return { platform, settings, options, timing: timingOf(options), journal, lists };
   }

@@ -11,6 +11,9 @@ import {
   type ClientTraffic,
   serveClientPort,
   serveMetricsPort,
+  serveStandIn,
+  type ServablePort,
+  type StandInDependencies,
 } from "../api/index.js";
 import { RESERVED_FILE_DESCRIPTORS, PEER_CONNECTIONS_MAX } from "../../base/limits.js";
 import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../../net/grpc/index.js";
@@ -176,6 +179,7 @@ export class BoundClientPorts {
   readonly #metricsTls: PortTls | undefined;
   readonly #options: ClientPortsOptions;
   readonly #log: Log;
+  #isLent = false;
 
   private constructor(
     options: ClientPortsOptions,
@@ -216,29 +220,46 @@ export class BoundClientPorts {
     }
   }
 
-  /** Serves the waiting and all further connections. It can be called only once. */
+  /** Serves the waiting and all further connections. It can be called only once, or once after each `standIn`. */
   serve(dependencies: ClientPortDependencies): SharedPort[] {
     const { http, clientLimits } = this.#options;
     const limits = limitsOf(clientLimits);
     return this.#ports.map((planned) => {
-      const { port, urls, traffic } = planned;
-      const secure = isSecure(planned);
-      const allowPlaintext = urls.some((url) => !url.secure);
+      const { urls, traffic } = planned;
+      const port = this.#servable(planned);
+      const { tls, allowPlaintext } = this.#securityOf(planned);
       if (traffic === "metrics") {
         for (const { text } of urls) this.#log.info("serving metrics", { address: text });
-        return serveMetricsPort(port, dependencies, { tls: secure ? this.#metricsTls : undefined, allowPlaintext });
+        return serveMetricsPort(port, dependencies, { tls, allowPlaintext });
       }
-      const tls = secure ? this.#clientTls : undefined;
       const served = serveClientPort(port, dependencies, { ...limits, traffic, http, tls, allowPlaintext });
       this.#log.info("ready to serve client requests");
-      const where = { traffic, address: addressText(port.address) };
+      const where = { traffic, address: addressText(served.address) };
       if (allowPlaintext) this.#log.info("serving client traffic insecurely; this is strongly discouraged!", where);
-      if (secure) this.#log.info("serving client traffic securely", where);
+      if (tls !== undefined) this.#log.info("serving client traffic securely", where);
       return served;
     });
   }
 
-  /** Closes the ports of a member that did not start. */
+  /** Answers in place of a member until the next `serve`. From now on the addresses stay bound until `close`. */
+  standIn(dependencies: StandInDependencies): SharedPort[] {
+    this.#isLent = true;
+    return this.#ports.map((planned) => {
+      const http = planned.traffic === "metrics" ? undefined : this.#options.http;
+      return serveStandIn(this.#servable(planned), dependencies, { http, ...this.#securityOf(planned) });
+    });
+  }
+
+  #servable({ port }: BoundClientPort): ServablePort {
+    return this.#isLent ? { serve: (dependencies) => port.lend(dependencies) } : port;
+  }
+
+  #securityOf(planned: PlannedPort): { readonly tls: PortTls | undefined; readonly allowPlaintext: boolean } {
+    const tls = planned.traffic === "metrics" ? this.#metricsTls : this.#clientTls;
+    return { tls: isSecure(planned) ? tls : undefined, allowPlaintext: planned.urls.some((url) => !url.secure) };
+  }
+
+  /** Closes the ports of a member that did not start, or those that had a stand-in. */
   async close(): Promise<void> {
     await closeAll(this.#ports);
   }

@@ -62,7 +62,7 @@ export class EmbeddedMember implements MemberService {
   readonly limits: { readonly requestBytesMax: number; readonly txnOperationsMax: number };
   readonly access: Access;
   readonly auth: LoggedAuthCalls;
-  readonly #member: Member;
+  #member: Member;
 
   constructor(member: Member) {
     this.#member = member;
@@ -72,6 +72,13 @@ export class EmbeddedMember implements MemberService {
     this.limits = member.limits;
     this.access = member.access;
     this.auth = member.auth;
+  }
+
+  /** Passes all further calls to a member that autopilot has started in place of the former one. */
+  static follow(embedded: EmbeddedMember, member: Member): void {
+    const { memberId, clusterId, access, auth } = member;
+    Object.assign(embedded, { memberId, clusterId, access, auth });
+    embedded.#member = member;
   }
 
   // ---- KV -------------------------------------------------------------------------------------------------------------

@@ -1,37 +1,40 @@
 /** A member with its ports, in this thread: what the command runs, and what `Walnut.start` runs for a program. */
+import type { Platform } from "../../base/platform/index.js";
 import { mustSupportDataDirectories } from "../../base/platform/node/systems.js";
-import type { SharedPort } from "../../net/grpc/index.js";
 import type { Member } from "../member/index.js";
-import type { StartControl } from "../member/member.js";
+import { autopilotSettingsOf } from "./autopilot-options.js";
 import type { BoundClientPorts } from "./client-ports.js";
 import { EmbeddedMember } from "./embedded-member.js";
-import type { ServerOptions } from "./options.js";
+import type { AutopilotOptions, ServerOptions } from "./options.js";
+import { PilotedServer, type PilotControl } from "./piloted-server.js";
+import { stopServing } from "./stop-serving.js";
 import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
 
-/** Time for calls in progress to finish when a member stops: the default request timeout, as in etcd. */
-const GRACE_MS = 7_000;
-
-type ServedUrls = Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrls">;
+/** A member that serves. */
+interface Started {
+  readonly member: EmbeddedMember;
+  readonly urls: Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrls">;
+  parts(): Member;
+  stop(): Promise<void>;
+}
 
 /** A running member with its ports. */
 export class MemberServer {
-  /** The member, for calls without a network connection. */
+  /** The member, for calls without a network connection. It stays the same object when autopilot starts the member again. */
   readonly member: EmbeddedMember;
-  /** The same member with its parts, for Walnut's own code. */
-  readonly parts: Member;
   /** The URLs for clients, with the ports that the system chose. */
   readonly clientUrls: readonly string[];
   /** The URLs for HTTP only; none where HTTP shares the client URLs. */
   readonly clientHttpUrls: readonly string[];
   /** The additional URLs for metrics. */
   readonly metricsUrls: readonly string[];
-  readonly #ports: readonly SharedPort[];
+  readonly #started: Started;
   #stopping: Promise<void> | undefined;
 
-  private constructor(member: Member, ports: readonly SharedPort[], urls: ServedUrls) {
-    this.member = new EmbeddedMember(member);
-    this.parts = member;
-    this.#ports = ports;
+  private constructor(started: Started) {
+    const { member, urls } = started;
+    this.#started = started;
+    this.member = member;
     this.clientUrls = urls.clientUrls;
     this.clientHttpUrls = urls.httpUrls;
     this.metricsUrls = urls.metricsUrls;
@@ -42,29 +45,23 @@ export class MemberServer {
    *
    * @throws MemberError, the error of the module that failed, or the reason of the signal; nothing is left open then
    */
-  static start(options: ServerOptions, control: StartControl = {}): Promise<MemberServer> {
-    return keepingAlive(() => start(options, control, (...parts) => new MemberServer(...parts)));
+  static start(options: ServerOptions, control: PilotControl = {}): Promise<MemberServer> {
+    return keepingAlive(async () => new MemberServer(await start(options, control)));
+  }
+
+  /** The newest member with its parts, for Walnut's own code. */
+  get parts(): Member {
+    return this.#started.parts();
   }
 
   /** Waits for calls in progress, commits, and closes everything. A second call waits for the first. */
   stop(): Promise<void> {
-    this.#stopping ??= keepingAlive(() => this.#stop());
+    this.#stopping ??= keepingAlive(() => this.#started.stop());
     return this.#stopping;
-  }
-
-  async #stop(): Promise<void> {
-    await this.member.resign(); // first, while clients are still served, so that they are hardly interrupted
-    this.member.endStreams(); // streams would not end in time; their clients reconnect to other members
-    await Promise.all(this.#ports.map((port) => port.stop(GRACE_MS)));
-    await this.member.stop();
   }
 }
 
-async function start(
-  options: ServerOptions,
-  control: StartControl,
-  make: (member: Member, ports: readonly SharedPort[], urls: ServedUrls) => MemberServer,
-): Promise<MemberServer> {
+function start(options: ServerOptions, control: PilotControl): Promise<Started> {
   if (options.platform === undefined) mustSupportDataDirectories(options.dataDir);
   const platform = options.platform ?? platformOf(options.log, options.unsafeNoFsync ?? false);
   if (options.unsafeNoFsync === true) {
@@ -72,12 +69,49 @@ async function start(
       flag: "unsafe-no-fsync",
     });
   }
+  const { autopilot } = options;
+  return autopilot === undefined
+    ? startOnce(options, platform, control)
+    : startPiloted(autopilot, options, platform, control);
+}
+
+async function startOnce(options: ServerOptions, platform: Platform, control: PilotControl): Promise<Started> {
   const surroundings = await Surroundings.open(options, platform);
   try {
     const member = await surroundings.startMember(platform, {}, undefined, control);
-    return make(member, surroundings.serve(member), surroundings.ports);
+    const ports = surroundings.serve(member);
+    control.onMember?.(member);
+    return {
+      member: new EmbeddedMember(member),
+      urls: surroundings.ports,
+      parts: () => member,
+      stop: () => stopServing(member, ports),
+    };
   } catch (error) {
     await surroundings.close();
     throw error;
   }
+}
+
+async function startPiloted(
+  autopilot: AutopilotOptions,
+  options: ServerOptions,
+  platform: Platform,
+  control: PilotControl,
+): Promise<Started> {
+  const settings = autopilotSettingsOf(autopilot, options);
+  const surroundings = await Surroundings.open(options, platform);
+  let newest: Member | undefined;
+  let embedded: EmbeddedMember | undefined;
+  const onMember = (member: Member | undefined): void => {
+    if (member !== undefined) {
+      newest = member;
+      EmbeddedMember.follow((embedded ??= new EmbeddedMember(member)), member);
+    }
+    control.onMember?.(member);
+  };
+  const { onFailure } = options;
+  const server = new PilotedServer(settings, surroundings, { platform, control: { ...control, onMember }, onFailure });
+  await server.start();
+  return { member: embedded!, urls: surroundings.ports, parts: () => newest!, stop: () => server.stop() };
 }

@@ -1,5 +1,6 @@
 /** The options of a member in this process. */
 import type { ClientHttpOptions } from "../api/index.js";
+import type { AutopilotPart } from "../autopilot/index.js";
 import type { CredentialsOptions } from "../credentials/index.js";
 import type { Log, Platform } from "../../base/platform/index.js";
 import type { NodePlatformOptions } from "../../base/platform/node/index.js";
@@ -7,6 +8,18 @@ import type { BootProgress, MemberOptions } from "../member/index.js";
 import type { ClientLimits } from "./client-ports.js";
 import type { PeerTimeouts } from "./peer-port.js";
 import type { ClientTls, PeerTls } from "./tls.js";
+
+/** What autopilot looks after, and how (docs/autopilot.md). */
+export interface AutopilotOptions {
+  /** All by default. */
+  readonly parts?: readonly AutopilotPart[] | undefined;
+  /** A whole number, 0 or more; 1 by default. A leader hands over to a working voter with a higher one. */
+  readonly leaderPriority?: number | undefined;
+  /** Path of a file with one `name=URL` for each member. It replaces `initialCluster`, and is read again while the member runs. */
+  readonly membersFile?: string | undefined;
+  /** Path of a file with the password of root. A member needs it to join where authentication is on and members have no certificates. */
+  readonly rootPasswordFile?: string | undefined;
+}
 
 /** The options of a member in this process. Only `dataDir` is required. */
 export interface ServerOptions {
@@ -38,6 +51,8 @@ export interface ServerOptions {
   readonly http?: Partial<ClientHttpOptions>;
   /** All other options of the member, as in etcd's flags. */
   readonly member?: Partial<Omit<MemberOptions, "dataDir" | "advertiseClientUrls">>;
+  /** Turns autopilot on. */
+  readonly autopilot?: AutopilotOptions | undefined;
   /** `"silent"` (the default), the format and outputs of the log, or a custom logger. */
   readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log };
   /** Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's `--unsafe-no-fsync`). For tests. */

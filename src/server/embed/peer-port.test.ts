@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../base/platform/index.js";
-import { checkPeerPort, chooseLocalAddress } from "./peer-port.js";
+import { checksPeerCertificates, checkPeerPort, chooseLocalAddress } from "./peer-port.js";
 import type { PeerTls } from "./tls.js";
 
 const check = (url: string, peerTls?: PeerTls) => (): void => checkPeerPort({ listenPeerUrls: [url], peerTls });
@@ -44,4 +44,18 @@ test("the source address is the first advertised IP address that other hosts can
   assert.equal(chosen(...unusable), undefined);
   assert.equal(chosen(...unusable, "192.0.2.1", "192.0.2.2"), "192.0.2.1");
   assert.equal(chosen("[2001:db8::1]"), "2001:db8::1");
+});
+
+test("peer certificates count as checked only if every listener demands one that not anybody can get", () => {
+  const own = { certFile: "cert", keyFile: "key" };
+  const trusting = { ...own, trustedCaFile: "ca" };
+  const checks = (peerTls: PeerTls, ...listenPeerUrls: string[]): boolean =>
+    checksPeerCertificates({ listenPeerUrls, peerTls });
+  assert.equal(checks(trusting, "https://a:1", "unixs://b:1"), true);
+  assert.equal(checks({ ...own, clientCertAuth: true, allowedHostnames: ["a"] }, "https://a:1"), true);
+  assert.equal(checks(trusting), false);
+  assert.equal(checks(trusting, "https://a:1", "http://a:2"), false);
+  assert.equal(checks({ ...own, clientCertAuth: true }, "https://a:1"), false);
+  assert.equal(checks({ ...own, allowedHostnames: ["a"] }, "https://a:1"), false);
+  assert.equal(checks({ auto: true, trustedCaFile: "ca", clientCertAuth: true }, "https://a:1"), false);
 });

@@ -4,7 +4,6 @@
 import { isIP } from "node:net";
 import { HttpPeers, isPeerUrl, type PeerMetrics, peerAddress } from "../peer/index.js";
 import type { Log, Platform } from "../../base/platform/index.js";
-import type { PeerTransport } from "../member/index.js";
 import { loadClientTls, loadTls, type TlsSettings } from "../../net/tls/index.js";
 import {
   checkTlsOptions,
@@ -32,7 +31,7 @@ export interface PeerPortOptions {
 
 /** A bound peer port. */
 export interface OpenPeerPort {
-  readonly peers: PeerTransport;
+  readonly peers: HttpPeers;
   /** The URLs, with the ports that the system chose. */
   readonly urls: readonly string[];
 }
@@ -70,6 +69,18 @@ export async function openPeerPort(
     dependencies,
   );
   return { peers, urls: peers.listenUrls };
+}
+
+/** Whether every listener accepts only clients with a certificate of the cluster's authority, or of allowed names: the system's authorities sign for anybody. */
+export function checksPeerCertificates({ listenPeerUrls, peerTls = {} }: PeerPortOptions): boolean {
+  const { certFile, trustedCaFile, clientCertAuth, allowedCommonNames = [], allowedHostnames = [] } = peerTls;
+  const allowsFew = clientCertAuth === true && allowedCommonNames.length + allowedHostnames.length > 0;
+  return (
+    listenPeerUrls.length > 0 &&
+    listenPeerUrls.every((url) => peerAddress(url).secure) &&
+    certFile !== undefined &&
+    (trustedCaFile !== undefined || allowsFew)
+  );
 }
 
 /** The first IP address in these URLs that other hosts can reach; undefined leaves the choice to the system. */

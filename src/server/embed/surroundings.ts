@@ -5,6 +5,7 @@
 import { urlAsPathFault } from "../../base/url-as-path.js";
 import { profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../api/index.js";
 import type { Credentials } from "../auth/index.js";
+import { AUTOPILOT_METRICS } from "../autopilot/index.js";
 import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../credentials/index.js";
 import type { HandlerTable, HttpHandler, SharedPort } from "../../net/grpc/index.js";
 import { PEER_METRICS } from "../peer/index.js";
@@ -17,12 +18,12 @@ import {
   defaultOptions,
   Member,
   METRICS,
+  type MemberHooks,
   type MemberOptions,
   type MemberServices,
   type Metrics,
   type PeerTransport,
 } from "../member/index.js";
-import type { StartControl } from "../member/member.js";
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
@@ -61,9 +62,10 @@ export class Surroundings {
   /**
    * Checks the options and binds the ports: first, as in etcd, so that nothing is created on the disk if one is in use.
    *
+   * @param former whose client ports are taken over
    * @throws MemberError, PortError, PeerError, TlsError, DiskError; nothing is left open then
    */
-  static async open(options: ServerOptions, platform: Platform): Promise<Surroundings> {
+  static async open(options: ServerOptions, platform: Platform, former?: Surroundings): Promise<Surroundings> {
     const {
       listenPeerUrls = [],
       peerTls,
@@ -91,7 +93,8 @@ export class Surroundings {
       features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },
       processFigures: options.processMetrics ?? false,
       extensive: options.extensiveMetrics ?? false,
-      figures: { ...METRICS, ...PEER_METRICS },
+      figures: { ...METRICS, ...PEER_METRICS, ...(options.autopilot && AUTOPILOT_METRICS) },
+      replaces: former?.metrics,
     });
     const credentials = await credentialsOf(options, platform);
     const peerPort = await openPeerPort(
@@ -107,12 +110,26 @@ export class Surroundings {
       { ...platform, metrics },
     );
     try {
-      const ports = await BoundClientPorts.bind(clientOptions, dataDir, platform);
+      const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
       return new Surroundings(options, platform, { metrics, credentials, peerPort, ports });
     } catch (error) {
       await peerPort?.peers.close();
       throw error;
     }
+  }
+
+  /** For a further start after `disconnect`: the same client ports, a new peer port at the same URLs, new tokens and metrics. @throws as `open` */
+  next(): Promise<Surroundings> {
+    return Surroundings.open({ ...this.#options, listenPeerUrls: this.peerUrls }, this.#platform, this);
+  }
+
+  get metrics(): PrometheusMetrics {
+    return this.#metrics;
+  }
+
+  /** The connections to other members; undefined without a peer port. */
+  get peers(): OpenPeerPort["peers"] | undefined {
+    return this.#peerPort?.peers;
   }
 
   /** The URLs for other members; none without a peer port. */
@@ -132,14 +149,30 @@ export class Surroundings {
     platform = this.#platform,
     more: Partial<MemberOptions> = {},
     wrapPeers = (peers: PeerTransport): PeerTransport => peers,
-    control: StartControl = {},
+    hooks: Partial<MemberHooks> = {},
   ): Promise<Member> {
+    const options = this.#options;
+    const peerPort = this.#peerPort;
+    const peers = peerPort === undefined ? {} : { peers: wrapPeers(peerPort.peers) };
+    const isOwn = platform === this.#platform;
+    const credentials = isOwn ? this.#credentials : await credentialsOf(options, platform); // tokens expire by the member's clock
+    const metrics = isOwn ? this.#metrics : this.#metricsOfNext();
+    const dependencies = { platform, metrics, credentials, ...peers };
+    return Member.start(dependencies, this.memberOptions(more), {
+      onFailure: (error) => options.onFailure?.(error),
+      ...hooks,
+      ...(options.onBootProgress === undefined ? {} : { onBootProgress: options.onBootProgress }),
+    });
+  }
+
+  /** With the defaults, and the URLs of these ports. */
+  memberOptions(more: Partial<MemberOptions> = {}): MemberOptions {
     const options = this.#options;
     const defaults = defaultOptions(absolutePath(options.dataDir));
     const name = options.member?.name ?? defaults.name;
-    const peerPort = this.#peerPort;
-    const peerUrls = options.member?.initialAdvertisePeerUrls ?? peerPort?.urls ?? defaults.initialAdvertisePeerUrls;
-    const memberOptions: MemberOptions = {
+    const peerUrls =
+      options.member?.initialAdvertisePeerUrls ?? this.#peerPort?.urls ?? defaults.initialAdvertisePeerUrls;
+    return {
       ...defaults,
       initialCluster: new Map([[name, peerUrls]]),
       initialAdvertisePeerUrls: peerUrls,
@@ -148,16 +181,6 @@ export class Surroundings {
       clientCertAuth: authenticatesByCertificate(options),
       advertiseClientUrls: options.advertiseClientUrls ?? this.ports.clientUrls,
     };
-    const peers = peerPort === undefined ? {} : { peers: wrapPeers(peerPort.peers) };
-    const isOwn = platform === this.#platform;
-    const credentials = isOwn ? this.#credentials : await credentialsOf(options, platform); // tokens expire by the member's clock
-    const metrics = isOwn ? this.#metrics : this.#metricsOfNext();
-    const dependencies = { platform, metrics, credentials, ...peers };
-    return Member.start(dependencies, memberOptions, {
-      ...control,
-      onFailure: (error) => options.onFailure?.(error),
-      ...(options.onBootProgress === undefined ? {} : { onBootProgress: options.onBootProgress }),
-    });
   }
 
   /** The same metrics, which read their state only from the newest member. */
@@ -178,8 +201,13 @@ export class Surroundings {
    * Serves the waiting and all further connections. Call it only once.
    *
    * @param wrap may replace the handlers of calls
+   * @param monitoringEndpoints for the client and the metrics ports
    */
-  serve(member: MemberServices, wrap?: (handlers: HandlerTable) => HandlerTable): SharedPort[] {
+  serve(
+    member: MemberServices,
+    wrap?: (handlers: HandlerTable) => HandlerTable,
+    monitoringEndpoints?: ReadonlyMap<string, HttpHandler>,
+  ): SharedPort[] {
     const platform = this.#platform;
     const metrics = this.#metrics;
     return this.ports.serve({
@@ -192,6 +220,7 @@ export class Surroundings {
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
       moreEndpoints: this.#options.enablePprof === true ? profileEndpoints() : new Map<string, HttpHandler>(),
+      monitoringEndpoints,
       ...(wrap === undefined ? {} : { wrap }),
     });
   }

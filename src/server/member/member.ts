@@ -55,7 +55,7 @@ export interface MemberDependencies {
 }
 
 /** Election timeouts between two calls of `onWaiting`. A start in a healthy cluster takes two at most. */
-const WAITING_ELECTIONS = 5;
+export const WAITING_ELECTIONS = 5;
 
 /** For a caller that does not wait for the cluster without end. */
 export interface StartControl {

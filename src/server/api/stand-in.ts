@@ -1,0 +1,90 @@
+/**
+ * What the client and metrics ports answer while they have no member behind them: the process is alive, but not ready, and says why. Only with
+ * autopilot, where that can rightly last for hours; otherwise connections wait for the start.
+ */
+import { kibibytes } from "../../base/units.js";
+import type { Clock } from "../../base/platform/clock.js";
+import type { ClientSecurity, Handler } from "../../net/grpc/handler.js";
+import {
+  GRPC_SERVER_DEFAULTS,
+  GrpcServer,
+  type HttpHandler,
+  HttpServer,
+  plainAnswer,
+  type SharedPort,
+} from "../../net/grpc/index.js";
+import { GrpcError, GrpcStatus, NO_CONNECTION_TEXT } from "../../net/grpc/status.js";
+import { createGate } from "./access-control.js";
+import { CLIENT_HTTP_DEFAULTS, type ClientPortOptions, type ServablePort } from "./client-port.js";
+import { toClientError } from "./errors.js";
+import { metricsAnswer, onlyGet, type MetricsPage } from "./http.js";
+
+export interface StandInDependencies {
+  readonly clock: Clock;
+  /** Why no member serves, in words that this client may read. */
+  readonly reason: (security: ClientSecurity | undefined) => string;
+  readonly metricsPage: () => Promise<MetricsPage>;
+  /** By path. */
+  readonly monitoringEndpoints: ReadonlyMap<string, HttpHandler>;
+}
+
+/** Calls that clients repeat elsewhere whatever the text, and with which a person looks at a member. */
+const CALLS_WITH_REASON = /\/(Range|Status|MemberList|Authenticate)$|^\/grpc\.health\./;
+
+/** Refuses every call, at whatever path. */
+class Refusals extends Map<string, Handler> {
+  readonly #reason: StandInDependencies["reason"];
+
+  constructor(reason: StandInDependencies["reason"]) {
+    super();
+    this.#reason = reason;
+  }
+
+  override get(path: string): Handler {
+    return {
+      kind: "bidirectional",
+      handle: (_stream, { security }) => {
+        const text = CALLS_WITH_REASON.test(path) ? `walnut: ${this.#reason(security)}` : NO_CONNECTION_TEXT;
+        throw new GrpcError(GrpcStatus.unavailable, text);
+      },
+    };
+  }
+}
+
+/** No message is read. */
+const MESSAGE_BYTES_MAX = kibibytes(64);
+
+/** @param options those of the port when a member serves it */
+export function serveStandIn(
+  port: ServablePort,
+  dependencies: StandInDependencies,
+  { http: rules, tls, allowPlaintext = false }: Pick<ClientPortOptions, "http" | "tls" | "allowPlaintext">,
+): SharedPort {
+  const { clock, reason } = dependencies;
+  const http = new HttpServer(
+    { bodyBytesMax: MESSAGE_BYTES_MAX, gate: createGate({ ...CLIENT_HTTP_DEFAULTS, ...rules }, () => false) },
+    { clock, table: { get: (path) => endpointAt(path, dependencies) } },
+  );
+  const grpc = new GrpcServer(
+    { ...GRPC_SERVER_DEFAULTS, messageBytesMax: MESSAGE_BYTES_MAX },
+    { clock, handlers: new Refusals(reason), mapError: toClientError, plain: http },
+  );
+  return port.serve({ clock, grpc, http, tls, allowPlaintext });
+}
+
+function endpointAt(path: string, { reason, metricsPage, monitoringEndpoints }: StandInDependencies): HttpHandler {
+  if (path === "/metrics") return async (request) => metricsAnswer(await metricsPage(), request);
+  if (/^\/livez(\/|$)/.test(path)) return onlyGet(() => plainAnswer(200, "ok"));
+  if (/^\/readyz(\/|$)/.test(path))
+    return onlyGet(({ security }) => plainAnswer(503, `[-]autopilot failed: ${reason(security)}\n`));
+  if (path === "/health")
+    return onlyGet(({ security }) => plainAnswer(503, JSON.stringify({ health: "false", reason: reason(security) })));
+  return (
+    monitoringEndpoints.get(path) ??
+    (({ security }) => ({
+      status: 503,
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ code: GrpcStatus.unavailable, message: `walnut: ${reason(security)}` }), // as the gateway's errors
+    }))
+  );
+}

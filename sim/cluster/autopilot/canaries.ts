@@ -33,7 +33,7 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
     "members/decide-arrival",
     "if (running.length === 0)\n        return listsWait(list, others) ?? decideFounding(facts, others);",
     "if (2 * running.length < answers.length && others.every(({ report }) => report !== undefined) && running.length > 0)\n" +
-      "        return decideFounding(facts, others.filter(({ cluster }) => cluster === undefined));\n" +
+      "        return decideFounding({ ...facts, isExpected: false }, others.filter(({ cluster }) => cluster === undefined));\n" +
       "    if (running.length === 0) return listsWait(list, others) ?? decideFounding(facts, others);",
   ]),
   canary(

@@ -37,6 +37,11 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
   ["all is well", {}, "nothing"],
   ["a member is down", { members: [up(1), up(2), down(3)], answers: [silent(3)] }, "wait no-answer"],
   ["no leader for long", { leader: 0n, leaderlessMs: 60_000 }, "wait no-quorum!"],
+  [
+    "no leader, and the others are another cluster",
+    { leader: 0n, leaderlessMs: 60_000, answers: [running(2, { clusterId: 5n })] },
+    "wait two-clusters!",
+  ],
   ["a silent member is back empty", { members: [up(1), up(2), down(3)], newcomers: [newcomer(3)] }, "remove 3"],
   [
     "the same, a moment after it was heard",

@@ -62,7 +62,7 @@ export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
   const { leader, selfId, timing } = facts;
   if (leader === 0n) {
     if (facts.leaderlessMs < timing.givenUpMs / 2) return waitFor("election", "the cluster is electing a leader");
-    return quorumWait(facts.newcomers);
+    return otherCluster(facts) ?? quorumWait(facts.newcomers);
   }
   if (leader !== selfId) return decideAsFollower(facts);
   if (workingVoters(facts).length < quorumOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
@@ -228,16 +228,22 @@ function admit(facts: ClusterFacts): Change | undefined {
   };
 }
 
+/** Set when a listed member belongs to another cluster, as after a wrong volume was mounted. */
+function otherCluster({ answers, members, clusterId, selfId }: ClusterFacts): Wait | undefined {
+  const foreign = answers.filter(({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId);
+  return foreign.length === 0 ? undefined : twoClustersWait([...members.filter(({ id }) => id === selfId), ...foreign]);
+}
+
 /** Why the cluster is not as wanted, although there is nothing to change. */
 function explainRest(facts: ClusterFacts): Wait | undefined {
-  const { list, newcomers, answers, members, clusterId } = facts;
+  const { list, newcomers, answers } = facts;
   const lists = listsWait(list, newcomers);
   if (lists !== undefined) return lists;
   const unknown = newcomers.filter(({ isAllowed }) => !isAllowed);
   if (unknown.length > 0)
     return askFor("no-credentials", `no valid password of root from ${namesOf(unknown)}: see the log there`);
-  const foreign = answers.filter(({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId);
-  if (foreign.length > 0) return twoClustersWait([...members.filter(({ id }) => id === facts.selfId), ...foreign]);
+  const other = otherCluster(facts);
+  if (other !== undefined) return other;
   const isMissing = (answer: Answer): boolean =>
     !hasAnswered(answer) && rivalsOf(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);
   const missing = answers.filter(isMissing);

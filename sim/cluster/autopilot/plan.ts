@@ -48,6 +48,13 @@ export interface PilotPlan {
 }
 
 export function drawPilotPlan(random: SeededRandom): PilotPlan {
+  const plan = drawAnyFaults(random);
+  // Only a fault that comes again and again reaches the limit of repeats.
+  const isRepeated = random.stream("repeats").oneIn(25) && plan.members > 1;
+  return isRepeated ? { ...plan, faults: ["meddle"], faultPauseMsMax: 1_500, chaosMs: 40_000 } : plan;
+}
+
+function drawAnyFaults(random: SeededRandom): PilotPlan {
   const origin = random.pick<Origin>(["autopilot", "autopilot", "autopilot", "autopilot", "flags", "mixed"]);
   const members = origin === "mixed" ? 3 : random.pick([1, 3, 3, 3, 5]);
   const faults = new Set<PilotFault>(members === 1 ? ["change-list"] : []);

@@ -37,6 +37,7 @@ import type { WatchStreams } from "./watches/watch-streams.js";
 import type { OpenStreams } from "./watches/open-streams.js";
 import type { ClusterRequests } from "./cluster/cluster-requests.js";
 import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
+import type { Space } from "./maintenance/space.js";
 import type { LoggedRequests } from "./log/logged-requests.js";
 import type { Leadership } from "./cluster/leadership.js";
 import type { Steering } from "./cluster/steering.js";
@@ -111,6 +112,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly streams: OpenStreams;
   readonly cluster: ClusterRequests;
   readonly steering: Steering;
+  readonly space: Space;
   readonly maintenance: MaintenanceRequests;
   readonly requests: LoggedRequests;
   readonly leadership: Leadership;
@@ -193,6 +195,7 @@ export class Member implements MemberServices, FailureHandler {
     this.streams = parts.streams;
     this.cluster = parts.cluster;
     this.steering = parts.steering;
+    this.space = parts.space;
     this.maintenance = parts.maintenance;
     this.requests = parts.requests;
     this.leadership = parts.leadership;

@@ -25,6 +25,7 @@ import { LeaseRequests } from "./leases/lease-requests.js";
 import { type FailureHandler, Lifecycle } from "./lifecycle.js";
 import { LoggedRequests } from "./log/logged-requests.js";
 import { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
+import { Space } from "./maintenance/space.js";
 import type { Metrics } from "./metrics.js";
 import { OpenStreams } from "./watches/open-streams.js";
 import { requestTimeoutMs, type MemberOptions } from "./options.js";
@@ -83,6 +84,7 @@ export interface MemberParts {
   readonly leases: LeaseRequests;
   readonly cluster: ClusterRequests;
   readonly steering: Steering;
+  readonly space: Space;
   readonly maintenance: MaintenanceRequests;
   readonly auth: LoggedAuthCalls;
   readonly leaseKeeper: LeaseKeeper;
@@ -262,6 +264,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     member,
   });
   const streams = new OpenStreams(watches, leadership.loss);
+  const space = new Space({ current, requests, proposals, watches });
 
   // ---- background tasks and snapshots ------------------------------------------------------------------------------
 
@@ -366,6 +369,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
     leases,
     cluster,
     steering,
+    space,
     auth,
     leaseKeeper,
     versions,

@@ -8,6 +8,7 @@ import {
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,
   ELEMENT_BYTES,
+  PAGE_BYTES_DEFAULT,
   PAGE_HEADER_BYTES,
   PageKind,
   SEAL_BYTES,
@@ -21,6 +22,16 @@ import type { PageAppender } from "./page-appender.js";
 
 /** Fill percentage of the pages: the same as after etcd's defragmentation. */
 const FILL_PERCENT = 0.9;
+
+/** The share of a pair in the leaves of such a tree, among pairs of its size. @param pairBytes key and value */
+export function packedBytesOf(pairBytes: number, pageSize = PAGE_BYTES_DEFAULT): number {
+  const element = ELEMENT_BYTES + pairBytes;
+  const sizeMax = leafSizeMax(PAGE_HEADER_BYTES + element, 1, pageSize);
+  const room = (sizeMax === pageSize ? pageSize * FILL_PERCENT : sizeMax - SEAL_BYTES) - PAGE_HEADER_BYTES;
+  const count = Math.max(1, Math.floor(room / element));
+  const pages = Math.ceil((PAGE_HEADER_BYTES + count * element + SEAL_BYTES) / pageSize);
+  return Math.ceil((pages * pageSize) / count);
+}
 
 export class TreeBuilder {
   readonly #pages: PageAppender;

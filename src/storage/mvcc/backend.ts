@@ -117,7 +117,6 @@ export class Backend implements BucketWriter {
   /** Buckets of the open transaction that were accessed. */
   readonly #buckets = new Map<string, BoltBucket>();
   #pendingWrites = 0;
-  /** Bytes of the keys and values that were put since the last commit began. */
   #pendingBytes = 0;
   #timer: Timer | undefined;
   #fullCommitRequested = false;
@@ -181,6 +180,15 @@ export class Backend implements BucketWriter {
     return this.#database.sizeBytes - this.#database.freeBytes;
   }
 
+  /** Bytes that hold the data of the last commit: those in use, without the freed pages that an earlier state still has. */
+  get dataBytes(): number {
+    return this.sizeInUseBytes - (this.#database.pendingBytes ?? 0);
+  }
+
+  get isDefragmenting(): boolean {
+    return this.#defragmenter.isRunning;
+  }
+
   /** Open read transactions: one shared by all reads of keys, and one for each running snapshot or hash. */
   get openReadCount(): number {
     return 1 + this.#reads.count; // the open batch, which reads of keys use
@@ -194,6 +202,11 @@ export class Backend implements BucketWriter {
   /** Writes since the last commit began. */
   get pendingWrites(): number {
     return this.#pendingWrites;
+  }
+
+  /** Bytes of the keys and values that were put since the last commit began. */
+  get pendingBytes(): number {
+    return this.#pendingBytes;
   }
 
   /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */

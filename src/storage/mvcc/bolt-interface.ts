@@ -18,6 +18,8 @@ export interface BoltEngine {
 export interface BoltDatabase {
   readonly sizeBytes: number;
   readonly freeBytes: number;
+  /** Size of the freed pages that cannot be reused yet. */
+  readonly pendingBytes?: number;
   /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */
   readonly pendingWrite?: number | undefined;
   beginWrite(): BoltWrite;

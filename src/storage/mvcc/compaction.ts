@@ -23,6 +23,7 @@ import {
   COMPACTION_BATCH_MAX,
   COMPACTION_PAUSE_MS,
   REQUEST_SLICE_MS,
+  SLICE_MS_MAX,
 } from "../../base/limits.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { Clock, Log } from "../../base/platform/index.js";
@@ -119,6 +120,10 @@ export class Compactor {
   #hashes: StoredHash[] = [];
   /** The last one of the queued compactions. Never rejects. */
   #jobs: Promise<void> = Promise.resolve();
+  /** Number of compactions that are queued or running. */
+  #unfinished = 0;
+  /** One for each caller that waits in `finish`. */
+  readonly #urgencies = new Set<() => boolean>();
   /** The last one of the queued index scans. A compacting scan must not overtake one that reads at a lower revision. */
   #scans: Promise<void> = Promise.resolve();
   readonly #holds = new Set<{ readonly at: number; readonly released: Promise<void> }>();
@@ -153,11 +158,27 @@ export class Compactor {
     const previous = { revision: this.#revision, completed: marks.scheduled === marks.finished };
     this.#revision = revision;
     this.#d.backend.put(BUCKETS.meta, META_KEYS.scheduledCompaction, revisionBytes(revision, 0));
-    const finished = this.#jobs.then(() => this.#run(revision, previous));
+    this.#unfinished++;
+    const finished = this.#jobs.then(() => this.#run(revision, previous)).finally(() => this.#unfinished--);
     this.#jobs = finished.catch((error: unknown) => {
       if (!this.#closed) this.#d.log.warn("Failed compaction", { revision, error: String(error) });
     });
     return { finished };
+  }
+
+  get isRunning(): boolean {
+    return this.#unfinished > 0;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
+  /** Resolves when none is running. @param isUrgent while it is true, compactions yield to other work, but make no pauses */
+  async finish(isUrgent: () => boolean): Promise<void> {
+    this.#urgencies.add(isUrgent);
+    while (this.isRunning) await this.#jobs;
+    this.#urgencies.delete(isUrgent);
   }
 
   /** The hashes of the last compactions, in the order of their revisions. */
@@ -230,7 +251,7 @@ export class Compactor {
     const hasher = new KeyValueHasher(previous.revision, revision, keep.size > 0 ? keep : undefined);
     let from = revisionBytes(0, 0);
     this.#seen = 0;
-    for (;;) {
+    for (let turnBegan = clock.now(); ;) {
       if (this.#closed) throw new MvccError("MVCC_CLOSED", `the store was closed while it compacted up to ${revision}`);
       const batchBegan = clock.now();
       const next = this.#deleteBatch(from, revision, keep, hasher);
@@ -238,7 +259,10 @@ export class Compactor {
       if (next === undefined) break;
       from = next;
       await backend.whenWritable();
-      await this.#pause();
+      const isUrgent = [...this.#urgencies].some((urgency) => urgency());
+      if (isUrgent && clock.now() - turnBegan < SLICE_MS_MAX / 2) continue;
+      await (isUrgent ? clock.yield() : this.#pause());
+      turnBegan = clock.now();
     }
     backend.put(BUCKETS.meta, META_KEYS.finishedCompaction, revisionBytes(revision, 0));
     log.info("finished scheduled compaction", {

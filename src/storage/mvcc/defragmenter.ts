@@ -53,6 +53,10 @@ export class Defragmenter {
     this.#options = options;
   }
 
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
   /** Resolves when the running defragmentation has ended, successful or not; undefined if there is none. */
   whenEnded(): Promise<void> | undefined {
     return this.#running?.catch(() => undefined);

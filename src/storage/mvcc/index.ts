@@ -13,6 +13,7 @@ export {
   type StoredHash,
 } from "./compaction.js";
 export { BackendError, MvccError, type MvccErrorCode } from "./errors.js";
+export type { HistoryQuery, HistorySizes, LiveKeyVisitor, Saving } from "./history-sizes.js";
 export type { KeySpan } from "./key-index.js";
 export * from "./lease-attacher.js";
 export * from "./operation-counts.js";

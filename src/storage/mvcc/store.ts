@@ -28,7 +28,15 @@ import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { EMPTY_BYTES } from "../../base/bytes.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import { Compactor, type CompactionOptions, type KeyValueHash, readMarks, type StoredHash } from "./compaction.js";
-import { compactedError, corruptError, futureError } from "./errors.js";
+import { compactedError, corruptError, futureError, MvccError } from "./errors.js";
+import {
+  measureHistory,
+  visitLiveKeys,
+  type HistoryQuery,
+  type HistorySizes,
+  type LiveKeyVisitor,
+  type MeasuredStore,
+} from "./history-sizes.js";
 import { readStoredRevision } from "./stored-revision.js";
 import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
 import { noLeases, type LeaseAttacher } from "./lease-attacher.js";
@@ -407,6 +415,48 @@ export class Store implements ReadView {
    */
   compact(revision: number): { readonly finished: Promise<void> } {
     return this.#compactor.compact(revision, this.#revision);
+  }
+
+  /** Whether a compaction has still to delete something. */
+  get isCompacting(): boolean {
+    return this.#compactor.isRunning;
+  }
+
+  /** Resolves when none has. @param isUrgent while it is true, compactions make no pauses */
+  finishCompactions(isUrgent: () => boolean): Promise<void> {
+    return this.#compactor.finish(isUrgent);
+  }
+
+  /**
+   * What compactions would free. Call it while none is running; new ones wait for it.
+   *
+   * @throws MvccError `MVCC_CLOSED`, `MVCC_CORRUPT`
+   */
+  measureHistory(query: HistoryQuery): Promise<HistorySizes> {
+    return this.#measure((store) => measureHistory(store, query));
+  }
+
+  /** The same for the keys that exist. */
+  visitLiveKeys(visit: LiveKeyVisitor): Promise<void> {
+    return this.#measure((store) => visitLiveKeys(store, visit));
+  }
+
+  async #measure<Result>(scan: (store: MeasuredStore) => Steps<Result>): Promise<Result> {
+    const release = this.#compactor.hold(0);
+    try {
+      const steps = scan({ backend: this.#backend, index: this.#index, revision: this.#revision });
+      return await runInSlices(this.#untilClosed(steps), this.#d.clock);
+    } finally {
+      release();
+    }
+  }
+
+  *#untilClosed<Result>(steps: Steps<Result>): Steps<Result> {
+    for (; !this.#compactor.isClosed; yield) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    }
+    throw new MvccError("MVCC_CLOSED", "the store was closed while it was measured");
   }
 
   /** The hashes of the last compactions, by ascending revision. */

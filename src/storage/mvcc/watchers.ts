@@ -134,6 +134,17 @@ export class Watchers implements Observer {
     return this.#eventCount;
   }
 
+  /** The oldest revision that a watcher has still to receive, and that is not compacted; undefined without watchers. */
+  get oldestNeeded(): number | undefined {
+    if (this.size === 0) return undefined;
+    const compactRevision = this.#store?.compactRevision ?? 0;
+    let oldest = this.#large[0]?.revision ?? this.revision + 1;
+    for (const watchers of [this.#queue, ...this.#stalled.values()]) {
+      for (const { next } of watchers) if (next >= compactRevision && next < oldest) oldest = next;
+    }
+    return oldest;
+  }
+
   /** Whether `catchUp` would do something. */
   get hasWork(): boolean {
     if (this.#store === undefined) return false;

@@ -47,8 +47,14 @@ export class KeyWrites {
 
   /** `put` with a callback; may also throw the errors that `put` rejects with. */
   putWithCallback(request: PutRequest, receiver: Receiver<PutResponse>, context?: CallContext): void {
+    const cost = costOfPut(request);
+    if (this.#mustDelay(cost)) this.#delay(cost, receiver, this.#put.bind(this, request, cost, receiver, context));
+    else this.#put(request, cost, receiver, context);
+  }
+
+  #put(request: PutRequest, cost: number, receiver: Receiver<PutResponse>, context: CallContext | undefined): void {
     const { current, requests, access } = this.#d;
-    if (!current.fitsQuota(costOfPut(request))) {
+    if (!current.fitsQuota(cost)) {
       this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
       return;
     }
@@ -71,7 +77,9 @@ export class KeyWrites {
   async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
     const { reads, current, requests } = this.#d;
     if (isReadOnlyTxn(request)) return reads.txn(request, context);
-    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) await this.#d.maintenance.refuseForQuota();
+    const cost = costOfTxn(request, this.#d.membership);
+    if (this.#mustDelay(cost)) await new Promise<void>((resolve) => current.quotaGuard!.delay(cost, resolve));
+    if (!current.fitsQuota(cost)) await this.#d.maintenance.refuseForQuota();
     const { response } = await requests.requestOf({ txn: request }, context);
     return requests.withHeader(response as TxnResponse);
   }
@@ -83,12 +91,24 @@ export class KeyWrites {
     receiver: Receiver<TxnResponse>,
     context?: CallContext,
   ): void {
-    const { current, requests, access } = this.#d;
     if (isReadOnlyTxn(request)) {
       settleReceiver(receiver, this.txn(request, context));
       return;
     }
-    if (!current.fitsQuota(costOfTxn(request, this.#d.membership))) {
+    const cost = costOfTxn(request, this.#d.membership);
+    if (!this.#mustDelay(cost)) this.#txn(request, encoded, cost, receiver, context);
+    else this.#delay(cost, receiver, this.#txn.bind(this, request, encoded, cost, receiver, context));
+  }
+
+  #txn(
+    request: TxnRequest,
+    encoded: Uint8Array,
+    cost: number,
+    receiver: Receiver<TxnResponse>,
+    context: CallContext | undefined,
+  ): void {
+    const { current, requests, access } = this.#d;
+    if (!current.fitsQuota(cost)) {
       this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
       return;
     }
@@ -101,6 +121,22 @@ export class KeyWrites {
     }
     const id = requests.nextId();
     requests.proposeWithCallback("Txn", id, encodeTxnEntry(id, encoded, signatureOf(caller)), write);
+  }
+
+  #mustDelay(cost: number): boolean {
+    const { quotaGuard } = this.#d.current;
+    return quotaGuard !== undefined && cost > 0 && quotaGuard.mustDelay(cost);
+  }
+
+  /** @param write bound instead of a closure, whose variables would be allocated for each write that is not delayed, too */
+  #delay(cost: number, receiver: Pick<Receiver<never>, "reject">, write: () => void): void {
+    this.#d.current.quotaGuard!.delay(cost, () => {
+      try {
+        write();
+      } catch (error) {
+        receiver.reject(error);
+      }
+    });
   }
 
   async compact(request: CompactionRequest, context?: CallContext): Promise<CompactionResponse> {

@@ -111,6 +111,8 @@ export interface ApplierEvents {
 
 export interface ApplierOptions {
   readonly quotaBytes: number | undefined;
+  /** See `QuotaGuard`. Like the quota itself, it never changes what is applied. */
+  readonly allowsOverrun?: (dbBytes: number) => boolean;
   readonly keysPerTurnMax: number;
   /** Index of the entry that forces this member to be a voter (`storage/membership/forced-voter.ts`), or 0. Before it, no removal stops the member. */
   readonly forcedAt: number;
@@ -120,6 +122,7 @@ export class Applier {
   readonly #dependencies: ApplierDependencies;
   readonly #events: ApplierEvents;
   readonly #quotaBytes: number | undefined;
+  readonly #allowsOverrun: ApplierOptions["allowsOverrun"];
   readonly #keysPerTurnMax: number;
   readonly #forcedAt: number;
   #appliedIndex: number;
@@ -141,11 +144,12 @@ export class Applier {
       readonly confState: ConfState;
       readonly progress: Progress;
     },
-    { quotaBytes, keysPerTurnMax, forcedAt }: ApplierOptions,
+    { quotaBytes, allowsOverrun, keysPerTurnMax, forcedAt }: ApplierOptions,
   ) {
     this.#dependencies = dependencies;
     this.#events = events;
     this.#quotaBytes = quotaBytes;
+    this.#allowsOverrun = allowsOverrun;
     this.#keysPerTurnMax = keysPerTurnMax;
     this.#forcedAt = forcedAt;
     this.#appliedIndex = start.index;
@@ -507,7 +511,8 @@ export class Applier {
     if (cost > 0 && this.#dependencies.alarms.has(AlarmType.NOSPACE)) {
       throw new RequestError("SERVER_NO_SPACE", "the NOSPACE alarm is active: compact, defragment, then disarm it");
     }
-    return fitsQuota(cost, this.#dependencies.table.sizeBytes, this.#quotaBytes);
+    const { sizeBytes } = this.#dependencies.table;
+    return fitsQuota(cost, sizeBytes, this.#quotaBytes) || this.#allowsOverrun?.(sizeBytes + cost) === true;
   }
 
   #unlessOverQuota(response: unknown, fits: boolean): Outcome {

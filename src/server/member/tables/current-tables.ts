@@ -18,7 +18,7 @@ import { MemberError } from "../errors.js";
 import type { Lifecycle } from "../lifecycle.js";
 import type { Metrics } from "../metrics.js";
 import { effectiveQuota, type MemberOptions } from "../options.js";
-import { fitsQuota } from "./quota.js";
+import { fitsQuota, type QuotaGuard } from "./quota.js";
 import { ReadGate } from "./read-gate.js";
 import { recordCompaction } from "../start/storage-timings.js";
 import { openTables, type Tables } from "./tables.js";
@@ -50,6 +50,8 @@ export class CurrentTables {
   readonly #gate = new ReadGate();
   /** Undefined if there is no quota. */
   readonly quotaBytes: number | undefined;
+  /** Set by autopilot. */
+  quotaGuard: QuotaGuard | undefined;
   #tables: Tables;
   /** Both are set by `connect`. */
   #observers!: TablesObservers;
@@ -103,7 +105,12 @@ export class CurrentTables {
 
   /** Whether a request that adds `cost` bytes fits into `db`. */
   fitsQuota(cost: number): boolean {
-    return fitsQuota(cost, this.#tables.backend.sizeBytes, this.quotaBytes);
+    const { sizeBytes } = this.#tables.backend;
+    return fitsQuota(cost, sizeBytes, this.quotaBytes) || this.#allowsOverrun(sizeBytes + cost);
+  }
+
+  #allowsOverrun(dbBytes: number): boolean {
+    return this.quotaGuard?.allowsOverrun(dbBytes) === true;
   }
 
   /** Writes consistent index, term and configuration into `db`'s open transaction. */
@@ -243,9 +250,17 @@ export class CurrentTables {
       },
       this.#observers.effects,
       start,
-      { quotaBytes: this.quotaBytes, keysPerTurnMax: options.appliedKeysPerTurnMax, forcedAt: booted.forcedAt },
+      {
+        quotaBytes: this.quotaBytes,
+        allowsOverrun: (dbBytes) => this.#allowsOverrun(dbBytes),
+        keysPerTurnMax: options.appliedKeysPerTurnMax,
+        forcedAt: booted.forcedAt,
+      },
     );
-    backend.setBeforeCommit((table) => applier.saveProgress(table));
+    backend.setBeforeCommit((table) => {
+      applier.saveProgress(table);
+      this.quotaGuard?.onCommit();
+    });
     return applier;
   }
 }

@@ -38,6 +38,18 @@ function costOfOperations(operations: readonly RequestOp[], cluster: Cluster): n
   return cost;
 }
 
+/** Keeps `db` within its quota by other means than the alarm. Its methods are called in the middle of the member's work, and must not throw. */
+export interface QuotaGuard {
+  /** Whether a write that this member has received must wait before it is proposed. */
+  mustDelay(cost: number): boolean;
+  /** Calls `go` once, when such a write may go on. */
+  delay(cost: number, go: () => void): void;
+  /** Whether a request may bring `db` to this size, which is above the quota, without an alarm. */
+  allowsOverrun(dbBytes: number): boolean;
+  /** `db` is about to be committed, which changes its sizes. */
+  onCommit(): void;
+}
+
 /** Whether a request of this cost fits. A cost of 0 always does. */
 export function fitsQuota(cost: number, dbBytes: number, quotaBytes: number | undefined): boolean {
   return cost === 0 || quotaBytes === undefined || dbBytes + cost < quotaBytes;

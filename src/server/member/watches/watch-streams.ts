@@ -117,6 +117,11 @@ export class WatchStreams {
     return this.#watchers.eventCount;
   }
 
+  /** See `Watchers.oldestNeeded`. */
+  get oldestNeeded(): number | undefined {
+    return this.#watchers.oldestNeeded;
+  }
+
   /** Connects the watchers to a store: the first one, or that of a received snapshot. */
   attach(store: Store): void {
     if (this.#closed === undefined) this.#watchers.attach(store);

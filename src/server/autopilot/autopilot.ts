@@ -21,6 +21,7 @@ import { Run, type Ports } from "./run.js";
 import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
 import { readSettingFile } from "./setting-files.js";
 import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
+import { SpacePart } from "./space/space-part.js";
 import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } from "./wanted-list.js";
 
 export interface AutopilotDependencies {
@@ -199,6 +200,7 @@ function startParts(run: Run, member: Member): void {
   const parts: RunningPart[] = [];
   if (context.settings.parts.includes("members"))
     parts.push(new MembersPart(context, member, admissions, (cause) => run.end(cause)));
+  if (context.settings.parts.includes("space")) parts.push((run.responder.space = new SpacePart(run, member)));
   void runRounds(run, member, parts);
 }
 

@@ -54,6 +54,8 @@ export interface AutopilotMetrics {
 }
 
 const ACTIONS_KEPT = 50;
+/** Of one kind, so that frequent compactions do not push out the rare actions. */
+const ALIKE_KEPT = 20;
 
 interface Total {
   readonly metric: keyof typeof AUTOPILOT_METRICS;
@@ -78,6 +80,8 @@ export class Journal {
   onAction(part: AutopilotPart, action: string, reason: string): void {
     this.onWait(part, undefined);
     this.#actions.push({ at: this.#clock.wallNow(), part, name: action, reason });
+    const alike = this.#actions.filter(({ name }) => name === action);
+    if (alike.length > ALIKE_KEPT) this.#actions.splice(this.#actions.indexOf(alike[0]!), 1);
     if (this.#actions.length > ACTIONS_KEPT) this.#actions.shift();
     this.#total("walnut_autopilot_actions_total", { part, action }).value++;
     this.#log.info("autopilot acts", { part, action, reason });

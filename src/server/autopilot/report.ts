@@ -18,6 +18,19 @@ export interface Question {
   readonly root?: { readonly clusterId: bigint; readonly password: string } | undefined;
 }
 
+/** From a member that has the part `space`. */
+export interface SpaceReport {
+  /** Undefined without a quota. */
+  readonly quotaBytes?: number | undefined;
+  /** Whether `--auto-compaction-retention` is set. */
+  readonly hasRetention: boolean;
+  /** Whether it begins a defragmentation as soon as no other member objects, and whether one runs. */
+  readonly claimsTurn: boolean;
+  readonly isDefragmenting: boolean;
+  /** The oldest revision that one of its watchers has still to receive; undefined without watchers. */
+  readonly watchedRevision?: number | undefined;
+}
+
 /** A member that runs, with or without a quorum. */
 export interface Running {
   readonly kind: "running";
@@ -35,6 +48,7 @@ export interface Running {
   readonly needsRoot: boolean;
   /** Whether a majority has confirmed the leader since the question arrived; false unless that was asked. */
   readonly hasQuorum: boolean;
+  readonly space?: SpaceReport | undefined;
   readonly asker: {
     readonly isRemoved: boolean;
     /** The highest `storedIndex` that the asker has reported to this process. */
@@ -132,6 +146,15 @@ const running = object<Running>({
   clusterVersion: text,
   needsRoot: flag,
   hasQuorum: flag,
+  space: optional(
+    object<SpaceReport>({
+      quotaBytes: optional(count),
+      hasRetention: flag,
+      claimsTurn: flag,
+      isDefragmenting: flag,
+      watchedRevision: optional(count),
+    }),
+  ),
   asker: object<Running["asker"]>({ isRemoved: flag, storedIndex: count, isPasswordWrong: flag }),
 });
 

@@ -3,10 +3,12 @@ import { CodedError } from "../../base/errors.js";
 import type { Member } from "../member/index.js";
 import type { Admissions } from "./members/admissions.js";
 import type { PilotContext } from "./part.js";
-import { decodeQuestion, encode, type Question, type Running, type Standing } from "./report.js";
+import { decodeQuestion, encode, type Question, type Running, type SpaceReport, type Standing } from "./report.js";
 import { runningOf, type Answer } from "./survey.js";
 
 export class Responder {
+  /** Set while the part `space` runs. */
+  space: { report(): SpaceReport } | undefined;
   readonly #context: PilotContext;
   #process: bigint;
   #expectedAt = Number.NEGATIVE_INFINITY;
@@ -88,6 +90,7 @@ export class Responder {
       clusterVersion: member.cluster.clusterVersion() ?? "",
       needsRoot: admissions.needsRoot,
       hasQuorum,
+      space: this.space?.report(),
       asker: {
         isRemoved: member.steering.isRemoved(question.id),
         storedIndex: this.#storedIndexes.get(question.id) ?? 0,

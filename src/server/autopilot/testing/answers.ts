@@ -54,6 +54,7 @@ export function running(
     clusterVersion: "3.6.0",
     needsRoot: false,
     hasQuorum: false,
+    space: undefined,
     asker: { isRemoved, isPasswordWrong, storedIndex: 0 },
     ...rest,
   };

@@ -1,0 +1,41 @@
+/**
+ * The sizes of the data in `db` at which autopilot acts. With few live keys they are these shares of the quota:
+ *
+ *     50 %     70 %       75 %             80 %          85 %
+ *     target   compact    a follower, too  no pauses     delay writes
+ *
+ * Above 60 % of live data, all but the target keep their places in the room that is left.
+ */
+
+/** Share of the quota down to which a compaction frees space. */
+export const TARGET_SHARE = 0.5;
+/** Share up to which an alarm is cleared. The rest is the margin that keeps it from coming back at once. */
+export const CLEAR_SHARE = 0.9;
+/** Live data from this share on leaves too little to work with: etcd's rules apply. */
+export const FULL_SHARE = 0.97;
+const BASE_SHARE = 0.6;
+/** While room is being made, `db` may exceed its quota up to this multiple without an alarm. */
+export const OVERRUN_FACTOR = 2;
+
+export interface Levels {
+  readonly isFull: boolean;
+  readonly compactBytes: number;
+  /** Later than the leader, so that usually only one member measures and proposes. */
+  readonly followerCompactBytes: number;
+  readonly hurryBytes: number;
+  readonly delayBytes: number;
+}
+
+/** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */
+export function levelsOf(quotaBytes: number, floorBytes: number): Levels {
+  const isFull = floorBytes >= FULL_SHARE * quotaBytes;
+  const base = Math.max(BASE_SHARE, floorBytes / quotaBytes);
+  const level = (eighths: number): number => quotaBytes * (base + ((1 - base) * eighths) / 8);
+  return {
+    isFull,
+    compactBytes: isFull ? 0 : level(2),
+    followerCompactBytes: isFull ? 0 : level(3),
+    hurryBytes: level(4),
+    delayBytes: isFull ? Infinity : level(5),
+  };
+}

@@ -30,7 +30,7 @@ test("a healthy cluster is left alone for an hour", async () => {
   assert.equal(violation, undefined, violation?.text);
   assert.ok(worldMs > 3_600_000);
   assert.deepEqual(
-    Object.entries(counts).filter(([name]) => name.startsWith("actions: ") && name !== "actions: compact"),
+    Object.entries(counts).filter(([name]) => name.startsWith("actions: ")),
     [["actions: found", 3]],
   );
 });

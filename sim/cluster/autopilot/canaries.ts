@@ -1,5 +1,6 @@
 /** One bug or more against each law of autopilot. See `../canaries.ts`. */
 import type { Canary } from "../canaries.js";
+import { SPACE_BUGS } from "./space-canaries.js";
 
 function canary(
   name: string,
@@ -69,4 +70,5 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
     "false",
   ]),
   canary("any-password", "a wrong password of root is accepted", ["members/admissions", "isRight = false;", ""]),
+  ...SPACE_BUGS.map((bug) => canary(...bug)),
 ];

@@ -11,6 +11,8 @@ const EXPECTED = [
   ...["duplicate", "lists-differ", "no-answer", "no-quorum", "old-id-alive", "repeats", "wrong-password"].map(
     (cause) => `waits: ${cause}`,
   ),
+  ...["make-room", "defragment", "clear-alarm"].map((action) => `actions: ${action}`),
+  ...["delete", "raise", "no-member"].map((remedy) => `alarms ended: ${remedy}`),
   "actions interrupted",
   "majorities wiped",
 ];

@@ -13,6 +13,7 @@ import { Host, type HostEvents } from "./host.js";
 import { Laws } from "./laws.js";
 import type { PilotPlan } from "./plan.js";
 import { Questions } from "./questions.js";
+import { SpaceLaws } from "./space-laws.js";
 
 /** The names that a list can have. */
 export const NAMES = ["m1", "m2", "m3", "m4", "m5", "m6"];
@@ -27,6 +28,7 @@ export class Fleet implements HostEvents {
   readonly network: SimPeerNetwork;
   readonly questions: Questions;
   readonly laws: Laws;
+  readonly spaceLaws: SpaceLaws | undefined;
   readonly plan: PilotPlan;
   /** One for each name. */
   readonly hosts: Host[];
@@ -44,6 +46,7 @@ export class Fleet implements HostEvents {
     this.plan = plan;
     this.#random = random;
     this.laws = new Laws(plan, this.scheduler, this.#all, fail);
+    this.spaceLaws = plan.space && new SpaceLaws(plan.space, this.#all, fail);
     this.network = new SimPeerNetwork(this.scheduler, random.stream("network"), this.trace, this.counts, {
       onSend: ({ machine }, message) =>
         this.laws.onSend(
@@ -76,6 +79,8 @@ export class Fleet implements HostEvents {
     const host = new Host(this, machineName, name, this.#random);
     host.machine.diskHabits = this.plan.disks;
     if (this.plan.hasPriorities) host.leaderPriority = this.#random.below(3);
+    const quotas = this.plan.space?.quotas ?? [0];
+    host.quotaBytes = quotas[this.#all.length] ?? quotas.at(-1)!;
     host.configure({ list: this.list });
     this.#all.push(host);
     return host;
@@ -145,6 +150,7 @@ export class Fleet implements HostEvents {
     if (action === "set-aside") this.counts.add(`set aside: ${/member\.([a-z]+)-/.exec(reason)![1]}`);
     this.trace.text(reason);
     this.laws.onAction(host, action, reason);
+    this.spaceLaws?.onAction(host, action, reason);
     this.onAction(host);
   }
 

@@ -47,6 +47,8 @@ export class Host {
   readonly name: string;
   hasAutopilot = true;
   leaderPriority = 1;
+  /** For its next start with autopilot; 0 for the default. */
+  quotaBytes = 0;
   /** Its member, from when it has booted until it is closed. */
   member: Member | undefined;
   isConnected = false;
@@ -108,6 +110,7 @@ export class Host {
       ...defaultOptions(dataDir),
       ...plan.options,
       name: this.name,
+      quotaBytes: this.hasAutopilot ? this.quotaBytes : 0,
       walDir: plan.hasSeparateLog ? `${dataDir}-wal` : undefined,
       initialAdvertisePeerUrls: [peerUrlOf(this.name)],
       advertiseClientUrls: [`http://${this.machine.name}:2379`],
@@ -128,7 +131,10 @@ export class Host {
     }
     const { platform } = spawned;
     const { parts } = this.#environment.plan;
-    const files = { membersFile: MEMBERS_FILE, rootPasswordFile: PASSWORD_FILE };
+    const files = {
+      membersFile: parts.includes("members") ? MEMBERS_FILE : undefined,
+      rootPasswordFile: PASSWORD_FILE,
+    };
     this.journal = new Journal(platform);
     new Autopilot({ parts, leaderPriority, ...files, checksPeerCertificates: false }, options, {
       platform,

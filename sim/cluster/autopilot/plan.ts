@@ -5,6 +5,7 @@ import type { MemberOptions } from "../../../src/server/member/index.js";
 import type { DiskHabits } from "../machine.js";
 import type { LinkHabits } from "../peer-network.js";
 import { drawDisks, drawLinks } from "../swarm.js";
+import type { SpacePlan } from "./space-plan.js";
 
 export const PILOT_FAULTS = [
   "crash",
@@ -45,6 +46,8 @@ export interface PilotPlan {
   readonly chaosMs: number;
   /** Whether a majority is wiped at the end. */
   readonly endsInDisaster: boolean;
+  /** Set if the quota is small. */
+  readonly space?: SpacePlan;
 }
 
 export function drawPilotPlan(random: SeededRandom): PilotPlan {

@@ -9,6 +9,8 @@ import { ViolationError } from "../violation.js";
 import { Fleet } from "./fleet.js";
 import { PilotNemesis } from "./nemesis.js";
 import { drawPilotPlan, type PilotPlan } from "./plan.js";
+import { withSpace } from "./space-plan.js";
+import { SpaceScenario } from "./space-scenario.js";
 import { Writers } from "./writers.js";
 
 /** Time in which the cluster must be as wanted after the last fault. */
@@ -43,7 +45,9 @@ class PilotRun {
     this.#seed = seed;
     this.#calmMs = calmMs;
     this.#random = new SeededRandom(seed);
-    const plan = { ...drawPilotPlan(this.#random.stream("plan")), ...change };
+    const drawn = drawPilotPlan(this.#random.stream("plan"));
+    const plan =
+      Object.keys(change).length > 0 ? { ...drawn, ...change } : withSpace(drawn, this.#random.stream("space plan"));
     this.#fleet = new Fleet(plan, this.#random.stream("fleet"), (violation) => void (this.#violation ??= violation));
   }
 
@@ -79,6 +83,13 @@ class PilotRun {
     const { plan } = fleet;
     const nemesis = new PilotNemesis(fleet, this.#random.stream("nemesis"));
     const writers = new Writers(fleet, this.#random.stream("writers"));
+    const space =
+      plan.space &&
+      new SpaceScenario(fleet, plan.space, this.#random.stream("space"), {
+        pass: (ms) => this.#pass(ms),
+        until: (what, holds) => this.#until(what, holds),
+        ends: (what, promise) => this.#ends(what, promise),
+      });
     for (const host of fleet.listed) {
       host.hasAutopilot = plan.origin === "autopilot" || (plan.origin === "mixed" && host.name !== "m1");
       fleet.startLater(host, plan.origin === "flags" ? 0 : this.#random.below(this.#random.pick([1, 300, 3_000])));
@@ -88,11 +99,14 @@ class PilotRun {
       await this.#until("the new cluster serves", () => fleet.listed.every(({ isServing }) => isServing));
     if (plan.origin === "flags") await this.#turnOn();
     nemesis.begin();
+    space?.begin();
     await this.#pass(plan.chaosMs);
     nemesis.stop();
+    space?.stop();
     await this.#pass(LATE_MS);
     await this.#until("the cluster is as its list says", () => this.#isAsWanted());
     writers.stop();
+    await space?.finish();
     await this.#checkLeftAlone();
     for (const { name, member } of fleet.listed) await this.#ends(`${name} reads`, writers.check(member!));
     await this.#compareHashes();
@@ -129,7 +143,7 @@ class PilotRun {
     const fleet = this.#fleet;
     fleet.onAction = (host) => {
       const action = host.journal!.content().actions.at(-1)!;
-      if (action.part !== "space" && fleet.listed.includes(host))
+      if (fleet.listed.includes(host))
         this.#violation ??= new ViolationError("left-alone", `${host.name}: ${action.reason}`);
     };
     await this.#pass(this.#calmMs);

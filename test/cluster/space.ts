@@ -65,7 +65,6 @@ class SpaceRun {
   readonly #writers: readonly Client[];
   readonly #reader: Client;
   readonly #value: Uint8Array;
-  #isOverwriting = true;
 
   constructor(cluster: Cluster, options: SpaceOptions, print: (text: string) => void) {
     const connect = (address: string): Client =>
@@ -88,8 +87,9 @@ class SpaceRun {
     const [keys, puts] = [Math.ceil(liveBytes / valueBytes), Math.ceil(writtenBytes / valueBytes)];
     const began = performance.now();
     let [fileBytesMax, slowestMs, written] = [0, 0, 0];
+    const done = new AbortController();
     const sample = async (): Promise<void> => {
-      for (let shown = 0; this.#isOverwriting; await sleep(SAMPLE_MS)) {
+      for (let shown = 0; !done.signal.aborted; await sleep(SAMPLE_MS)) {
         fileBytesMax = Math.max(fileBytesMax, ...(await this.#fileSizes()));
         if (written - shown < puts / 4) continue;
         shown = written;
@@ -102,7 +102,7 @@ class SpaceRun {
       await this.#put(client, `hot/${written++ % keys}`);
       slowestMs = Math.max(slowestMs, performance.now() - sent);
       return true;
-    }).finally(() => (this.#isOverwriting = false));
+    }).finally(() => done.abort());
     await Promise.all([this.#watch(puts), writing, sample()]);
     assert.equal(this.#logged("alarm raised").length, 0, "an alarm was raised");
     const seconds = (performance.now() - began) / 1000;

@@ -123,7 +123,7 @@ export class SpaceScenario {
     const stopWatching = this.#watchWithLag(watched.member!);
     if (await this.#write(2 * this.#quotaBytes, () => this.#hotKey()))
       throw new ViolationError("space-no-refusal", "a write was refused, although the live keys are few");
-    const large = this.#pilots.find(({ member, quotaBytes }) => member!.space.fileBytes > OVERRUN_MAX * quotaBytes);
+    const large = this.#pilots.find(({ member, quotaBytes }) => sizeOf(member!) > OVERRUN_MAX * quotaBytes);
     if (large !== undefined)
       throw new ViolationError("space-within-quota", `the file of ${large.name} is far above its quota`);
     await this.#time.pass(LAG_MS + 100);
@@ -197,6 +197,11 @@ export class SpaceScenario {
 
 function hasAlarm({ member }: Host): boolean {
   return member === undefined || member.maintenance.alarms().length > 0;
+}
+
+/** That of the file after the next commit. */
+function sizeOf({ space }: Member): number {
+  return Math.max(space.fileBytes, space.usedBytes + space.uncommittedBytes);
 }
 
 function isAtRest({ member, quotaBytes }: Host): boolean {

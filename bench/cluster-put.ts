@@ -2,11 +2,13 @@
  * Put throughput of three-member clusters, Walnut and real etcd in the same run: `npm run bench:cluster`.
  *
  *   node dist/bench/cluster-put.js [--rounds 5] [--in-flight 100] [--seconds 3] [--members 3] [--against 3.5.30,3.5.16] [--tested SERVER]
- *        [--profile]
+ *        [--profile] [--autopilot]
  *
  * All members of a cluster run on this machine, and `h2load` sends puts of 256 bytes to the leader. The clusters run one at a time and take
  * turns in every round, each with its own data directories. The medians of the rounds are compared with the better etcd. After every round,
  * all members must hold the same data.
+ *
+ * `--autopilot` compares Walnut with autopilot to Walnut without it, instead of etcd.
  *
  * `--profile` runs Walnut's members under node's CPU profiler and prints the leader's CPU profile.
  */
@@ -105,11 +107,13 @@ async function main(): Promise<void> {
       members: { type: "string", default: "3" },
       against: { type: "string", default: "3.5.30,3.5.16" },
       tested: { type: "string" },
+      autopilot: { type: "boolean", default: false },
       profile: { type: "boolean", default: false },
     },
   });
   const tested = values.tested === undefined ? underTest() : serverNamed(values.tested);
-  const others = values.against.split(",").map(serverNamed);
+  const piloted = { ...tested, name: "autopilot", env: { ...tested.env, WALNUT_AUTOPILOT: "true" } };
+  const sides = values.autopilot ? [piloted, tested] : [tested, ...values.against.split(",").map(serverNamed)];
   await TestServers.with(async (testServers) => {
     const body = putBody(testServers.folder);
     console.log(
@@ -122,7 +126,7 @@ async function main(): Promise<void> {
         seconds: Number(values.seconds),
         members: Number(values.members),
       };
-      await compare(testServers, [tested, ...others], body, options);
+      await compare(testServers, sides, body, options);
       if (values.profile) await profile(testServers, body, options);
     }
   });

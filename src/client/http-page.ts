@@ -32,12 +32,18 @@ export async function fetchPage(
   path: string,
   options: DialOptions,
   signal: AbortSignal,
+  headers: Readonly<Record<string, string>> = {},
 ): Promise<{ readonly status: number; readonly text: string }> {
   const { target } = parseEndpoint(endpoint);
   const security = usesTls(endpoint, options) ? securityOf(target, options.tls) : undefined;
   const socket = await connect(target, security, options, signal);
   try {
-    const request = get({ createConnection: () => socket, path, headers: { host: authorityOf(target) }, signal });
+    const request = get({
+      createConnection: () => socket,
+      path,
+      headers: { ...headers, host: authorityOf(target) },
+      signal,
+    });
     request.on("error", () => undefined); // after the head, the response has the error, too
     socket.resume(); // paused after the answer of a proxy
     const [response] = (await once(request, "response")) as [IncomingMessage];

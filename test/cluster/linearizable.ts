@@ -208,10 +208,11 @@ async function sendRequest(
   if (answer !== undefined) maker.saw(request, answer);
 }
 
-async function call(
+/** Sends a request once, and records its outcome. */
+export async function call(
   recorder: HistoryRecorder,
   connection: Connection,
-  member: ClusterMember,
+  member: Pick<ClusterMember, "name">,
   run: number | undefined,
   request: KeyValueRequest,
   client: string,

@@ -44,10 +44,12 @@ export class Connection {
   #session: Promise<ClientHttp2Session> | undefined;
   #probedAt = -Infinity;
   #closed = false;
+  readonly #credentials: { readonly token?: string };
 
   /** @param address host and port */
-  constructor(address: string) {
+  constructor(address: string, token?: string) {
     this.address = address;
+    this.#credentials = token === undefined ? {} : { token };
   }
 
   /** Sends a call once. Never rejects. */
@@ -58,7 +60,7 @@ export class Connection {
     let stream: ClientHttp2Stream;
     try {
       session = await this.#open();
-      stream = session.request({ ...HEADERS, ":path": path });
+      stream = session.request({ ...HEADERS, ...this.#credentials, ":path": path });
     } catch (error) {
       return { kind: "refused", why: (error as Error).message };
     }

@@ -11,6 +11,7 @@ import {
 } from "../../tools/cluster-doctor/index.js";
 import { counted } from "../offline/print.js";
 import { wrapped } from "../wrapped-text.js";
+import { autopilotSections } from "./autopilot-lines.js";
 
 /** How to print a report. */
 export interface TextOptions {
@@ -31,7 +32,7 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: C
     const indexes = { commitIndex, appliedIndex, revision };
     return { ...member, answers: true, endpoint, version, isLeader, ...indexes, dbBytes, dbBytesInUse, quotaBytes };
   });
-  return { time: facts.time, cluster: facts.clusterId, verdict, members, checks, findings };
+  return { time: facts.time, cluster: facts.clusterId, verdict, members, checks, findings, autopilot: facts.autopilot };
 }
 
 /** The same for a person. */
@@ -42,6 +43,10 @@ export function reportText(facts: ClusterFacts, report: ClusterReport, { width, 
     [`Cluster ${facts.clusterId ?? `at ${facts.endpoints.join(", ")}`}`],
     facts.members.length === 0 ? [] : columns([heading, ...facts.members.map(memberRow)]),
     columns(report.checks.map(({ check, result, seen }) => [check, result === "healthy" ? "ok" : result, seen])),
+    ...autopilotSections(facts.autopilot).map(({ title, rows }) => [
+      title,
+      ...rows.flatMap((row) => paragraph("  - ", row, width)),
+    ]),
     ...report.findings.map((finding) => findingLines(finding, width)),
     hasCommands && hint !== undefined ? [hint] : [],
     gapLines(report, width),

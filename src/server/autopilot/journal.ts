@@ -98,7 +98,8 @@ export class Journal {
     if (this.#waits.get(part)?.reason === reason) return;
     this.#waits.set(part, { at: this.#clock.wallNow(), part, name: cause, reason, needsPerson });
     this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
-    this.#log[needsPerson ? "warn" : "info"]("autopilot waits", { part, cause, reason });
+    if (needsPerson) this.#log.warn("autopilot waits", { part, cause, reason });
+    else this.#log.info("autopilot waits", { part, cause, reason });
   }
 
   content(): JournalContent {

@@ -1,6 +1,14 @@
 /** The facts of a cluster as all checks need them: who answers, who leads, and the steps that several findings share. */
 import { commandLine, type CommandOptions, type Connection } from "./command-lines.js";
-import { type Alarm, type ClusterFacts, isKnown, type MemberFacts, type MemberState, type Unknown } from "./facts.js";
+import {
+  type Alarm,
+  type ClusterFacts,
+  isKnown,
+  type MemberFacts,
+  type MemberState,
+  type PilotFacts,
+  type Unknown,
+} from "./facts.js";
 import { type Step, step } from "./finding.js";
 
 /** A member that has answered. */
@@ -52,6 +60,20 @@ export class ClusterView {
     return this.answering.some(({ state }) => state.connectedPeers.includes(id));
   }
 
+  pilotOf({ id }: MemberFacts): PilotFacts | undefined {
+    return this.facts.autopilot.find(({ memberId }) => memberId === id);
+  }
+
+  /** Whether a member does this by itself. */
+  hasAutopilot(member: MemberFacts, part: "space" | "members" | "repair"): boolean {
+    return this.pilotOf(member)?.parts.includes(part) === true;
+  }
+
+  /** Whether members are added and promoted by autopilot. One voter with it is enough: it asks for the leadership. */
+  get managesMembers(): boolean {
+    return this.answeringVoters.some((member) => this.hasAutopilot(member, "members"));
+  }
+
   hasAlarm(type: string): boolean {
     return this.alarms.some((alarm) => alarm.type === type);
   }
@@ -101,6 +123,11 @@ export class ClusterView {
 /** The name of a member, or else its endpoint or its ID. */
 export function nameOf({ name, id, state }: MemberFacts): string {
   return name || (isKnown(state) ? state.endpoint : id);
+}
+
+/** The name of a process with autopilot, or else its endpoint. */
+export function pilotName({ name, endpoint }: PilotFacts): string {
+  return name ?? endpoint;
 }
 
 /** For example `m1, m2 and m3`. */

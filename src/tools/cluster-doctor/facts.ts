@@ -30,6 +30,7 @@ export const CHECK_NAMES = [
   "certificates",
   "peer-certificates",
   "disks",
+  "autopilot",
 ] as const;
 
 export type CheckName = (typeof CHECK_NAMES)[number];
@@ -52,6 +53,37 @@ export interface ClusterFacts {
   /** The highest commit index before the states of `members` were read, so that writes in between do not look like lag. */
   readonly committedBefore: number;
   readonly certificates: readonly CertificateFacts[];
+  /** One for each process with autopilot that has answered, whether its member serves or not. */
+  readonly autopilot: readonly PilotFacts[];
+}
+
+/** An action of autopilot, or a wait. */
+export interface JournalRow {
+  /** When it began, in ISO 8601. */
+  readonly at: string;
+  readonly part: string;
+  /** The action, or the cause of the wait. */
+  readonly name: string;
+  /** Null for a client that may not read the member list. */
+  readonly reason: string | null;
+}
+
+/** What autopilot tells about itself. */
+export interface Journal {
+  /** The member's; null as for a `reason`. */
+  readonly name: string | null;
+  readonly parts: readonly string[];
+  readonly isServing: boolean;
+  /** The newest last. */
+  readonly actions: readonly JournalRow[];
+  readonly waits: readonly (JournalRow & { readonly needsPerson: boolean })[];
+}
+
+/** A journal, and where it was read. */
+export interface PilotFacts extends Journal {
+  readonly endpoint: string;
+  /** The member that answers there, or else the one that has advertised this URL; null without one. */
+  readonly memberId: string | null;
 }
 
 /** A member, whether it answers or not. */

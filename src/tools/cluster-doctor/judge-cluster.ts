@@ -3,6 +3,7 @@
  *
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */
+import { checkAutopilot } from "./checks/autopilot.js";
 import { checkCertificates, checkPeerCertificates } from "./checks/certificates.js";
 import { checkDisks } from "./checks/disks.js";
 import { checkHashes } from "./checks/hashes.js";
@@ -31,6 +32,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   certificates: checkCertificates,
   "peer-certificates": checkPeerCertificates,
   disks: checkDisks,
+  autopilot: checkAutopilot,
 };
 
 /** `incomplete`: no problem was found, but something could not be checked. */
@@ -61,7 +63,8 @@ const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly 
 export function judgeCluster(facts: ClusterFacts, connection: Connection): ClusterReport {
   const cluster = new ClusterView(facts, connection);
   const findings: Finding[] = [];
-  const checks = CHECK_NAMES.map((check): CheckResult => {
+  const applies = (check: CheckName): boolean => check !== "autopilot" || facts.autopilot.length > 0;
+  const checks = CHECK_NAMES.filter(applies).map((check): CheckResult => {
     if (facts.skipped.includes(check)) return { check, result: "skipped", seen: "", notChecked: [] };
     const { seen, findings: found = [], gaps = [] } = outcomeOf(check, cluster);
     findings.push(...found.map((finding) => ({ check, ...finding })));
@@ -77,7 +80,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Clust
 
 function outcomeOf(check: CheckName, cluster: ClusterView): Outcome {
   // An expired certificate may be the reason why no member answers.
-  const needsMember = check !== "quorum" && check !== "certificates";
+  const needsMember = check !== "quorum" && check !== "certificates" && check !== "autopilot";
   if (needsMember && cluster.answering.length === 0) return { seen: "", gaps: ["no member answers"] };
   return CHECKS[check](cluster);
 }

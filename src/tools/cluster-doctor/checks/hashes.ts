@@ -98,6 +98,8 @@ function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
 /** One member at a time: a cluster accepts only one learner. */
 function replace(cluster: ClusterView, member: Answering, good: Answering, contacts: readonly Answering[]): Step[] {
   const name = nameOf(member);
+  if (cluster.hasAutopilot(member, "repair"))
+    return [cluster.checkAgain(`Autopilot replaces the data of ${name}, unless it says that it waits. Check again`)];
   const file = `before-replacing-${member.id}.db`;
   const handOver = step("Move the leadership away from it", cluster.command(["move-leader", good.id], [member]));
   return [
@@ -105,7 +107,9 @@ function replace(cluster: ClusterView, member: Answering, good: Answering, conta
     ...(member.state.isLeader ? [handOver] : []),
     step(`Remove ${name}`, cluster.command(["member", "remove", member.id], contacts)),
     { ...step(`Stop ${name}, and move its data aside`), template: retire(member.id) },
-    cluster.addAgain(member, contacts),
+    cluster.managesMembers
+      ? step(`Start ${name} with --autopilot: it joins by itself`)
+      : cluster.addAgain(member, contacts),
     step("This then prints the remaining steps, such as its promotion", cluster.command(["doctor"], contacts)),
   ];
 }

@@ -1,5 +1,5 @@
 /** Whether every member of the list runs, and whether learners wait for their promotion. */
-import { type Answering, type ClusterView, counted, nameOf, namesOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, counted, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import { type Outcome, type Problem, step } from "../finding.js";
 import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
@@ -22,8 +22,19 @@ export function checkMembers(cluster: ClusterView): Outcome {
 const why = ({ state }: MemberFacts): string => (state as Unknown).unknown;
 
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
+  if (cluster.pilotOf(member)?.isServing === false) return isWaiting(cluster, member);
   if (member.clientUrls.length === 0) return neverStarted(cluster, member);
   return cluster.isConnected(member) ? isUnreachable(cluster, member) : isDown(cluster, member);
+}
+
+function isWaiting(cluster: ClusterView, member: MemberFacts): Problem {
+  return {
+    code: "member-waits",
+    severity: "warning",
+    members: [member.id],
+    summary: `${nameOf(member)} runs with autopilot, but does not serve yet.`,
+    steps: cluster.serving.length > 0 ? [cluster.checkAgain("See what autopilot waits for. Then check again")] : [],
+  };
 }
 
 /** It may be a part of the quorum, so its removal is not offered. */
@@ -45,7 +56,7 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
   const spare = cluster.answeringVoters.length - cluster.majority;
   const hasQuorum = cluster.serving.length > 0;
   const risk = hasQuorum && spare === 0 && !member.isLearner ? " If one more voter fails, the quorum is lost." : "";
-  const steps = [
+  const byHand = [
     cluster.checkAgain(
       `Start ${name}. If it does not start, run \`walnut doctor\` on its data directory. Then check again`,
     ),
@@ -56,6 +67,13 @@ function isDown(cluster: ClusterView, member: MemberFacts): Problem {
     cluster.addAgain(member, contacts),
     cluster.checkAgain("When it runs, promote it with the command that this prints"),
   ];
+  const byAutopilot = [
+    cluster.checkAgain(
+      `Start ${name}. If its data is lost, start it with --autopilot and an empty data directory: it joins by itself. Then check again`,
+    ),
+    step("Or, if it is to leave the cluster, take it off the list of members"),
+  ];
+  const steps = cluster.managesMembers ? byAutopilot : byHand;
   return {
     code: "member-down",
     severity: "warning",
@@ -69,21 +87,29 @@ function neverStarted(cluster: ClusterView, member: MemberFacts): Problem {
   // Only the members of a new cluster have a name before their first start.
   const how = member.name === "" ? " with an empty data directory and --initial-cluster-state=existing" : "";
   const remove = cluster.command(["member", "remove", member.id], cluster.contacts());
+  const byHand = [
+    cluster.checkAgain(`Start it${how}. Then check again`),
+    ...(cluster.serving.length === 0 ? [] : [step("Or, if it was added by mistake, remove it", remove)]),
+  ];
+  const byAutopilot =
+    "A member that autopilot has just added needs a moment. Otherwise start it with --autopilot, or take it off the list. Then check again";
   return {
     code: "member-not-started",
     severity: "warning",
     members: [member.id],
     summary: `Member ${nameOf(member)} (${member.peerUrls.join(", ")}) has never started.`,
-    steps: [
-      cluster.checkAgain(`Start it${how}. Then check again`),
-      ...(cluster.serving.length === 0 ? [] : [step("Or, if it was added by mistake, remove it", remove)]),
-    ],
+    steps: cluster.managesMembers ? [cluster.checkAgain(byAutopilot)] : byHand,
   };
 }
 
 function isStray(cluster: ClusterView, { endpoint, answer }: StrayEndpoint): Problem {
   const list = step("Compare it with the member list", cluster.command(["member", "list"], cluster.contacts()));
   const steps = cluster.facts.listProblem === null ? [list] : [];
+  const pilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
+  if (!isKnown(answer) && pilot?.isServing === false) {
+    const summary = `${pilotName(pilot)} runs with autopilot, but does not serve yet.`;
+    return { code: "member-waits", severity: "warning", members: [], summary, steps: [] };
+  }
   if (!isKnown(answer)) {
     const summary = `An endpoint does not answer: ${answer.unknown}.`;
     return { code: "endpoint-down", severity: "warning", members: [], summary, steps };
@@ -119,6 +145,10 @@ function canBePromoted(cluster: ClusterView, learner: Answering): Problem {
     severity: "note",
     members: [learner.id],
     summary: `The learner ${nameOf(learner)} has caught up. It does not vote until it is promoted.`,
-    steps: [step("Promote it", cluster.command(["member", "promote", learner.id], cluster.contacts()))],
+    steps: [
+      cluster.managesMembers
+        ? cluster.checkAgain("Autopilot promotes it if it is on the list, and removes it otherwise. Check again")
+        : step("Promote it", cluster.command(["member", "promote", learner.id], cluster.contacts())),
+    ],
   };
 }

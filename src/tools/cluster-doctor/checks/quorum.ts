@@ -1,7 +1,7 @@
 /** Whether a majority of the voters works together, and the way back if it does not. */
-import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
-import { isKnown } from "../facts.js";
+import { isKnown, type MemberFacts } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";
 import { COPY_DIRECTORY, FORCE_WITH_KUBEADM, FORCE_WITH_SYSTEMD, UNFORCE_WITH_KUBEADM } from "../machine-lines.js";
 import { suspects } from "./hashes.js";
@@ -27,14 +27,22 @@ function noAnswer(cluster: ClusterView): Outcome {
   const reasons = [...members.map(({ state }) => state), ...strayEndpoints.map(({ answer }) => answer)].flatMap(
     (fact) => ("unknown" in fact ? [fact.unknown] : []),
   );
-  const steps = [
-    step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
-    cluster.checkAgain(
-      `Start the members that are down: one that has started without a quorum does not answer. ${IF_NO_START}. Then check again`,
-    ),
-    step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
-  ];
-  const summary = `No member answers: ${reasons.join("; ")}.`;
+  const waiting = cluster.facts.autopilot.filter(({ isServing }) => !isServing);
+  const steps =
+    waiting.length > 0
+      ? [cluster.checkAgain("See what autopilot waits for, and start the members that are down. Then check again")]
+      : [
+          step("Check the URLs, and whether they need TLS (https://, --cacert, --cert, --key) or a user (--user)"),
+          cluster.checkAgain(
+            `Start the members that are down: one that has started without a quorum does not answer. ${IF_NO_START}. Then check again`,
+          ),
+          step("If a majority is lost for good, stop the others and run `walnut doctor` on their data directories"),
+        ];
+  const silent = reasons.filter((reason) => !waiting.some(({ endpoint }) => reason.startsWith(`${endpoint}:`)));
+  const summary =
+    waiting.length === 0
+      ? `No member answers: ${reasons.join("; ")}.`
+      : `No member serves: ${[`autopilot waits on ${waiting.map(pilotName).join(", ")}`, ...silent].join("; ")}.`;
   return { seen: "", findings: [{ code: "no-answer", severity: "critical", members: [], summary, steps }] };
 }
 
@@ -77,7 +85,13 @@ function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
     `The best survivor is ${nameOf(best)}${among}: it has committed entry ${best.state.commitIndex}, revision ${best.state.revision}.` +
     (suspects(cluster).includes(best) ? " Its data may be corrupt: prefer a recent backup." : "") +
     (hidden.length === 0 ? "" : ` There may be more entries on ${namesOf(hidden)}, running without an answer.`);
-  const steps = [cluster.checkAgain(`${start}. ${IF_NO_START}. Then check again`), ...newCluster(cluster, best)];
+  const empty = cluster.managesMembers
+    ? " A member counts only with its own data: autopilot cannot replace one without a quorum."
+    : "";
+  const steps = [
+    cluster.checkAgain(`${start}.${empty} ${IF_NO_START}. Then check again`),
+    ...newCluster(cluster, best),
+  ];
   return { findings: [{ code: "quorum-lost", severity: "critical", members: [best.id], summary, steps }] };
 }
 
@@ -98,10 +112,6 @@ function newCluster(cluster: ClusterView, best: Answering): Step[] {
   const others = cluster.facts.members.filter((member) => member !== best);
   const hasList = cluster.facts.listProblem === null;
   const how = best.isLearner ? ", with Walnut, because etcd fails to do that on a learner" : "";
-  const promote = step(
-    "When it runs, promote it with the command that this prints",
-    cluster.command(["doctor"], [best]),
-  );
   return [
     step(
       `Go on only if a majority is lost for good. Stop ${hasList ? namesOf(others) : "all other members"}, and make sure that none of them starts again with its old data directory: there would be two clusters`,
@@ -118,10 +128,22 @@ function newCluster(cluster: ClusterView, best: Answering): Step[] {
       ...step("If the flag is in a file, remove it: each start with it removes the other members"),
       template: UNFORCE_WITH_KUBEADM,
     },
-    ...(hasList
-      ? others.filter((member) => member.name !== "").flatMap((member) => [cluster.addAgain(member, [best]), promote])
-      : [addUnknown(cluster, best), promote]),
+    ...addOthers(cluster, best, others),
   ];
+}
+
+function addOthers(cluster: ClusterView, best: Answering, others: readonly MemberFacts[]): Step[] {
+  if (cluster.hasAutopilot(best, "members")) {
+    const title =
+      "Start the other members with --autopilot and empty data directories: they join by themselves. Then check again";
+    return [cluster.checkAgain(title)];
+  }
+  const promote = step(
+    "When it runs, promote it with the command that this prints",
+    cluster.command(["doctor"], [best]),
+  );
+  if (cluster.facts.listProblem !== null) return [addUnknown(cluster, best), promote];
+  return others.filter((member) => member.name !== "").flatMap((member) => [cluster.addAgain(member, [best]), promote]);
 }
 
 function addUnknown(cluster: ClusterView, best: Answering): Step {

@@ -1,6 +1,6 @@
 /** The size of `db` against its quota, and the free pages in it. */
 import { humanBytes } from "../../../base/human-bytes.js";
-import { type Answering, type ClusterView, idsOf, nameOf } from "../cluster-view.js";
+import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, type MemberState } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";
@@ -65,6 +65,10 @@ export function checkReclaimable(cluster: ClusterView): Outcome {
 export function freeSpace(cluster: ClusterView, ...then: readonly Step[]): Step[] {
   const { answering } = cluster;
   const contacts = cluster.contacts();
+  if (answering.every((member) => cluster.hasAutopilot(member, "space"))) {
+    const title = "Autopilot compacts, defragments, and clears the alarm when there is room. Check again";
+    return [cluster.checkAgain(title), whatFills(cluster, contacts)];
+  }
   const fits = (bytesOf: (state: MemberState) => number): boolean =>
     answering.every(({ state }) => isKnown(state.quota) && bytesOf(state) < quotaOf(state) * QUOTA_SHARE_MAX);
   if (fits(({ dbBytes }) => dbBytes)) return [...then, whatFills(cluster, contacts)];
@@ -87,13 +91,16 @@ function compact(cluster: ClusterView, contacts: readonly Answering[]): Step[] {
 }
 
 /** The leader last, so that at most one election follows. */
-function defragment(cluster: ClusterView, members: readonly Answering[]): Step[] {
+function defragment(cluster: ClusterView, all: readonly Answering[]): Step[] {
+  const piloted = all.filter((member) => cluster.hasAutopilot(member, "space"));
+  const members = all.filter((member) => !piloted.includes(member));
   const voters = members.filter(({ isLearner }) => !isLearner);
   const commands = voters
     .toSorted((a, b) => Number(a.state.isLeader) - Number(b.state.isLeader))
     .map((member) => cluster.command(["defrag"], [member], LONG_COMMAND));
   const title = "Return the free pages to the file system, one member at a time: etcd does not serve meanwhile";
   return [
+    ...(piloted.length === 0 ? [] : [cluster.checkAgain(`Autopilot defragments ${namesOf(piloted)}. Check again`)]),
     ...(voters.length === 0 ? [] : [step(title, ...commands)]),
     ...members
       .filter(({ isLearner }) => isLearner)

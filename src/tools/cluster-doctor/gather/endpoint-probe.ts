@@ -14,7 +14,8 @@ import {
   UnreachableError,
 } from "../../../client/index.js";
 import { isTransient } from "../../../client/errors.js";
-import { type Alarm, isKnown, type KeysHash, type MemberState, type Unknown } from "../facts.js";
+import { type Alarm, isKnown, type Journal, type KeysHash, type MemberState, type Unknown } from "../facts.js";
+import { parseJournal } from "./journal.js";
 import { Metrics } from "./metrics.js";
 import { type Sample, sampleOfMetrics, sampleOfStatus } from "./sample.js";
 
@@ -88,6 +89,13 @@ export class EndpointProbe {
     }
   }
 
+  /** Undefined without autopilot, and without an answer. */
+  async journal(): Promise<Journal | undefined> {
+    const { token } = this.#options;
+    const page = await this.#page("/walnut/autopilot", "", token ? { authorization: token } : {});
+    return isKnown(page) && page.status === 200 ? parseJournal(page.text) : undefined;
+  }
+
   close(): void {
     this.#client.close();
   }
@@ -120,9 +128,13 @@ export class EndpointProbe {
     return page.status === 200 ? new Metrics(page.text) : { unknown: `/metrics: HTTP status ${page.status}` };
   }
 
-  async #page(path: string, query = ""): Promise<{ readonly status: number; readonly text: string } | Unknown> {
+  async #page(
+    path: string,
+    query = "",
+    headers: Readonly<Record<string, string>> = {},
+  ): Promise<{ readonly status: number; readonly text: string } | Unknown> {
     try {
-      return await fetchPage(this.endpoint, path + query, this.#options, timeout(this.#options.callTimeoutMs));
+      return await fetchPage(this.endpoint, path + query, this.#options, timeout(this.#options.callTimeoutMs), headers);
     } catch (error) {
       return { unknown: `${path}: ${reasonOf(error)}` };
     }

@@ -16,12 +16,22 @@ import {
   isKnown,
   type KeysHash,
   type MemberState,
+  type PilotFacts,
   type Unknown,
 } from "../facts.js";
 import { EndpointProbe, type Visit } from "./endpoint-probe.js";
 import { logIn } from "./log-in.js";
 import { readClientCertificates, readPeerCertificates } from "./read-certificates.js";
-import { type Listed, type Roster, rosterOf, straysAmong, urlsToVisit, visitOf, type Visits } from "./roster.js";
+import {
+  type Listed,
+  memberAt,
+  type Roster,
+  rosterOf,
+  straysAmong,
+  urlsToVisit,
+  visitOf,
+  type Visits,
+} from "./roster.js";
 import type { Sample } from "./sample.js";
 
 /** A member that has answered twice. */
@@ -50,9 +60,10 @@ export async function gatherFacts(client: ClientOptions, skipped: readonly Check
     const roster = rosterOf(named);
     const visits = new Map([...named, ...(await visitAll(urlsToVisit(roster, named)))]); // 3
     const firsts = roster.members.map((member) => visitOf(member, roster, visits));
-    const [states, certificates] = await Promise.all([
+    const [states, certificates, autopilot] = await Promise.all([
       statesOf(firsts, !skipped.includes("hashes") && (roster.members.length > 1 || roster.listProblem !== null)), // 4
       certificatesOf(roster, visits, client, skipped),
+      pilotsOf(probes, roster, visits), // also if its check is skipped: the steps of other checks depend on it
     ]);
     return {
       time: new Date(wallNow()).toISOString(),
@@ -65,6 +76,7 @@ export async function gatherFacts(client: ClientOptions, skipped: readonly Check
       strayEndpoints: straysAmong(endpoints, roster, visits),
       committedBefore: Math.max(0, ...firsts.filter(isKnown).map(({ sample }) => sample.commitIndex)),
       certificates,
+      autopilot,
     };
   } finally {
     for (const probe of probes) probe.close();
@@ -150,6 +162,19 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     disk: logSyncs === undefined || commits === undefined ? missing : { logSyncs, commits },
     hash,
   };
+}
+
+/** Each member once, although it may have answered at several endpoints. */
+async function pilotsOf(probes: readonly EndpointProbe[], roster: Roster, visits: Visits): Promise<PilotFacts[]> {
+  const journals = await Promise.all(probes.map((probe) => probe.journal()));
+  const pilots = probes.flatMap(({ endpoint }, i) => {
+    const [journal, member] = [journals[i], memberAt(endpoint, roster, visits)];
+    if (journal === undefined) return [];
+    return [{ ...journal, name: journal.name ?? (member?.name || null), endpoint, memberId: member?.id ?? null }];
+  });
+  return pilots.filter(
+    ({ memberId }, i) => memberId === null || pilots.findIndex((each) => each.memberId === memberId) === i,
+  );
 }
 
 async function certificatesOf(

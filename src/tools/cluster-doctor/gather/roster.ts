@@ -67,16 +67,19 @@ export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit |
 export function straysAmong(endpoints: readonly string[], roster: Roster, visits: Visits): StrayEndpoint[] {
   return endpoints.flatMap((endpoint): StrayEndpoint[] => {
     const visit = visits.get(endpoint)!;
-    if (isKnown(visit)) {
-      if (roster.members.some((member) => isVisitOf(member, roster, visit))) return [];
-      return [{ endpoint, answer: { id: visit.sample.id, clusterId: clusterIdOf(visit) } }];
-    }
-    const isReported = roster.members.some(
-      (member) =>
-        !isKnown(visitOf(member, roster, visits)) && member.clientUrls.some((url) => isSameAddress(url, endpoint)),
-    );
-    return isReported ? [] : [{ endpoint, answer: visit }];
+    if (memberAt(endpoint, roster, visits) !== undefined) return [];
+    return [{ endpoint, answer: isKnown(visit) ? { id: visit.sample.id, clusterId: clusterIdOf(visit) } : visit }];
   });
+}
+
+/** The member that answers at an endpoint, or else the silent one that has advertised it. */
+export function memberAt(endpoint: string, roster: Roster, visits: Visits): Listed | undefined {
+  const visit = visits.get(endpoint)!;
+  if (isKnown(visit)) return roster.members.find((member) => isVisitOf(member, roster, visit));
+  return roster.members.find(
+    (member) =>
+      !isKnown(visitOf(member, roster, visits)) && member.clientUrls.some((url) => isSameAddress(url, endpoint)),
+  );
 }
 
 function isVisitOf(member: Listed, { clusterId }: Roster, visit: Visit): boolean {

@@ -1,5 +1,5 @@
 /** Facts of a healthy cluster of m1, m2 and m3, which tests change. */
-import type { ClusterFacts, Histogram, MemberFacts, MemberState } from "../facts.js";
+import type { ClusterFacts, Histogram, MemberFacts, MemberState, PilotFacts } from "../facts.js";
 
 /** Changes of one member; `down` for one that does not answer. */
 export type MemberChange = "down" | (Partial<MemberState> & { readonly member?: Partial<MemberFacts> });
@@ -23,8 +23,16 @@ export function sampleFacts(changes: readonly MemberChange[], more: Partial<Clus
     strayEndpoints: [],
     committedBefore: 5000,
     certificates: [],
+    autopilot: [],
     ...more,
   };
+}
+
+/** Autopilot with all parts on a member of `sampleFacts`, with nothing to do. */
+export function samplePilot(number: number, more: Partial<PilotFacts> = {}): PilotFacts {
+  const name = `m${number}`;
+  const place = { endpoint: `http://${name}:2379`, memberId: `a${number}` };
+  return { name, ...place, parts: ["space", "members", "repair"], isServing: true, actions: [], waits: [], ...more };
 }
 
 function sampleMember(number: number, change: MemberChange): MemberFacts {

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { ClusterFacts, PilotFacts } from "../facts.js";
+import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
+import { type MemberChange, sampleFacts, samplePilot } from "../testing/sample-facts.js";
+
+const judge = (facts: ClusterFacts): ClusterReport => judgeCluster(facts, { flags: {}, variables: [] });
+const commandsOf = (facts: ClusterFacts): string =>
+  judge(facts)
+    .findings.flatMap(({ steps }) => steps.flatMap(({ commands }) => commands))
+    .join("\n");
+
+const waiting = (needsPerson: boolean, reason: string | null): Partial<PilotFacts> => ({
+  waits: [{ at: "2030-06-01T00:00:00Z", part: "members", name: "lists-differ", reason, needsPerson }],
+});
+
+test("a wait for a person is one finding for all members that have it; other waits are none", () => {
+  const judged = (...autopilot: PilotFacts[]): ClusterReport => judge(sampleFacts([{}, {}, {}], { autopilot }));
+  assert.ok(judged().checks.every(({ check }) => check !== "autopilot"));
+  assert.equal(judged(samplePilot(1, waiting(false, "soon"))).verdict, "healthy");
+  const { verdict, findings } = judged(samplePilot(1, waiting(true, "why")), samplePilot(3, waiting(true, "why")));
+  assert.deepEqual(
+    [verdict, findings.map(({ code, members, summary }) => [code, members, summary])],
+    ["warning", [["autopilot-lists-differ", ["a1", "a3"], "Autopilot on m1, m3 waits for a person: why."]]],
+  );
+  assert.match(judged(samplePilot(1, waiting(true, null))).findings[0]!.steps[0]!.title, /in the log/);
+});
+
+test("a waiting member is reported although no member serves", () => {
+  const autopilot = [samplePilot(1, { isServing: false, ...waiting(true, "why") })];
+  const codes = judge(sampleFacts(["down", "down"], { autopilot })).findings.map(({ code }) => code);
+  assert.deepEqual(codes, ["no-answer", "autopilot-lists-differ"]);
+});
+
+test("no step does by hand what autopilot will do", () => {
+  const full: MemberChange = { dbBytes: 2e9, dbBytesInUse: 1.9e9, alarms: [{ type: "NOSPACE", member: "a1" }] };
+  const cases: MemberChange[][] = [
+    [{}, {}, "down"],
+    [{}, {}, { member: { isLearner: true } }],
+    [{ hasLeader: false, isLeader: false, read: { failure: "no leader" } }, "down", "down"],
+    [full, full, full],
+    [{}, {}, { dbBytes: 1e9, dbBytesInUse: 1e6 }],
+    [{}, {}, { hash: { value: 8, revision: 400, compactRevision: 300 } }],
+  ];
+  const byHand = /member (add|remove|promote)|defrag|compaction|disarm/;
+  for (const members of cases) {
+    const autopilot = members.flatMap((member, i) => (member === "down" ? [] : [samplePilot(i + 1)]));
+    assert.match(commandsOf(sampleFacts(members)), byHand);
+    assert.doesNotMatch(commandsOf(sampleFacts(members, { autopilot })), byHand);
+  }
+});

@@ -1,0 +1,32 @@
+/** Reads the page `/walnut/autopilot` (docs/autopilot.md). No I/O. */
+import type { Journal, JournalRow } from "../facts.js";
+
+/** Undefined for any other page, such as that of a proxy. */
+export function parseJournal(text: string): Journal | undefined {
+  const { name, parts, isServing, actions, waits } = fieldsOf(parseJson(text));
+  if (!Array.isArray(parts) || !Array.isArray(actions) || !Array.isArray(waits)) return undefined;
+  return {
+    name: textOf(name),
+    parts: parts.flatMap((part) => textOf(part) ?? []),
+    isServing: isServing === true,
+    actions: actions.map(rowOf),
+    waits: waits.map((wait) => ({ ...rowOf(wait), needsPerson: fieldsOf(wait)["needsPerson"] === true })),
+  };
+}
+
+function rowOf(row: unknown): JournalRow {
+  const { at, part, name, reason } = fieldsOf(row);
+  return { at: textOf(at) ?? "", part: textOf(part) ?? "", name: textOf(name) ?? "", reason: textOf(reason) };
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+const textOf = (value: unknown): string | null => (typeof value === "string" ? value : null);
+const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};

@@ -1,0 +1,19 @@
+/** A small part of `npm run test:autopilot`. */
+import test, { describe, type TestContext } from "node:test";
+import { skipReason } from "../../support/binaries.js";
+import { chooseSeed } from "../../support/random.js";
+import { besideEtcd } from "./replacing.js";
+import type { ScenarioOptions } from "./scenario.js";
+import { lostQuorum } from "./waiting.js";
+
+function optionsFor(t: TestContext): ScenarioOptions {
+  const seed = chooseSeed(process.env["WALNUT_SEED"]);
+  t.diagnostic(`seed ${seed}`);
+  return { rounds: 2, megabytes: 1, electionMs: 500, perSecond: 50, seed, print: (text) => t.diagnostic(text) };
+}
+
+// Both mostly wait.
+describe("autopilot with peer TLS and authentication", { concurrency: true, skip: skipReason() }, () => {
+  test("wiped members rejoin beside a real etcd, and the history is linearizable", (t) => besideEtcd(optionsFor(t)));
+  test("two of three wiped found nothing, and the way out that doctor prints works", (t) => lostQuorum(optionsFor(t)));
+});

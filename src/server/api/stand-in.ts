@@ -29,7 +29,7 @@ export interface StandInDependencies {
 }
 
 /** Calls that clients repeat elsewhere whatever the text, and with which a person looks at a member. */
-const CALLS_WITH_REASON = /\/(Range|Status|MemberList|Authenticate)$|^\/grpc\.health\./;
+const CALLS_WITH_REASON = /\/(Range|Status|MemberList)$|^\/grpc\.health\./;
 
 /** Refuses every call, at whatever path. */
 class Refusals extends Map<string, Handler> {

@@ -25,6 +25,7 @@ import type { MemberOptions } from "./options.js";
 import { connectParts, type MemberParts, type PartsDependencies } from "./parts.js";
 import type { PeerTransport } from "../../storage/membership/peer-transport.js";
 import { type MemberState, stateMetrics } from "./maintenance/state-metrics.js";
+import { StoredFiles } from "./maintenance/stored-files.js";
 import { defragmentAtBoot } from "./start/defragment-at-boot.js";
 import { adviseDoctor } from "./start/refusal.js";
 import { recordCompaction, storageTimings } from "./start/storage-timings.js";
@@ -114,6 +115,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly steering: Steering;
   readonly space: Space;
   readonly maintenance: MaintenanceRequests;
+  readonly files: StoredFiles;
   readonly requests: LoggedRequests;
   readonly leadership: Leadership;
   readonly ownVersion: OwnVersion;
@@ -197,6 +199,7 @@ export class Member implements MemberServices, FailureHandler {
     this.steering = parts.steering;
     this.space = parts.space;
     this.maintenance = parts.maintenance;
+    this.files = new StoredFiles(context.platform, booted.wal, parts.current);
     this.requests = parts.requests;
     this.leadership = parts.leadership;
     this.ownVersion = parts.own;

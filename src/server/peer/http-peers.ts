@@ -83,7 +83,7 @@ export class HttpPeers implements PeerTransport {
   readonly listenUrls: readonly string[];
   readonly autopilot: AutopilotTransport = {
     serve: (answer) => this.#port.serveAlways(AUTOPILOT_PATH, autopilotRoute(answer)),
-    ask: (urls, question, timeoutMs) => this.#client.askAutopilot(urls, question, timeoutMs),
+    ask: (...request) => this.#client.askAutopilot(...request),
   };
   readonly #port: PeerPort;
   readonly #dialer: Dialer;
@@ -147,8 +147,13 @@ export class HttpPeers implements PeerTransport {
     return this.#client.fetchVersions(urls);
   }
 
-  fetchHashKv(urls: readonly string[], revision: number, local: LocalIdentity): Promise<HashKVResponse | undefined> {
-    return this.#client.fetchHashKv(urls, revision, local);
+  fetchHashKv(
+    urls: readonly string[],
+    revision: number,
+    local: LocalIdentity,
+    timeoutMs?: number,
+  ): Promise<HashKVResponse | undefined> {
+    return this.#client.fetchHashKv(urls, revision, local, timeoutMs);
   }
 
   promote(

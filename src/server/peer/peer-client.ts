@@ -16,7 +16,7 @@ import type {
   PeerVersions,
   RemoteCluster,
 } from "../../storage/membership/peer-transport.js";
-import { AUTOPILOT_PATH } from "./autopilot-route.js";
+import { AUTOPILOT_PATH, QUESTION_HEADER } from "./autopilot-route.js";
 import { type Answer, type Call, Calls, type CallsDependencies } from "./calls.js";
 import { PeerError, PeerRefusal } from "./errors.js";
 import { CLUSTER_ID_HEADER, ERROR_CODE_HEADER, idFromText } from "./headers.js";
@@ -65,7 +65,12 @@ export class PeerClient {
     });
   }
 
-  fetchHashKv(urls: readonly string[], revision: number, local: LocalIdentity): Promise<HashKVResponse | undefined> {
+  fetchHashKv(
+    urls: readonly string[],
+    revision: number,
+    local: LocalIdentity,
+    timeoutMs = this.#d.timeouts.consensusMs,
+  ): Promise<HashKVResponse | undefined> {
     return this.#first(urls, async (url) => {
       const { status, text } = await this.#send(url, {
         method: "GET",
@@ -73,7 +78,7 @@ export class PeerClient {
         headers: { "Content-Type": "application/json", "X-Etcd-Cluster-ID": memberIdText(local.clusterId) },
         body: encodeHashKvRequest(revision),
         once: true, // the other member reads all its keys
-        timeoutMs: this.#d.timeouts.consensusMs,
+        timeoutMs,
       });
       if (status !== 200) throw hashKvError(status, text);
       return decodeHashKv(text);
@@ -96,12 +101,20 @@ export class PeerClient {
     });
   }
 
-  askAutopilot(urls: readonly string[], body: string, timeoutMs: number): ReturnType<AutopilotTransport["ask"]> {
+  askAutopilot(
+    urls: readonly string[],
+    question: string,
+    timeoutMs: number,
+    attachment?: Uint8Array,
+  ): ReturnType<AutopilotTransport["ask"]> {
     const call: Call = {
       method: "POST",
       path: AUTOPILOT_PATH,
-      headers: { "Content-Type": "application/json" },
-      body,
+      headers:
+        attachment === undefined
+          ? { "Content-Type": "application/json" }
+          : { "Content-Type": "application/octet-stream", [QUESTION_HEADER]: question },
+      body: attachment ?? question,
       timeoutMs,
     };
     const ask = async (url: string): Promise<{ readonly text: string } | "absent"> => {

@@ -4,6 +4,7 @@
  *
  * Invariant: sending never blocks the caller, and anything may be lost. raft sends it again.
  */
+import { mebibytes } from "../../base/units.js";
 import type { Member } from "./member.js";
 import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "../../base/proto/generated/etcdserverpb/lease.js";
 import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.js";
@@ -36,15 +37,22 @@ export interface DatabaseStream {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
+/** Limit of the bytes that are sent with a question of autopilot. */
+export const ATTACHMENT_BYTES_MAX = mebibytes(1);
+
+/** @param readAttachment set if bytes come with the question; they are received only if it is called */
+export type AnswerQuestion = (question: string, readAttachment?: () => Promise<Uint8Array>) => Promise<string>;
+
 /** The questions that members with autopilot ask each other, also before they have a member ID. Their content is autopilot's own. */
 export interface AutopilotTransport {
   /** Answers from now on. Without it, the peer port says that it has no autopilot. */
-  serve(answer: (question: string) => Promise<string>): void;
+  serve(answer: AnswerQuestion): void;
   /** `absent` from a member without autopilot, such as etcd; undefined if none of the URLs answers within the time. */
   ask(
     urls: readonly string[],
     question: string,
     timeoutMs: number,
+    attachment?: Uint8Array,
   ): Promise<{ readonly text: string } | "absent" | undefined>;
 }
 
@@ -57,7 +65,12 @@ export interface PeerTransport {
   /** Undefined if no member answers. */
   fetchVersions(urls: readonly string[], local?: LocalIdentity): Promise<PeerVersions | undefined>;
   /** Undefined if no member answers. @throws RequestError, MvccError as returned by the other member */
-  fetchHashKv(urls: readonly string[], revision: number, local: LocalIdentity): Promise<HashKVResponse | undefined>;
+  fetchHashKv(
+    urls: readonly string[],
+    revision: number,
+    local: LocalIdentity,
+    timeoutMs?: number,
+  ): Promise<HashKVResponse | undefined>;
   /**
    * Asks the leader at these URLs to promote a learner, with the token of the user. Rejects with the leader's error; undefined if it does not answer.
    */

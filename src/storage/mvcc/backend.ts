@@ -23,7 +23,7 @@ import { crc32c } from "../../base/crc32c.js";
 import { BATCH_BYTES_MAX, BATCH_INTERVAL_MS, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../base/limits.js";
 import type { KeyPositionCache } from "../../base/key-position-cache.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
-import type { Clock, Disk, Log, Timer } from "../../base/platform/index.js";
+import type { Clock, Disk, DiskFile, Log, Timer } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import type {
   BoltBucket,
@@ -416,6 +416,24 @@ export class Backend implements BucketWriter {
    */
   async pin(pinned: () => void): Promise<BoltRead> {
     return this.#track(await this.#pinCurrent(pinned));
+  }
+
+  /**
+   * Opens `db` by its name, and calls `work` with that file and the durable state, in one turn.
+   *
+   * @returns undefined, without the call, while another file takes the place of this one
+   */
+  async withStoredFile<Result>(work: (file: DiskFile, read: BoltRead) => Result): Promise<Result | undefined> {
+    const database = this.#database;
+    const file = await this.#d.disk.open(this.path, "read");
+    const isReplaced = this.#closed || this.#held !== undefined || database !== this.#database;
+    const read = isReplaced || this.#failed !== undefined ? undefined : database.beginRead({ durable: true });
+    try {
+      return read && work(file, read);
+    } finally {
+      read?.end();
+      await file.close();
+    }
   }
 
   async #pinCurrent(pinned: () => void, prepare: () => void = () => undefined): Promise<BoltRead> {

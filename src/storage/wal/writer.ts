@@ -69,6 +69,16 @@ export interface WriterStart {
   readonly lastIndex: number;
 }
 
+/** What a writer has put into the files. */
+export interface WrittenLog {
+  readonly folder: string;
+  /** The segments that were not released, oldest first. */
+  readonly needed: readonly SegmentName[];
+  /** End of the records in the last one. */
+  readonly offset: number;
+  readonly metadata: Uint8Array;
+}
+
 /** Options of one `WalWriter.save`. */
 export interface SaveOptions {
   /**
@@ -119,6 +129,7 @@ export class WalWriter {
   #writtenBytes = 0;
   /** Whether there are written bytes that were not synced yet. Only true during a commit. */
   #dirty = false;
+  #isCutting = false;
   /** When encoding the next write began. */
   #encodingSince = 0;
   /** End of the last durable write that took longer than the event loop may be blocked; initially long ago. */
@@ -157,6 +168,12 @@ export class WalWriter {
   /** Undefined if nothing waits for the disk; otherwise a number that changes whenever a write is completed. */
   get pendingWrite(): number | undefined {
     return this.#running === undefined ? undefined : this.#writtenBytes;
+  }
+
+  /** Undefined while a new segment has no name yet. */
+  get written(): WrittenLog | undefined {
+    if (this.#isCutting) return undefined;
+    return { folder: this.#folder, needed: [...this.#segments], offset: this.#offset, metadata: this.#metadata };
   }
 
   /** The failure that poisoned this log, if there was one. */
@@ -492,6 +509,7 @@ export class WalWriter {
   /** Ends the segment and begins the next one. Each step is durable before the next begins; nothing is acknowledged meanwhile. */
   async #cut(): Promise<void> {
     const old = this.#tail;
+    this.#isCutting = true;
     // The old segment first: a newer one implies that this one is complete. The zeros after its last record are removed, too.
     await this.#try("WAL_WRITE_FAILED", "truncate", () => old.file.truncate(this.#offset));
     await this.#syncTail();
@@ -510,6 +528,7 @@ export class WalWriter {
     // The name is durable before the next save is written to the file.
     await this.#try("WAL_WRITE_FAILED", "rename", () => this.#disk.rename(path, joinPath(this.#folder, name)));
     await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder));
+    this.#isCutting = false;
     this.#log.info("created a new WAL segment", { path: joinPath(this.#folder, name) });
   }
 

@@ -8,15 +8,19 @@ const IS_ABOUT_DATA =
 /** Of these, the ones that another process or the disk causes. */
 const IS_ABOUT_OTHERS = /^(WAL_LOCKED|WAL_READ_IO|WAL_WRITE_FAILED|BOLT_LOCKED|BOLT_POISONED)$/;
 
+/** Whether the state of the data directory is the reason for an error. */
+export function isAboutData(error: CodedError<string>): boolean {
+  const { code } = error;
+  if (!IS_ABOUT_DATA.test(code) || IS_ABOUT_OTHERS.test(code)) return false;
+  return !error.detail.includes("--initial-cluster"); // then the flags are wrong, not the directory
+}
+
 /** Adds which command says more, if the data directory is the reason why a member does not start. */
 export function adviseDoctor(
   error: unknown,
   at: { readonly dataDir: string; readonly walDir?: string | undefined },
 ): void {
-  if (!(error instanceof CodedError)) return;
-  const code = String(error.code);
-  if (!IS_ABOUT_DATA.test(code) || IS_ABOUT_OTHERS.test(code)) return;
-  if (error.detail.includes("--initial-cluster")) return; // the flags are wrong, not the directory
+  if (!(error instanceof CodedError) || !isAboutData(error)) return;
   error.addAdvice(`Run \`${doctorCommand(at)}\` for the commands that repair this member.`);
 }
 

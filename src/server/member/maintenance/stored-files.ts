@@ -1,0 +1,95 @@
+/** Reads the files of a running member by their names, as its next start would. Only autopilot does. */
+import { kibibytes } from "../../../base/units.js";
+import { DiskError, type Clock, type Platform } from "../../../base/platform/index.js";
+import { BoltError, type ReadTransaction } from "../../../storage/bolt/index.js";
+import { Scrub } from "../../../storage/bolt/scrub.js";
+import { checkWrittenLog } from "../../../storage/wal/check-written.js";
+import { WalError, type WalWriter } from "../../../storage/wal/index.js";
+import type { DatabaseStream } from "../contract.js";
+import { untilEnd } from "../snapshots/snapshot-exchange.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+
+/** Called after each slice with the bytes that it counts for. It resolves when the next one may begin; a rejection ends the check. */
+export type Pace = (bytes: number) => Promise<void>;
+
+/** A slice of `db` ends after this size or time. It always counts for this size, so a slow disk is read more slowly. */
+const SLICE_BYTES = kibibytes(256);
+const SLICE_MS = 2;
+
+export class StoredFiles {
+  readonly #platform: Platform;
+  readonly #wal: WalWriter;
+  readonly #current: CurrentTables;
+
+  constructor(platform: Platform, wal: WalWriter, current: CurrentTables) {
+    this.#platform = platform;
+    this.#wal = wal;
+    this.#current = current;
+  }
+
+  /** @returns the first damage, as a clause @throws DiskError */
+  async checkDatabase(pace: Pace): Promise<string | undefined> {
+    const { clock } = this.#platform;
+    try {
+      for (const scrub = new Scrub(); !scrub.isDone;) {
+        const bytes = await this.#current.tables.backend.withStoredFile((file, read) => {
+          const until = clock.now() + SLICE_MS;
+          const isOver = (done: number): boolean => done >= SLICE_BYTES || clock.now() >= until;
+          return scrub.step({ file, meta: (read as ReadTransaction).state.meta, isOver }); // a member's engine is bolt
+        });
+        await pace(Math.max(bytes ?? 0, SLICE_BYTES));
+      }
+      return undefined;
+    } catch (error) {
+      if (isNotFound(error)) return `${error.path} is missing`;
+      if (error instanceof BoltError) return error.detail;
+      throw error;
+    }
+  }
+
+  /** @returns the first damage, as a clause @throws DiskError; WalError `WAL_READ_IO` */
+  async checkLog(pace: Pace): Promise<string | undefined> {
+    const { disk, clock } = this.#platform;
+    let [read, paced] = [0, 0];
+    const pause = (): Promise<void> => {
+      const bytes = Math.max(0, read - paced);
+      paced = read;
+      return pace(bytes);
+    };
+    for (; ; await pace(SLICE_BYTES)) {
+      const { written } = this.#wal;
+      if (written === undefined) continue;
+      try {
+        await checkWrittenLog({ disk, clock: yielding(clock, pause) }, written, ({ bytesRead }) => (read = bytesRead));
+        await pause();
+        return undefined;
+      } catch (error) {
+        if (!(error instanceof WalError)) throw error;
+        if (error.code !== "WAL_READ_IO") return error.detail;
+        if (!isNotFound(error.cause)) throw error; // otherwise a segment was purged just then
+      }
+    }
+  }
+
+  /** `db` with all entries that were applied, as a leader sends it. */
+  async copyDatabase(room: Uint8Array): Promise<DatabaseStream> {
+    const current = this.#current;
+    const snapshot = await current.read(({ backend }) => backend.snapshot(() => current.saveProgress()));
+    return { totalBytes: snapshot.sizeBytes, chunks: untilEnd(snapshot, undefined, room) };
+  }
+}
+
+function isNotFound(error: unknown): error is DiskError {
+  return error instanceof DiskError && error.code === "DISK_NOT_FOUND";
+}
+
+/** The same clock, with other pauses between slices. */
+function yielding(clock: Clock, pause: () => Promise<void>): Clock {
+  return {
+    now: () => clock.now(),
+    wallNow: () => clock.wallNow(),
+    after: (...timer) => clock.after(...timer),
+    every: (...timer) => clock.every(...timer),
+    yield: pause,
+  };
+}

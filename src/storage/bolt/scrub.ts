@@ -1,0 +1,115 @@
+/**
+ * Checks the pages of a file that is being written, a few at a time. Each step begins at the root of the durable state, and goes on at the key
+ * where the last one ended. So no state stays pinned, and a slow check does not make the file grow.
+ *
+ * Unlike `check.ts` it does not account for all pages, and does not enter nested buckets.
+ */
+import { compareBytes } from "../../base/bytes.js";
+import type { DiskFile } from "../../base/platform/disk.js";
+import { checkRange } from "./check.js";
+import { BoltError } from "./errors.js";
+import { decodeMeta, DEPTH_MAX, META_END, readBucketHeader, type Meta } from "./format.js";
+import { damage, parsePage, type TreePage } from "./page.js";
+import { readWhole } from "./page-store.js";
+
+/** The file, and its durable state. Neither may change during a step. */
+export interface ScrubSource {
+  readonly file: DiskFile;
+  readonly meta: Meta;
+  /** Whether the step should end, after so many bytes. */
+  readonly isOver: (bytes: number) => boolean;
+}
+
+export class Scrub {
+  isDone = false;
+  /** Where the next step begins. */
+  #bucket: Uint8Array = new Uint8Array(0);
+  #key: Uint8Array | undefined;
+  /** A bucket may grow faster than it is read. It is left after as many bytes as the file had. */
+  #bytesLeft: number | undefined;
+
+  /** @returns the number of bytes read @throws BoltError for damage; DiskError */
+  step(source: ScrubSource): number {
+    checkMeta(source);
+    const walk = new Walk(source);
+    for (const { name, root } of walk.buckets()) {
+      const order = compareBytes(name, this.#bucket);
+      if (order < 0) continue;
+      if (order > 0) [this.#bucket, this.#key, this.#bytesLeft] = [name, undefined, undefined];
+      const bytesLeft = (this.#bytesLeft ?? source.meta.highWater * source.meta.pageSize) + walk.bytes;
+      this.#key = walk.leaves(root, this.#key, () => source.isOver(walk.bytes));
+      this.#bytesLeft = bytesLeft - walk.bytes;
+      if (this.#key !== undefined && this.#bytesLeft > 0) return walk.bytes;
+    }
+    this.isDone = true;
+    return walk.bytes;
+  }
+}
+
+/** The other meta page may be half written at this moment. */
+function checkMeta({ file, meta }: ScrubSource): void {
+  const isStored = [0, meta.pageSize].some((offset) => {
+    const bytes = new Uint8Array(META_END);
+    const found = decodeMeta(bytes.subarray(0, file.readNow(bytes, offset)));
+    return found.kind === "meta" && found.meta.txid === meta.txid && found.meta.root === meta.root;
+  });
+  if (!isStored) throw new BoltError("BOLT_INVALID_META", { path: file.path }, "no meta page has the last commit");
+}
+
+class Walk {
+  bytes = 0;
+  readonly #source: ScrubSource;
+
+  constructor(source: ScrubSource) {
+    this.#source = source;
+  }
+
+  /** The top-level buckets that have pages of their own, in order. */
+  buckets(): { readonly name: Uint8Array; readonly root: number }[] {
+    const found: { name: Uint8Array; root: number }[] = [];
+    this.leaves(this.#source.meta.root, undefined, (leaf) => {
+      for (let index = 0; index < leaf.count; index++) {
+        const root = leaf.isBucketAt(index) ? readBucketHeader(leaf.valueAt(index)).root : 0;
+        if (root !== 0) found.push({ name: leaf.keyAt(index), root });
+      }
+      return false;
+    });
+    return found;
+  }
+
+  /**
+   * Reads the leaves of a tree from the one with the key `from` on, until `isLast` returns true.
+   *
+   * @returns the first key of the next leaf; undefined at the end of the tree
+   */
+  leaves(root: number, from: Uint8Array | undefined, isLast: (leaf: TreePage) => boolean): Uint8Array | undefined {
+    let hasEnded = false;
+    const visit = (id: number, depth: number, low?: Uint8Array, high?: Uint8Array): Uint8Array | undefined => {
+      const page = this.#read(id, depth, low, high);
+      if (page.leaf) {
+        hasEnded = isLast(page);
+        return undefined;
+      }
+      const found = from === undefined ? 0 : page.search(from);
+      for (let index = found < 0 ? Math.max(0, ~found - 1) : found; index < page.count; index++) {
+        if (hasEnded) return page.keyAt(index);
+        const above = index + 1 < page.count ? page.keyAt(index + 1) : high;
+        const next = visit(page.childAt(index) as number, depth + 1, page.keyAt(index), above);
+        if (next !== undefined) return next;
+      }
+      return undefined;
+    };
+    return visit(root, 0);
+  }
+
+  #read(id: number, depth: number, low: Uint8Array | undefined, high: Uint8Array | undefined): TreePage {
+    const { file, meta } = this.#source;
+    const { pageSize, highWater } = meta;
+    const origin = { path: file.path, pageSize, id, offset: id * pageSize };
+    if (depth >= DEPTH_MAX) throw damage(origin, "BOLT_PAGE_ORDER", 0, `the tree is deeper than ${DEPTH_MAX} levels`);
+    const page = parsePage(origin, readWhole(file, origin, highWater), highWater);
+    checkRange(origin, page, low, high);
+    this.bytes += page.span * pageSize;
+    return page;
+  }
+}

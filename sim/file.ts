@@ -211,6 +211,13 @@ export class StoredFile {
     return this.#content().bytes();
   }
 
+  /** At most so many bytes from the beginning. Cheap also for a large file. */
+  head(bytesMax: number): Uint8Array {
+    const bytes = new Uint8Array(Math.min(bytesMax, this.size));
+    this.#content().read(bytes, 0);
+    return bytes;
+  }
+
   /** Overwrites bytes. */
   put(offset: number, bytes: Uint8Array): void {
     this.#put(offset, bytes.slice());

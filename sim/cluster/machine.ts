@@ -43,6 +43,8 @@ export const DISK_PARTS: readonly DiskPart[] = ["log", "db", "snapshots"];
 
 /** Files that are read at startup, and may be corrupted. */
 const ROTS = /\.wal$|\.snap$|\/db$/;
+/** A separate log that autopilot has moved. */
+const SET_ASIDE = /-\d{8}T\d{6}Z/;
 
 /**
  * Number of sectors in a page of `db`. The last one is never corrupted, because it contains the page's seal: a page of a large value without its seal
@@ -175,6 +177,8 @@ export class Machine implements NetworkMachine {
   #crashPoint: CrashPoint | undefined;
   #operationsAtPoint = 0;
   #lives = 0;
+  /** `--wal-dir` of its last process. */
+  #walDir: string | undefined;
   #pausedLast = 0;
   /** Until when the operations on each part of the disk hang. */
   readonly #hungUntil = new Map<DiskPart | undefined, number>();
@@ -199,6 +203,11 @@ export class Machine implements NetworkMachine {
     return `/data/${this.name}`;
   }
 
+  /** Number of processes so far. */
+  get lives(): number {
+    return this.#lives;
+  }
+
   /** Number of disk operations so far, over all runs. */
   get diskOperations(): number {
     return this.#operations;
@@ -212,6 +221,7 @@ export class Machine implements NetworkMachine {
     const { scheduler, network, counts } = this.#environment;
     const process = new MemberProcess(this, ++this.#lives, options);
     this.process = process;
+    this.#walDir = options.walDir;
     counts.add("process starts");
     const clock = this.clock.clockFor(process);
     const random = this.#random.stream(`life/${process.number}`);
@@ -279,10 +289,8 @@ export class Machine implements NetworkMachine {
     this.mayBeRemoved = false;
   }
 
-  /** Corrupts a file while no process is running: changes a bit, or zeroes a sector. */
-  rot(): void {
-    invariant(this.process === undefined, () => `${this.name} runs`);
-    const part = this.#random.pick<DiskPart>(["log", "log", "db", "snapshots"]);
+  /** Corrupts a file: changes a bit, or zeroes a sector. */
+  rot(part = this.#random.pick<DiskPart>(["log", "log", "db", "snapshots"])): void {
     const files = [...this.disk.tree()].filter(
       ([path, content]) =>
         content !== undefined && content.length > 0 && this.#partOf(path) === part && ROTS.test(path),
@@ -325,8 +333,8 @@ export class Machine implements NetworkMachine {
   }
 
   #partOf(path: string): DiskPart | undefined {
-    const { walDir, snapDir, dbPath } = layoutOf(this.dataDir);
-    if (path.startsWith(walDir)) return "log";
+    const { walDir, snapDir, dbPath } = layoutOf(this.dataDir, this.#walDir);
+    if (path.startsWith(walDir) && !SET_ASIDE.test(path)) return "log";
     if (path === dbPath) return "db";
     return path.startsWith(snapDir) ? "snapshots" : undefined;
   }

@@ -21,6 +21,7 @@ export async function startLocalMember(options: ServerOptions, host: Host): Prom
   const server = await MemberServer.start(options, {
     signal: host.signal,
     awaitsPromotion: true,
+    loadDoctor: async () => (await import("../tools/doctor/for-autopilot.js")).autopilotDoctor,
     onWaiting: (view) => warnOnce(describeWait(name, view)),
     onAutopilotWait: (reason) => warnOnce(`the member ${JSON.stringify(name)} waits: ${reason}`),
     onMember: followLeaders(host),

@@ -69,6 +69,57 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
     "recent.length >= FOLDERS_KEPT",
     "false",
   ]),
+  canary("repairs-right-one", "a member repairs itself when any other one differs", [
+    "repair/decide-comparison",
+    "odd.some(({ id }) => id === selfId)",
+    "odd.length > 0",
+  ]),
+  canary("misses-divergence", "a member never finds itself the odd one", [
+    "repair/decide-comparison",
+    "odd.some(({ id }) => id === selfId)",
+    "false",
+  ]),
+  canary("misses-damage", "the pass does not read the log", [
+    "repair/file-pass",
+    "await files.checkLog(pace)",
+    "undefined",
+  ]),
+  canary("damaged-log-keeps-id", "a member with a damaged log fetches db and keeps its ID", [
+    "repair/decide-repair",
+    'sign !== "borrowed" && diagnosis.log === "whole"',
+    "diagnosis.memberId !== undefined",
+  ]),
+  canary("damaged-db-new-id", "a member with a sound log gives up its ID", [
+    "repair/decide-repair",
+    "isLogSound && !wasFurther",
+    "false",
+  ]),
+  canary("trusts-damaged-members", "members with damaged files count for the majority that supports a repair", [
+    "repair/decide-support",
+    'answer.report?.repair?.files ?? "sound"',
+    '"sound"',
+  ]),
+  canary("deletes-db", "the old db is deleted instead of moved", [
+    "set-aside",
+    "await disk.rename(path, to);",
+    "await disk.removeTree(path);",
+  ]),
+  canary("fetches-for-ever", "repairs of db do not count as repeats", [
+    "repair/repairs",
+    "before, wallNow: clock.wallNow()",
+    "before: [], wallNow: clock.wallNow()",
+  ]),
+  canary("alarm-stays", "CORRUPT outlives the repair", [
+    "repair/decide-comparison",
+    "facts.repaired.includes(each)",
+    "false",
+  ]),
+  {
+    name: "autopilot-accepts-loss",
+    what: "a lone member repairs itself although writes are lost",
+    autopilot: true,
+    changes: [{ file: "src/tools/doctor/for-autopilot.js", find: " && lost === null", replace: "" }],
+  },
   canary("any-password", "a wrong password of root is accepted", ["members/admissions", "isRight = false;", ""]),
   ...SPACE_BUGS.map((bug) => canary(...bug)),
 ];

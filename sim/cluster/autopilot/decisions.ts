@@ -13,6 +13,11 @@ const EXPECTED = [
   ),
   ...["make-room", "defragment", "clear-alarm"].map((action) => `actions: ${action}`),
   ...["delete", "raise", "no-member"].map((remedy) => `alarms ended: ${remedy}`),
+  ...["stop", "rebuild", "fix", "fetch", "send", "disarm"].map((action) => `actions: ${action}`),
+  "set aside: damaged",
+  "waits: others-damaged",
+  "exits for damage",
+  "majorities damaged",
   "actions interrupted",
   "majorities wiped",
 ];

@@ -9,6 +9,7 @@ import { SimPeerNetwork } from "../peer-network.js";
 import { Scheduler } from "../scheduler.js";
 import { Trace } from "../trace.js";
 import type { ViolationError } from "../violation.js";
+import { Damage } from "./damage.js";
 import { Host, type HostEvents } from "./host.js";
 import { Laws } from "./laws.js";
 import type { PilotPlan } from "./plan.js";
@@ -29,6 +30,7 @@ export class Fleet implements HostEvents {
   readonly questions: Questions;
   readonly laws: Laws;
   readonly spaceLaws: SpaceLaws | undefined;
+  readonly damage: Damage;
   readonly plan: PilotPlan;
   /** One for each name. */
   readonly hosts: Host[];
@@ -47,6 +49,7 @@ export class Fleet implements HostEvents {
     this.#random = random;
     this.laws = new Laws(plan, this.scheduler, this.#all, fail);
     this.spaceLaws = plan.space && new SpaceLaws(plan.space, this.#all, fail);
+    this.damage = new Damage(this, random.stream("damage"));
     this.network = new SimPeerNetwork(this.scheduler, random.stream("network"), this.trace, this.counts, {
       onSend: ({ machine }, message) =>
         this.laws.onSend(
@@ -128,6 +131,7 @@ export class Fleet implements HostEvents {
   onBooted(host: Host, member: Member, isNew: boolean): void {
     if (isNew) this.laws.onFounded(host, member);
     this.laws.onBooted(host, member, isNew);
+    this.damage.onBooted(host, member, isNew);
   }
 
   onConnected(host: Host, member: Member): void {
@@ -143,6 +147,7 @@ export class Fleet implements HostEvents {
   }
 
   onLogLine(host: Host, message: string, fields: LogFields | undefined): void {
+    this.damage.onLogLine(host, message, fields);
     if (message === "autopilot waits") this.counts.add(`waits: ${String(fields!["cause"])}`);
     if (message !== "autopilot acts") return;
     const [action, reason] = [String(fields!["action"]), String(fields!["reason"])];
@@ -156,8 +161,9 @@ export class Fleet implements HostEvents {
 
   onExit(host: Host, error: unknown): void {
     const isSettled = this.scheduler.now - (this.laws.listChangedAt.get(host) ?? -Infinity) > RESTART_MS;
-    this.laws.onExit(host, error, host.list.includes(host.name) && isSettled);
-    this.counts.add("exits after a removal");
+    const isDamaged = this.damage.explainsExit(host);
+    if (!isDamaged) this.laws.onExit(host, error, host.list.includes(host.name) && isSettled);
+    this.counts.add(isDamaged ? "exits for damage" : "exits after a removal");
     host.end();
     if (this.list.includes(host.name)) this.startLater(host, RESTART_MS);
   }

@@ -11,6 +11,7 @@ import {
   type MemberOptions,
   type PeerTransport,
 } from "../../../src/server/member/index.js";
+import { autopilotDoctor } from "../../../src/tools/doctor/for-autopilot.js";
 import type { CrashMode } from "../../disk-state.js";
 import { Machine, type MachineEnvironment, type Spawned } from "../machine.js";
 import { peerUrlOf } from "../peer-transport.js";
@@ -139,6 +140,7 @@ export class Host {
     new Autopilot({ parts, leaderPriority, ...files, checksPeerCertificates: false }, options, {
       platform,
       journal: this.journal,
+      loadDoctor: () => Promise.resolve(autopilotDoctor),
       reopen: () => Promise.resolve(this.#openPorts(spawned)),
       onFailure: exit,
     })
@@ -171,6 +173,7 @@ export class Host {
         autopilot: questions.transportOf(this, process),
         fetchCluster: (urls) => peers.fetchCluster(urls),
         fetchVersions: (urls) => peers.fetchVersions(urls),
+        fetchHashKv: (...request) => peers.fetchHashKv(...request),
       },
       startMember: (options, hooks: MemberHooks) => {
         const { identify } = hooks;

@@ -27,8 +27,8 @@ const REPEATS_MAX = 3;
 const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
 export class Laws {
-  /** Set when an old copy that nobody could recognize has voted: nothing is promised after that. */
-  isExcused = false;
+  /** What has happened after which nothing is promised. */
+  excusedBy: string | undefined;
   readonly holdings = new Map<Host, Holding>();
   readonly #plan: PilotPlan;
   readonly #scheduler: Scheduler;
@@ -62,8 +62,12 @@ export class Laws {
     this.#fail = fail;
   }
 
-  #violated(rule: string, detail: string): void {
-    if (!this.isExcused) this.#fail(new ViolationError(rule, detail));
+  violated(rule: string, detail: string): void {
+    if (this.excusedBy === undefined) this.#fail(new ViolationError(rule, detail));
+  }
+
+  excuse(by: string): void {
+    this.excusedBy ??= by;
   }
 
   // ---- what the nemesis does ---------------------------------------------------------------------------------------
@@ -95,7 +99,7 @@ export class Laws {
   onBooted(host: Host, { clusterId, memberId }: Member, isNew: boolean): void {
     if (isNew) {
       if (this.#usedIds.has(memberId))
-        this.#violated("law-3-new-id", `${host.name} starts empty under the used ID ${memberId.toString(16)}`);
+        this.violated("law-3-new-id", `${host.name} starts empty under the used ID ${memberId.toString(16)}`);
       this.#checkKept(host);
       this.#regresses.delete(host);
       host.machine.damaged = undefined;
@@ -127,7 +131,7 @@ export class Laws {
     const { durableIndex, appliedIndex } = member.observe();
     const told = this.#told.get(member) ?? 0;
     if (told > Math.max(durableIndex, appliedIndex)) {
-      this.#violated(
+      this.violated(
         "law-3-old-copy",
         `${host.name} runs with a log up to ${durableIndex}, although another member has seen it at ${told}`,
       );
@@ -138,14 +142,14 @@ export class Laws {
 
   onServing(host: Host, { clusterId }: Member): void {
     this.#servedCluster ??= clusterId;
-    if (clusterId !== this.#servedCluster) this.#violated("one-cluster", `${host.name} serves a second cluster`);
+    if (clusterId !== this.#servedCluster) this.violated("one-cluster", `${host.name} serves a second cluster`);
   }
 
   /** @param isListed whether the host is on its own list */
   onExit(host: Host, error: unknown, isListed: boolean): void {
     const isRemoved = error instanceof Error && "code" in error && error.code === "MEMBER_REMOVED";
     if (isRemoved && (!isListed || !host.hasAutopilot)) return;
-    this.#violated("no-exit", `${host.name} has ended: ${error instanceof Error ? error.stack : describeError(error)}`);
+    this.violated("no-exit", `${host.name} has ended: ${error instanceof Error ? error.stack : describeError(error)}`);
   }
 
   // ---- messages ----------------------------------------------------------------------------------------------------
@@ -170,7 +174,7 @@ export class Laws {
     if (isVote) this.#onVoting(host);
     if (type !== MessageType.heartbeat) return;
     const key = `${member.clusterId} ${term}`;
-    if ((this.#leaders.get(key) ?? from) !== from) this.#violated("one-cluster", `term ${term} has two leaders`);
+    if ((this.#leaders.get(key) ?? from) !== from) this.violated("one-cluster", `term ${term} has two leaders`);
     this.#leaders.set(key, from);
   }
 
@@ -178,7 +182,8 @@ export class Laws {
     const regress = this.#regresses.get(host);
     if (regress === undefined) return;
     const { durableIndex, term } = host.member!.observe();
-    if (durableIndex < regress.lastIndex || term <= regress.term) this.isExcused = true;
+    if (durableIndex < regress.lastIndex || term <= regress.term)
+      this.excuse("the vote of an old copy that no member could recognize");
     else this.#regresses.delete(host);
   }
 
@@ -219,7 +224,7 @@ export class Laws {
       ?.find((holding) => holding.clusterId !== clusterId && this.#usedIds.has(holding.memberId));
     this.#founding.delete(founder);
     if (other !== undefined)
-      this.#violated(
+      this.violated(
         "law-1-founding",
         `${founder.name} founds a cluster, although ${other.name} has the data of another`,
       );
@@ -238,14 +243,14 @@ export class Laws {
       heardWithin(id, electionMs) &&
       this.#hasStableList(leader)
     ) {
-      this.#violated("law-4-living", `${leader.name} removes ${target!.name}, which it hears`);
+      this.violated("law-4-living", `${leader.name} removes ${target!.name}, which it hears`);
     }
     const before = members.filter(({ isLearner }) => !isLearner).map((each) => each.id);
     const after = action === "promote" ? [...before, id] : before.filter((each) => each !== id);
     for (const voters of [before, after]) {
       const working = voters.filter((each) => heardWithin(each, 1.1 * electionMs)).length;
       if (working < quorumOf(voters.length)) {
-        this.#violated("law-5-quorum", `${leader.name}: ${action} with ${working} working voters of ${voters.length}`);
+        this.violated("law-5-quorum", `${leader.name}: ${action} with ${working} working voters of ${voters.length}`);
       }
     }
   }
@@ -267,18 +272,22 @@ export class Laws {
       leader.member!.steering.isAuthEnabled &&
       !this.#hosts.some((host) => host.name === name && this.trusted.has(host))
     ) {
-      this.#violated("law-8-credentials", `${leader.name} adds ${name}, which does not know the password of root`);
+      this.violated("law-8-credentials", `${leader.name} adds ${name}, which does not know the password of root`);
     }
   }
 
   #checkSetAside(host: Host, reason: string): void {
     const folder = reason.split(" ").at(-1)!;
     this.#announced.set(host, folder);
-    if (folder.includes(".unused-")) return;
+    if (!folder.includes(".unused-")) this.checkRepeats(host);
+  }
+
+  /** Call it when the host is about to move files aside. */
+  checkRepeats(host: Host): void {
     const now = host.machine.clock.wallNow();
     const recent = this.#foldersOf(host).filter((path) => now - timeOf(path) < HOUR_MS - 60_000);
     if (recent.length >= REPEATS_MAX)
-      this.#violated("law-7-repeats", `${host.name} moves its files aside for the fourth time in an hour`);
+      this.violated("law-7-repeats", `${host.name} moves its files aside for the fourth time in an hour`);
   }
 
   #foldersOf({ machine }: Host): string[] {
@@ -293,7 +302,7 @@ export class Laws {
       ? `${host.machine.dataDir}-wal${folder.slice(folder.indexOf("."))}/`
       : `${folder}/wal/`;
     if (![...host.machine.disk.tree().keys()].some((path) => path.startsWith(log) && path.endsWith(".wal"))) {
-      this.#violated("law-6-nothing-deleted", `${host.name} starts empty, and its log is not in ${log}`);
+      this.violated("law-6-nothing-deleted", `${host.name} starts empty, and its log is not in ${log}`);
     }
   }
 }

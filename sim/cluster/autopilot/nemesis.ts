@@ -5,6 +5,7 @@
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { SimDisk } from "../../disk.js";
 import { CALM_HABITS } from "../peer-network.js";
+import type { DamageKind } from "./damage.js";
 import { NAMES, type Fleet } from "./fleet.js";
 import { ROOT_PASSWORD, type Host } from "./host.js";
 import type { Holding } from "./laws.js";
@@ -115,6 +116,14 @@ export class PilotNemesis {
         return this.#meddle(fleet.listed.at(-1)!);
       case "wrong-password":
         return this.#wrongPassword(host);
+      case "rot-stopped":
+        return this.#damage(host, fleet.damage.drawKind(false), this.#downMs());
+      case "rot-running":
+        return this.#damage(host, fleet.damage.drawKind(true), undefined);
+      case "diverge":
+        return this.#damage(host, "keys", this.#downMs());
+      case "diverge-again":
+        return this.#damage(fleet.listed.at(-1)!, "keys", 0);
     }
   }
 
@@ -180,6 +189,10 @@ export class PilotNemesis {
     if (!this.mayLose(host) || !this.#hasOtherPilot(host)) return false;
     this.#fleet.wipe(host, this.#downMs());
     return true;
+  }
+
+  #damage(host: Host, kind: DamageKind, downMs: number | undefined): boolean {
+    return this.mayLose(host) && this.#hasOtherPilot(host) && this.#fleet.damage.strike(host, kind, downMs);
   }
 
   /** Until autopilot is on in all members that get it, nobody may be there to replace one. */

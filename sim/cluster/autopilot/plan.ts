@@ -21,6 +21,10 @@ export const PILOT_FAULTS = [
   "change-list",
   "meddle",
   "wrong-password",
+  "rot-stopped",
+  "rot-running",
+  "diverge",
+  "diverge-again",
 ] as const;
 export type PilotFault = (typeof PILOT_FAULTS)[number];
 
@@ -44,7 +48,7 @@ export interface PilotPlan {
   readonly crashInActionOneIn: number;
   readonly faultPauseMsMax: number;
   readonly chaosMs: number;
-  /** Whether a majority is wiped at the end. */
+  /** Whether a majority is wiped or damaged at the end, or CORRUPT is raised. */
   readonly endsInDisaster: boolean;
   /** Set if the quota is small. */
   readonly space?: SpacePlan;
@@ -53,8 +57,10 @@ export interface PilotPlan {
 export function drawPilotPlan(random: SeededRandom): PilotPlan {
   const plan = drawAnyFaults(random);
   // Only a fault that comes again and again reaches the limit of repeats.
-  const isRepeated = random.stream("repeats").oneIn(25) && plan.members > 1;
-  return isRepeated ? { ...plan, faults: ["meddle"], faultPauseMsMax: 1_500, chaosMs: 40_000 } : plan;
+  const repeats = random.stream("repeats");
+  const fault = repeats.oneIn(25) ? "meddle" : repeats.oneIn(30) ? "diverge-again" : undefined;
+  if (fault === undefined || plan.members === 1) return plan;
+  return { ...plan, faults: [fault], faultPauseMsMax: 1_500, chaosMs: 40_000 };
 }
 
 function drawAnyFaults(random: SeededRandom): PilotPlan {
@@ -86,6 +92,6 @@ function drawAnyFaults(random: SeededRandom): PilotPlan {
     crashInActionOneIn: random.pick([0, 0, 2, 5]),
     faultPauseMsMax: random.pick([1_500, 4_000, 8_000]),
     chaosMs: random.pick([15_000, 25_000, 40_000]),
-    endsInDisaster: origin !== "mixed" && random.oneIn(8),
+    endsInDisaster: origin !== "mixed" && random.oneIn(6),
   };
 }

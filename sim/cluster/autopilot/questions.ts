@@ -1,12 +1,11 @@
 /** Carries the questions of autopilot between hosts. They are lost on cut links and by chance, and they are late like other messages. */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import type { AutopilotTransport } from "../../../src/server/member/index.js";
+import type { AnswerQuestion, AutopilotTransport } from "../../../src/server/member/index.js";
 import type { MachineEnvironment } from "../machine.js";
 import { machineOf } from "../peer-transport.js";
 import type { Owner } from "../scheduler.js";
 import type { Host } from "./host.js";
 
-type Answering = (question: string) => Promise<string>;
 type Reply = Awaited<ReturnType<AutopilotTransport["ask"]>>;
 
 export class Questions {
@@ -15,7 +14,7 @@ export class Questions {
   readonly #environment: MachineEnvironment;
   readonly #random: SeededRandom;
   readonly #onAnswer: (asker: Host, answerer: Host, text: string) => void;
-  readonly #answering = new Map<Host, Answering>();
+  readonly #answering = new Map<Host, AnswerQuestion>();
 
   constructor(
     environment: MachineEnvironment,
@@ -32,8 +31,8 @@ export class Questions {
       serve: (answer) => {
         if (!process.gone) this.#answering.set(host, answer);
       },
-      ask: ([url], question, timeoutMs) =>
-        this.#ask(host, process, this.routes.get(machineOf(url) ?? ""), question, timeoutMs),
+      ask: ([url], question, timeoutMs, attachment) =>
+        this.#ask(host, process, this.routes.get(machineOf(url) ?? ""), question, timeoutMs, attachment),
     };
   }
 
@@ -41,7 +40,14 @@ export class Questions {
     this.#answering.delete(host);
   }
 
-  #ask(from: Host, process: Owner, to: Host | undefined, question: string, timeoutMs: number): Promise<Reply> {
+  #ask(
+    from: Host,
+    process: Owner,
+    to: Host | undefined,
+    question: string,
+    timeoutMs: number,
+    attachment: Uint8Array | undefined,
+  ): Promise<Reply> {
     const { scheduler, trace } = this.#environment;
     return new Promise((resolve) => {
       const timeout = scheduler.after(timeoutMs, process, () => {
@@ -61,7 +67,8 @@ export class Questions {
       scheduler.after(this.#delay(), to.machine, () => {
         trace.text(question);
         const answer = this.#answering.get(to);
-        if (answer !== undefined) void answer(question).then((text) => reply({ text }));
+        if (answer !== undefined)
+          void answer(question, attachment && (() => Promise.resolve(attachment))).then((text) => reply({ text }));
         else reply(to.isConnected ? "absent" : undefined);
       });
     });

@@ -6,6 +6,7 @@ import { describeError } from "../../../src/base/errors.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { SeedReport } from "../run-seed.js";
 import { ViolationError } from "../violation.js";
+import { checkFiles, damageLoneMember, damageMajority, divergeWithAlarm, type Time } from "./damage-endings.js";
 import { Fleet } from "./fleet.js";
 import { PilotNemesis } from "./nemesis.js";
 import { drawPilotPlan, type PilotPlan } from "./plan.js";
@@ -56,7 +57,7 @@ class PilotRun {
     try {
       await this.#runScenario();
     } catch (error) {
-      if (error instanceof Excused) counts.add("runs ended by the vote of an old copy that no member could recognize");
+      if (error instanceof Excused) counts.add(`runs ended by ${this.#fleet.laws.excusedBy}`);
       else
         this.#violation ??=
           error instanceof ViolationError
@@ -83,13 +84,7 @@ class PilotRun {
     const { plan } = fleet;
     const nemesis = new PilotNemesis(fleet, this.#random.stream("nemesis"));
     const writers = new Writers(fleet, this.#random.stream("writers"));
-    const space =
-      plan.space &&
-      new SpaceScenario(fleet, plan.space, this.#random.stream("space"), {
-        pass: (ms) => this.#pass(ms),
-        until: (what, holds) => this.#until(what, holds),
-        ends: (what, promise) => this.#ends(what, promise),
-      });
+    const space = plan.space && new SpaceScenario(fleet, plan.space, this.#random.stream("space"), this.#time);
     for (const host of fleet.listed) {
       host.hasAutopilot = plan.origin === "autopilot" || (plan.origin === "mixed" && host.name !== "m1");
       fleet.startLater(host, plan.origin === "flags" ? 0 : this.#random.below(this.#random.pick([1, 300, 3_000])));
@@ -110,7 +105,17 @@ class PilotRun {
     await this.#checkLeftAlone();
     for (const { name, member } of fleet.listed) await this.#ends(`${name} reads`, writers.check(member!));
     await this.#compareHashes();
-    if (plan.endsInDisaster && fleet.list.length > 1) await this.#loseMajority();
+    await checkFiles(fleet);
+    const random = this.#random.stream("ending");
+    if (!plan.parts.includes("repair")) return;
+    if (fleet.list.length === 1) await damageLoneMember(fleet, writers, random, this.#time);
+    else if (plan.endsInDisaster) {
+      await random.pick([
+        () => this.#loseMajority(),
+        () => damageMajority(fleet, random, this.#time),
+        () => divergeWithAlarm(fleet, this.#time),
+      ])();
+    }
   }
 
   /** Restarts one member after the other with autopilot. */
@@ -184,10 +189,18 @@ class PilotRun {
 
   // ---- time --------------------------------------------------------------------------------------------------------
 
+  get #time(): Time {
+    return {
+      pass: (ms) => this.#pass(ms),
+      until: (what, holds) => this.#until(what, holds),
+      ends: (what, promise) => this.#ends(what, promise),
+    };
+  }
+
   async #passUntil(done: (next: number) => boolean): Promise<void> {
     await this.#fleet.scheduler.run((next) => {
       if (this.#violation !== undefined) throw this.#violation;
-      if (this.#fleet.laws.isExcused) throw new Excused();
+      if (this.#fleet.laws.excusedBy !== undefined) throw new Excused();
       return done(next);
     });
   }

@@ -29,7 +29,7 @@ export class Writers {
   }
 
   begin(): void {
-    for (let count = 0; count < WRITERS; count++) void this.#repeat((member) => this.#put(member));
+    for (let count = 0; count < WRITERS; count++) void this.#repeat((member) => this.put(member).then(() => false));
     if (this.#fleet.plan.hasAuth) void this.#repeat(enableAuth);
   }
 
@@ -56,13 +56,14 @@ export class Writers {
     }
   }
 
-  async #put(member: Member): Promise<false> {
+  /** @returns the key */
+  async put(member: Member): Promise<string> {
     const key = `k${++this.#written}`;
     const request = { ...PutRequest.decode(EMPTY_BYTES), key: utf8FromText(key), value: utf8FromText(key) };
     const { header } = await member.writes.put(request, await this.#rootOn(member));
     this.#fleet.counts.add("operations");
     this.#acknowledged.set(key, header!.revision);
-    return false;
+    return key;
   }
 
   async #rootOn(member: Member): Promise<CallContext> {

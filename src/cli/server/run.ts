@@ -83,35 +83,38 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   try {
     const { peerTls, ...found } = await withDiscoveredCluster(settings, given, log);
     const { dataDir, advertiseClientUrls, ...member } = found.member;
-    const starting: Promise<MemberServer> = MemberServer.start({
-      dataDir,
-      advertiseClientUrls,
-      member,
-      listenClientUrls: settings.listenClientUrls,
-      listenClientHttpUrls: settings.listenClientHttpUrls,
-      listenMetricsUrls: settings.listenMetricsUrls,
-      clientTls: settings.clientTls,
-      clientLimits: settings.clientLimits,
-      listenPeerUrls: settings.listenPeerUrls,
-      peerTls,
-      peerTimeouts: settings.peerTimeouts,
-      dialFromAdvertisedAddress: settings.dialFromAdvertisedAddress,
-      auth: settings.auth,
-      http: settings.http,
-      autopilot: settings.autopilot,
-      log: { custom: log },
-      processMetrics: true,
-      extensiveMetrics: settings.extensiveMetrics,
-      slowCallMs: settings.slowCallMs,
-      enablePprof: settings.enablePprof,
-      unsafeNoFsync: settings.unsafeNoFsync,
-      stopServiceOnDefragmentation: settings.stopServiceOnDefragmentation,
-      onBootProgress: (progress) => bar.show(progress),
-      onFailure: (error) => {
-        if (wasRemoved(error)) void endAfterRemoval(starting, reporter, error);
-        else endAfterFailure(reporter, error);
+    const starting: Promise<MemberServer> = MemberServer.start(
+      {
+        dataDir,
+        advertiseClientUrls,
+        member,
+        listenClientUrls: settings.listenClientUrls,
+        listenClientHttpUrls: settings.listenClientHttpUrls,
+        listenMetricsUrls: settings.listenMetricsUrls,
+        clientTls: settings.clientTls,
+        clientLimits: settings.clientLimits,
+        listenPeerUrls: settings.listenPeerUrls,
+        peerTls,
+        peerTimeouts: settings.peerTimeouts,
+        dialFromAdvertisedAddress: settings.dialFromAdvertisedAddress,
+        auth: settings.auth,
+        http: settings.http,
+        autopilot: settings.autopilot,
+        log: { custom: log },
+        processMetrics: true,
+        extensiveMetrics: settings.extensiveMetrics,
+        slowCallMs: settings.slowCallMs,
+        enablePprof: settings.enablePprof,
+        unsafeNoFsync: settings.unsafeNoFsync,
+        stopServiceOnDefragmentation: settings.stopServiceOnDefragmentation,
+        onBootProgress: (progress) => bar.show(progress),
+        onFailure: (error) => {
+          if (wasRemoved(error)) void endAfterRemoval(starting, reporter, error);
+          else endAfterFailure(reporter, error);
+        },
       },
-    });
+      { loadDoctor: async () => (await import("../../tools/doctor/for-autopilot.js")).autopilotDoctor },
+    );
     walnut = await starting;
   } finally {
     bar.close();

@@ -2,9 +2,9 @@
  * Runs a member, and runs it again where an operator would: after moving aside files that are of no use any more. Each start has its own ports
  * and its own `Member`, like a new process.
  *
- *     open the ports → move the files aside, if the last run asks for it → arrive or return → serve, with rounds → close
+ *     open the ports → repair the files or move them aside, if the last run asks for it → arrive or return → serve, with rounds → close
  */
-import { CodedError } from "../../base/errors.js";
+import { CodedError, invariant } from "../../base/errors.js";
 import type { Platform } from "../../base/platform/index.js";
 import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
@@ -16,6 +16,10 @@ import { Admissions } from "./members/admissions.js";
 import { arrive, checkReturn } from "./members/before-start.js";
 import { MembersPart } from "./members/members-part.js";
 import type { PilotContext, RunningPart } from "./part.js";
+import type { LoadDoctor } from "./repair/doctor.js";
+import { RepairPart } from "./repair/repair-part.js";
+import { Repairs } from "./repair/repairs.js";
+import { suspicionOf, type Suspicion } from "./repair/suspicion.js";
 import { runRounds } from "./rounds.js";
 import { Run, type Ports } from "./run.js";
 import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
@@ -27,6 +31,8 @@ import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } f
 export interface AutopilotDependencies {
   readonly platform: Platform;
   readonly journal: Journal;
+  /** Needed for the part `repair`. */
+  readonly loadDoctor?: LoadDoctor | undefined;
   /** Opens the ports again, for a further start. */
   readonly reopen: () => Promise<Ports>;
   /** The member has ended for a reason that autopilot cannot help, after it had begun to serve. Its ports are closed. */
@@ -57,6 +63,10 @@ export class Autopilot {
   #running: Promise<void> | undefined;
   #stop: AutopilotError | undefined;
   #hasServed = false;
+  /** Set with the part `repair`. */
+  #repairs: Repairs | undefined;
+  /** The last run in which the member has served. */
+  #served: Run | undefined;
 
   constructor(settings: AutopilotSettings, options: MemberOptions, dependencies: AutopilotDependencies) {
     this.#settings = settings;
@@ -92,14 +102,16 @@ export class Autopilot {
       await first.close(undefined);
       throw error;
     });
-    let unusable: Unusable | undefined;
+    let unusable: Unusable | Suspicion | undefined;
     for (let ports = first; ; ports = await this.#d.reopen()) {
       const run = new Run(context, ports);
       this.#run = run;
       this.#clusterId = undefined;
       if (this.#stop !== undefined) run.end(this.#stop);
       const cause = await this.#runOnce(run, unusable, ports === first, onServing);
-      unusable = this.#stop === undefined ? await this.#unusableAfter(context, cause) : undefined;
+      const isGivenUp = unusable !== undefined && "error" in unusable && unusable.error === cause;
+      if (this.#stop !== undefined || isGivenUp) throw cause;
+      unusable = (await this.#unusableAfter(context, cause)) ?? this.#suspicionAfter(run, cause, ports === first);
       if (unusable === undefined) throw cause;
     }
   }
@@ -113,7 +125,12 @@ export class Autopilot {
     if (settings.rootPasswordFile !== undefined)
       await readSettingFile(platform.disk, "--autopilot-root-password-file", settings.rootPasswordFile);
     const lists = await ListSource.open(() => this.#readList());
-    return { platform, settings, options, timing: timingOf(options), journal, lists };
+    const context = { platform, settings, options, timing: timingOf(options), journal, lists };
+    if (settings.parts.includes("repair")) {
+      invariant(this.#d.loadDoctor !== undefined, "the part repair is given the doctor");
+      this.#repairs = new Repairs(context, this.#d.loadDoctor);
+    }
+    return context;
   }
 
   async #readList(): Promise<WantedList> {
@@ -128,13 +145,20 @@ export class Autopilot {
   }
 
   /** @returns the cause of its end, when everything is closed */
-  async #runOnce(run: Run, unusable: Unusable | undefined, isFirst: boolean, onServing: () => void): Promise<unknown> {
+  async #runOnce(
+    run: Run,
+    last: Unusable | Suspicion | undefined,
+    isFirst: boolean,
+    onServing: () => void,
+  ): Promise<unknown> {
     let member: Member | undefined;
     try {
+      const unusable = last !== undefined && "sign" in last ? await this.#repairs!.repair(run, last) : last;
       if (unusable !== undefined) await setAsideWhenSafe(run, unusable);
       member = await this.#startMember(run, isFirst);
       run.ports.serve(member);
       this.#hasServed = true;
+      this.#served = run;
       onServing();
     } catch (error) {
       run.end(error);
@@ -149,6 +173,7 @@ export class Autopilot {
     const managesMembers = settings.parts.includes("members");
     const forceNewCluster = options.forceNewCluster && isFirst;
     await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
+    await this.#repairs?.completeInterrupted();
     run.throwIfAborted();
     let isNew = false;
     const identify = async (): ReturnType<typeof arrive> => {
@@ -164,13 +189,21 @@ export class Autopilot {
         onBooted: async (member) => {
           this.#clusterId = member.clusterId;
           run.throwIfAborted();
+          if (!isNew && !forceNewCluster) await this.#repairs?.checkOwnLog(run, member);
           if (managesMembers && !isNew && !forceNewCluster) await checkReturn(run, member);
-          startParts(run, member);
+          startParts(run, member, this.#repairs);
         },
         signal: run,
         onFailure: (error) => run.end(error),
       },
     );
+  }
+
+  /** Undefined if the files are not in question. A forced start that fails is left to the person who forces it. */
+  #suspicionAfter(run: Run, error: unknown, isFirst: boolean): Suspicion | undefined {
+    const hasServed = this.#served === run;
+    if (this.#repairs === undefined || (this.#options.forceNewCluster && isFirst && !hasServed)) return undefined;
+    return suspicionOf(error, hasServed);
   }
 
   /** Undefined if autopilot cannot help. */
@@ -193,7 +226,7 @@ async function checkOwnPlace({ platform, settings, options, lists }: PilotContex
   );
 }
 
-function startParts(run: Run, member: Member): void {
+function startParts(run: Run, member: Member, repairs: Repairs | undefined): void {
   const { context } = run;
   const admissions = new Admissions(member, context.settings.checksPeerCertificates);
   run.responder.onRunning(member, admissions);
@@ -201,6 +234,7 @@ function startParts(run: Run, member: Member): void {
   if (context.settings.parts.includes("members"))
     parts.push(new MembersPart(context, member, admissions, (cause) => run.end(cause)));
   if (context.settings.parts.includes("space")) parts.push((run.responder.space = new SpacePart(run, member)));
+  if (repairs !== undefined) parts.push(new RepairPart(run, member, repairs));
   void runRounds(run, member, parts);
 }
 

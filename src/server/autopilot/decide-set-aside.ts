@@ -22,17 +22,11 @@ export interface SetAsideFacts {
 }
 
 export function decideSetAside(facts: SetAsideFacts): { readonly kind: "set-aside" } | Wait {
-  const { cause, finding, clusterId, wallNow } = facts;
+  const { cause, finding, clusterId } = facts;
   if (cause === "unused") return { kind: "set-aside" };
   const doctor = `\`walnut doctor ${shellPath(facts.dataDir)}\``;
-  const recent = facts.before.filter((folder) => folder.cause !== "unused" && wallNow - folder.at < REPEAT_WINDOW_MS);
-  if (recent.length >= FOLDERS_KEPT) {
-    return askFor(
-      "repeats",
-      `${finding}, and the files of this member were already moved aside ${FOLDERS_KEPT} times within an hour. Check the disk, and whether ` +
-        `something else removes the member; ${doctor} examines the files`,
-    );
-  }
+  const repeats = repeatsWait(facts);
+  if (repeats !== undefined) return repeats;
   const hasQuorum = facts.answers.some((answer) => {
     const peer = runningOf(answer);
     return (
@@ -46,4 +40,20 @@ export function decideSetAside(facts: SetAsideFacts): { readonly kind: "set-asid
   return facts.waitedMs < facts.patienceMs
     ? waitFor("no-quorum", reason)
     : askFor("no-quorum", `${reason}; ${doctor} prints the other ways out`);
+}
+
+/** Set when files were moved aside too often, for any cause. */
+export function repeatsWait(
+  facts: Pick<SetAsideFacts, "finding" | "dataDir" | "before" | "wallNow">,
+): Wait | undefined {
+  const { finding, wallNow } = facts;
+  const recent = facts.before.filter((folder) => folder.cause !== "unused" && wallNow - folder.at < REPEAT_WINDOW_MS);
+  if (recent.length >= FOLDERS_KEPT) {
+    return askFor(
+      "repeats",
+      `${finding}, and the files of this member were already moved aside ${FOLDERS_KEPT} times within an hour. Check the disk, and whether ` +
+        `something else removes the member; \`walnut doctor ${shellPath(facts.dataDir)}\` examines the files`,
+    );
+  }
+  return undefined;
 }

@@ -3,10 +3,17 @@ import { CodedError } from "../../base/errors.js";
 
 /**
  * `AUTOPILOT_MALFORMED`: a question or an answer of another member cannot be read. `AUTOPILOT_OUTDATED`: the data directory is an old copy.
- * `AUTOPILOT_UNUSED`: it has a log without entries. `AUTOPILOT_STOPPED`: a start was ended by a stop.
+ * `AUTOPILOT_UNUSED`: it has a log without entries. `AUTOPILOT_STOPPED`: a start was ended by a stop. `AUTOPILOT_DAMAGED`: a running member has
+ * found damage in its files. `AUTOPILOT_DIVERGED`: its keys differ from those of a majority. `AUTOPILOT_WRONG_LOG`: it has another member's log.
  */
 export class AutopilotError extends CodedError<
-  "AUTOPILOT_MALFORMED" | "AUTOPILOT_OUTDATED" | "AUTOPILOT_UNUSED" | "AUTOPILOT_STOPPED"
+  | "AUTOPILOT_MALFORMED"
+  | "AUTOPILOT_OUTDATED"
+  | "AUTOPILOT_UNUSED"
+  | "AUTOPILOT_STOPPED"
+  | "AUTOPILOT_DAMAGED"
+  | "AUTOPILOT_DIVERGED"
+  | "AUTOPILOT_WRONG_LOG"
 > {
   override readonly name = "AutopilotError";
 }

@@ -2,5 +2,6 @@
 export { Autopilot, type AutopilotDependencies } from "./autopilot.js";
 export { AutopilotError } from "./errors.js";
 export { AUTOPILOT_METRICS, Journal, type JournalContent, type JournalRow } from "./journal.js";
+export type { LoadDoctor } from "./repair/doctor.js";
 export type { Ports } from "./run.js";
 export { AUTOPILOT_PARTS, LEADER_PRIORITY_DEFAULT, type AutopilotPart, type AutopilotSettings } from "./settings.js";

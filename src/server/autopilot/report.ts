@@ -16,6 +16,34 @@ export interface Question {
   readonly confirm?: boolean | undefined;
   /** For a member that has said `needsRoot`. */
   readonly root?: { readonly clusterId: bigint; readonly password: string } | undefined;
+  /** Asks for `RepairReport.files`. A damaged member draws this number once, and asks until it has the answer. */
+  readonly check?: bigint | undefined;
+  /** For a member that has said `wanted`. The bytes are attached to the question. */
+  readonly piece?: Piece | undefined;
+}
+
+/** A part of `db`. */
+export interface Piece {
+  readonly clusterId: bigint;
+  readonly transfer: bigint;
+  readonly offset: number;
+  readonly totalBytes: number;
+}
+
+/** A damaged member waits for the `db` of the member `from`. */
+export interface Wanted {
+  readonly memberId: bigint;
+  readonly from: bigint;
+  /** Random, and new for each attempt. */
+  readonly transfer: bigint;
+  readonly receivedBytes: number;
+}
+
+/** What the part `repair` adds to a report. */
+export interface RepairReport {
+  /** `sound`, `damaged` or `checking`. */
+  readonly files?: string | undefined;
+  readonly wanted?: Wanted | undefined;
 }
 
 /** From a member that has the part `space`. */
@@ -73,6 +101,7 @@ export interface Report {
   /** `WantedList.text`. */
   readonly list: string;
   readonly standing: Standing;
+  readonly repair?: RepairReport | undefined;
 }
 
 export function encode(message: Question | Report): string {
@@ -133,6 +162,8 @@ const question = object<Question>({
   isRunning: optional(flag),
   confirm: optional(flag),
   root: optional(object<NonNullable<Question["root"]>>({ clusterId: id, password: text })),
+  check: optional(id),
+  piece: optional(object<Piece>({ clusterId: id, transfer: id, offset: count, totalBytes: count })),
 });
 
 const running = object<Running>({
@@ -174,4 +205,10 @@ const report = object<Report>({
   leaderPriority: count,
   list: text,
   standing,
+  repair: optional(
+    object<RepairReport>({
+      files: optional(text),
+      wanted: optional(object<Wanted>({ memberId: id, from: id, transfer: id, receivedBytes: count })),
+    }),
+  ),
 });

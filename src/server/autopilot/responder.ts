@@ -3,12 +3,22 @@ import { CodedError } from "../../base/errors.js";
 import type { Member } from "../member/index.js";
 import type { Admissions } from "./members/admissions.js";
 import type { PilotContext } from "./part.js";
-import { decodeQuestion, encode, type Question, type Running, type SpaceReport, type Standing } from "./report.js";
+import {
+  decodeQuestion,
+  encode,
+  type Question,
+  type RepairReport,
+  type Running,
+  type SpaceReport,
+  type Standing,
+} from "./report.js";
 import { runningOf, type Answer } from "./survey.js";
 
 export class Responder {
   /** Set while the part `space` runs. */
   space: { report(): SpaceReport } | undefined;
+  /** Set by the part `repair`. */
+  repair: ((question: Question, read?: () => Promise<Uint8Array>) => Promise<RepairReport | undefined>) | undefined;
   readonly #context: PilotContext;
   #process: bigint;
   #expectedAt = Number.NEGATIVE_INFINITY;
@@ -22,7 +32,7 @@ export class Responder {
 
   constructor(context: PilotContext) {
     this.#context = context;
-    this.#process = this.#randomId();
+    this.#process = this.randomId();
   }
 
   /** `Report.process`. */
@@ -37,7 +47,7 @@ export class Responder {
   }
 
   renumber(): void {
-    this.#process = this.#randomId();
+    this.#process = this.randomId();
   }
 
   /** @param agreed the cluster that it is ready to found, or 0n */
@@ -58,7 +68,7 @@ export class Responder {
   }
 
   /** @throws AutopilotError `AUTOPILOT_MALFORMED` */
-  async answer(text: string): Promise<string> {
+  async answer(text: string, readAttachment?: () => Promise<Uint8Array>): Promise<string> {
     const { options, settings, lists } = this.#context;
     const question = decodeQuestion(text);
     if (question.isRunning === true) this.#expectedAt = this.#context.platform.clock.now();
@@ -72,6 +82,7 @@ export class Responder {
       leaderPriority,
       list: lists.list.text,
       standing,
+      repair: await this.repair?.(question, readAttachment),
     });
   }
 
@@ -99,9 +110,10 @@ export class Responder {
     };
   }
 
-  #randomId(): bigint {
+  /** Never 0n. */
+  randomId(): bigint {
     const id = this.#context.platform.random.bytes(8).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-    return id === 0n ? this.#randomId() : id;
+    return id === 0n ? this.randomId() : id;
   }
 }
 

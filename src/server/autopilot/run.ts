@@ -37,7 +37,7 @@ export class Run implements AbortSignalLike {
     this.ports = ports;
     this.responder = new Responder(context);
     this.ended = new Promise((resolve) => (this.#resolve = resolve));
-    ports.transport?.autopilot.serve((question) => this.responder.answer(question));
+    ports.transport?.autopilot.serve((...question) => this.responder.answer(...question));
   }
 
   get self(): Self {

@@ -53,6 +53,20 @@ export async function setAside(disk: Disk, layout: Layout, suffix: string): Prom
   else await disk.rename(layout.memberDir, layout.memberDir + suffix);
   await disk.syncFolder(layout.dataDir);
   await completeSetAside(disk, layout);
+  await deleteOldestAside(disk, layout);
+}
+
+/** Moves one file of `snap`, or the log, to where it would be after a move of all files. The folder `member.SUFFIX` must exist. */
+export async function moveOneAside(disk: Disk, { memberDir }: Layout, suffix: string, path: string): Promise<void> {
+  const isInside = path.startsWith(`${memberDir}/`);
+  const to = isInside ? memberDir + suffix + path.slice(memberDir.length) : path + suffix;
+  if (isInside && (await disk.makeFolder(parentPath(to)))) await disk.syncFolder(parentPath(parentPath(to)));
+  await disk.rename(path, to);
+  for (const folder of new Set([parentPath(to), parentPath(path)])) await disk.syncFolder(folder);
+}
+
+/** Deletes the oldest folders beyond the limit. */
+export async function deleteOldestAside(disk: Disk, layout: Layout): Promise<void> {
   const folders = await foldersAside(disk, layout);
   const withData = folders.filter(({ cause }) => cause !== "unused");
   const unused = folders.filter(({ cause }) => cause === "unused");

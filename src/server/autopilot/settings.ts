@@ -37,6 +37,10 @@ export interface Timing {
   readonly givenUpMs: number;
   /** Time after which a learner that does not catch up makes way for another one. */
   readonly catchUpMs: number;
+  /** Shortest pause between two passes over the files, and between two comparisons of hashes. */
+  readonly checkMs: number;
+  /** Time to wait for the hash of another member. */
+  readonly hashMs: number;
 }
 
 export function timingOf({ electionMs }: Pick<MemberOptions, "electionMs">): Timing {
@@ -49,6 +53,8 @@ export function timingOf({ electionMs }: Pick<MemberOptions, "electionMs">): Tim
     stableMs: 2 * electionMs,
     givenUpMs: 10 * electionMs,
     catchUpMs: 300 * electionMs,
+    checkMs: 20 * electionMs,
+    hashMs: 120 * electionMs,
   };
 }
 

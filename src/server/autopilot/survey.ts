@@ -5,7 +5,7 @@ import type { AutopilotTransport, PeerTransport, RemoteCluster } from "../../sto
 import { decodeReport, encode, type Question, type Report, type Running } from "./report.js";
 
 /** What autopilot needs of a peer port. */
-export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fetchVersions"> {
+export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fetchVersions" | "fetchHashKv"> {
   readonly autopilot: AutopilotTransport;
 }
 

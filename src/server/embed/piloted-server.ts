@@ -7,7 +7,7 @@
 import type { Platform, Timer } from "../../base/platform/index.js";
 import { serverVersionOf } from "../../base/versions/index.js";
 import type { SharedPort } from "../../net/grpc/index.js";
-import { Autopilot, Journal, type AutopilotSettings, type Ports } from "../autopilot/index.js";
+import { Autopilot, Journal, type AutopilotSettings, type LoadDoctor, type Ports } from "../autopilot/index.js";
 import type { Member, MemberHooks, MemberOptions } from "../member/index.js";
 import { WAITING_ELECTIONS, type StartControl } from "../member/member.js";
 import { JournalPage } from "./journal-page.js";
@@ -22,6 +22,8 @@ export interface PilotControl extends StartControl {
   readonly onAutopilotWait?: (reason: string) => void;
   /** Whether a learner counts as waiting until it is promoted. For a program that has no other member to turn to. */
   readonly awaitsPromotion?: boolean;
+  /** Needed for the part `repair`. */
+  readonly loadDoctor?: LoadDoctor;
 }
 
 export interface PilotedDependencies {
@@ -51,6 +53,7 @@ export class PilotedServer {
     this.#autopilot = new Autopilot(settings, options, {
       platform,
       journal: this.#journal,
+      loadDoctor: dependencies.control.loadDoctor,
       reopen: () => this.#reopen(),
       onFailure: (error) => void this.#fail(error),
     });

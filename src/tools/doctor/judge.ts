@@ -78,7 +78,7 @@ export interface Verdict {
 }
 
 /** Refusals for which the data are intact. */
-const IS_INTACT = /^(DATA_DIR_LOCKED|DATA_DIR_UNUSABLE|DATA_DIR_NEWER|CLUSTER_DOWNGRADING)$/;
+export const IS_INTACT = /^(DATA_DIR_LOCKED|DATA_DIR_UNUSABLE|DATA_DIR_NEWER|CLUSTER_DOWNGRADING)$/;
 
 export function judge(facts: DirectoryFacts): Verdict {
   const verdict = judgeFiles(facts);

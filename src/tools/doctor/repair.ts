@@ -44,6 +44,8 @@ const BATCH_BYTES = 1024 * 1024;
 export interface RepairOptions {
   /** Size of the new log's segments; by default that of a member. */
   readonly segmentBytes?: number;
+  /** Takes what is replaced somewhere else than to `NAME.broken`. */
+  readonly moveAside?: typeof moveAside;
 }
 
 /**
@@ -61,6 +63,7 @@ export async function repairDirectory(
 ): Promise<string[]> {
   const platform = { disk, clock, log: silentLog };
   const { layout } = facts;
+  const { moveAside: move = moveAside } = options;
   const done: string[] = [];
   // These two steps take their own locks. The directory is no worse after either of them.
   if (recovery.from === "previous") done.push(await fallBack(platform, facts, recovery));
@@ -68,7 +71,7 @@ export async function repairDirectory(
   const locked = await lockFiles(disk, layout);
   try {
     if (recovery.source !== undefined) await copyMemberDatabase(disk, recovery.source.path, layout);
-    if (recovery.keepsLog) return [...done, ...(await replaceDatabase(disk, facts, recovery))];
+    if (recovery.keepsLog) return [...done, ...(await replaceDatabase(disk, facts, recovery, move))];
     const content =
       recovery.from === "received"
         ? contentIn(await readDatabase(platform, receivedPath(facts)))
@@ -79,18 +82,18 @@ export async function repairDirectory(
     if (snapshot !== undefined) {
       const { index, term } = snapshot.metadata;
       const path = joinPath(layout.snapDir, snapshotName(term, index));
-      if ((await disk.stat(path)) !== undefined) done.push(await moveAside(disk, path));
+      if ((await disk.stat(path)) !== undefined) done.push(await move(disk, path));
       await new SnapshotStore(platform, layout.snapDir).save(snapshot);
       done.push(`Wrote a snapshot of entry ${index}.`);
     }
     // A snapshot from after the end of the new log would mean that entries are missing, and one of another cluster that the log is not this member's.
     for (const { name, index, state } of facts.snapshots) {
       const isForeign = state === "of another cluster" && index !== recovery.index; // that one was replaced above
-      if (index > recovery.reach || isForeign) done.push(await moveAside(disk, joinPath(layout.snapDir, name)));
+      if (index > recovery.reach || isForeign) done.push(await move(disk, joinPath(layout.snapDir, name)));
     }
     await markMissingEntries(disk, layout, recovery);
-    done.push(...(await replaceDatabase(disk, facts, recovery)));
-    if (await exists(disk, layout.walDir)) done.push(await moveAside(disk, layout.walDir));
+    done.push(...(await replaceDatabase(disk, facts, recovery, move)));
+    if (await exists(disk, layout.walDir)) done.push(await move(disk, layout.walDir));
     await completeRepair(disk, layout);
     done.push(describeLog(recovery));
     return done;
@@ -132,7 +135,11 @@ async function markMissingEntries(disk: Disk, layout: Layout, { healedAt }: Reco
   await writeDamagedEnd(disk, layout, { healedAt, summary: "walnut doctor repaired the directory" });
 }
 
+/** A source that is at this path, and durable, is installed without a further copy. */
+export const copyPathOf = ({ dbPath }: Pick<Layout, "dbPath">): string => dbPath + COPY;
+
 async function copyMemberDatabase(disk: Disk, from: string, { snapDir, dbPath }: Layout): Promise<void> {
+  if (from === copyPathOf({ dbPath })) return;
   await disk.makeFolder(snapDir);
   try {
     if (!(await copyDatabaseFile(disk, from, dbPath + COPY))) {
@@ -151,10 +158,15 @@ async function copyMemberDatabase(disk: Disk, from: string, { snapDir, dbPath }:
 }
 
 /** Puts the state that the recovery begins with in the place of `db`. */
-async function replaceDatabase(disk: Disk, facts: DirectoryFacts, { from, source }: Recovery): Promise<string[]> {
+async function replaceDatabase(
+  disk: Disk,
+  facts: DirectoryFacts,
+  { from, source }: Recovery,
+  move: typeof moveAside,
+): Promise<string[]> {
   const { dbPath, snapDir } = facts.layout;
   if (from === "db" || from === "previous") return [];
-  const done = facts.db.state === "missing" ? [] : [await moveAside(disk, dbPath)];
+  const done = facts.db.state === "missing" ? [] : [await move(disk, dbPath)];
   if (from !== "received" && from !== "member") return done;
   await disk.rename(source === undefined ? receivedPath(facts) : dbPath + COPY, dbPath);
   await disk.syncFolder(snapDir);

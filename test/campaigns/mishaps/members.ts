@@ -2,7 +2,7 @@
  * The members of a recorded cluster: they write its directories, and later serve copies of them. Real etcd runs as processes, Walnut in this
  * process.
  */
-import { Walnut } from "../../../src/embedding/index.js";
+import { Walnut, type WalnutOptions } from "../../../src/embedding/index.js";
 import type { EtcdRelease } from "../../support/binaries.js";
 import { EtcdClient } from "../../support/client.js";
 import { peerUrl, Server, type MemberConfig } from "../../support/servers.js";
@@ -60,6 +60,8 @@ export interface WalnutMemberOptions extends Partial<StorageSettings> {
   readonly walDir?: string | undefined;
   /** Whether the member joins a running cluster. */
   readonly joins?: boolean;
+  readonly electionMs?: number;
+  readonly server?: Partial<WalnutOptions>;
   readonly onFailure?: (error: unknown) => void;
 }
 
@@ -79,7 +81,7 @@ export class WalnutMember implements RunningMember {
   static async start(
     seat: MemberConfig,
     seats: readonly MemberConfig[],
-    { walDir, joins, onFailure, ...settings }: WalnutMemberOptions = {},
+    { walDir, joins, onFailure, server, ...settings }: WalnutMemberOptions = {},
   ): Promise<WalnutMember> {
     const isAlone = seats.length === 1;
     const walnut = await Walnut.start({
@@ -91,6 +93,7 @@ export class WalnutMember implements RunningMember {
         : { listenPeerUrls: [peerUrl(seat)], listenClientUrls: [`http://127.0.0.1:${seat.clientPort}`] }),
       ...(onFailure === undefined ? {} : { onFailure }),
       auth: { bcryptCost: 4 },
+      ...server,
       member: {
         name: seat.name,
         emulate: "3.5", // real etcd 3.5 takes over the directories

@@ -98,15 +98,25 @@ export async function prepareOrigins(folder: string, seed: number, numbers: read
   const recipes = RECIPES.map(([, recipe]) => recipe).filter(({ name }) => names.has(name));
   // Most of the time is spent waiting for elections. Clusters are written one at a time, so that no member misses its heartbeats.
   const writeMissing = async (members: number): Promise<void> => {
-    for (const recipe of recipes.filter((each) => each.members === members)) {
-      const path = join(folder, recipe.name);
-      if (existsSync(join(path, "origin.json"))) continue;
-      rmSync(path, { recursive: true, force: true });
-      await write(path, recipe, new SeededRandom(seed));
-    }
+    for (const recipe of recipes.filter((each) => each.members === members))
+      await writeIfMissing(join(folder, recipe.name), recipe, seed);
   };
   await all([writeMissing(1), writeMissing(3)]);
   return recipes.map(({ name }) => readOrigin(join(folder, name)));
+}
+
+/** The same for the one cluster with this name. */
+export async function prepareOrigin(folder: string, seed: number, name: string): Promise<Origin> {
+  const recipe = ROUND.find((each) => each.name === name);
+  assert.ok(recipe !== undefined, `there is no recipe ${name}`);
+  await writeIfMissing(join(folder, name), recipe, seed);
+  return readOrigin(join(folder, name));
+}
+
+async function writeIfMissing(path: string, recipe: Recipe, seed: number): Promise<void> {
+  if (existsSync(join(path, "origin.json"))) return;
+  rmSync(path, { recursive: true, force: true });
+  await write(path, recipe, new SeededRandom(seed));
 }
 
 /** Reads the record beside the directories. */

@@ -25,6 +25,7 @@ function reportOf(n: number, standing: Report["standing"], fields: Partial<Repor
     leaderPriority: 1,
     list: THREE.text,
     standing,
+    repair: undefined,
     ...fields,
   };
 }

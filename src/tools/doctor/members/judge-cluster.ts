@@ -13,6 +13,7 @@ import {
   type Recovery,
   type Verdict,
 } from "../judge.js";
+import type { DirectoryFacts } from "../read-directory.js";
 import { agreementOf, type Agreement } from "./agreement.js";
 import { usableContentOf, type Comparison } from "./read-comparison.js";
 
@@ -179,7 +180,20 @@ function needsDatabase(member: Examined, verdict: Verdict): boolean {
 
 /** As if the leader had sent a snapshot. Undefined if the member has been removed from the cluster since. */
 function copyFrom(from: Examined, { facts }: Examined, compared: readonly Examined[]): Recovery | undefined {
-  const content = usableContentOf(from)!;
+  const source = { path: from.facts.layout.dbPath, content: usableContentOf(from)!, compared: directoriesOf(compared) };
+  return copyRecovery(source, facts);
+}
+
+/** Whether the log is this member's, is readable to its end, and has the last entry that any file shows. */
+export function hasWholeLog(facts: DirectoryFacts): boolean {
+  const log = historyOf(facts);
+  if (facts.log.state !== "ok" || log === undefined) return false;
+  return log.damagedTail === undefined && lastKnownIndex(facts) <= log.lastIndex;
+}
+
+/** `copyFrom` for any `db` of the cluster. */
+export function copyRecovery(source: NonNullable<Recovery["source"]>, facts: DirectoryFacts): Recovery | undefined {
+  const { content } = source;
   if (!content.facts.members.includes(identityOf(facts).member!)) return undefined;
   const log = historyOf(facts)!;
   const { consistentIndex: index, term } = content.facts;
@@ -188,7 +202,7 @@ function copyFrom(from: Examined, { facts }: Examined, compared: readonly Examin
   const isReplaced = term !== 0 && logged !== undefined && logged !== term;
   const reach = isReplaced ? index : reachFrom(log.ranges, index);
   const end = lastKnownIndex(facts);
-  const isWhole = facts.log.state === "ok" && log.damagedTail === undefined && end <= log.lastIndex;
+  const isWhole = hasWholeLog(facts);
   const plan = isWhole && !isReplaced ? maybePlan({ ...facts.start!, db: content.facts }) : undefined;
   return {
     from: "member",
@@ -196,6 +210,6 @@ function copyFrom(from: Examined, { facts }: Examined, compared: readonly Examin
     index,
     reach,
     healedAt: isWhole && reach >= end ? undefined : end + 1,
-    source: { path: from.facts.layout.dbPath, content, compared: directoriesOf(compared) },
+    source,
   };
 }

@@ -19,6 +19,7 @@ export function installSalvage(
   d: SalvageDependencies,
   facts: DirectoryFacts,
   onProgress?: OnSalvageProgress,
+  move = moveAside,
 ): Promise<string[]> {
   const { disk } = d;
   const { layout } = facts;
@@ -31,7 +32,7 @@ export function installSalvage(
       const keyList = await salvage.writeKeys(joinPath(layout.memberDir, "db"));
       await disk.rename(layout.dbPath + UNFINISHED, layout.dbPath + FINISHED);
       await disk.syncFolder(layout.snapDir);
-      const moved = await moveAside(disk, layout.dbPath);
+      const moved = await move(disk, layout.dbPath);
       await completeSalvage(disk, layout);
       return [
         moved,

@@ -1,0 +1,47 @@
+/** Damage that is aimed: it is certain to matter, unlike that of `Machine.rot`. */
+import { sealPage } from "../../../src/storage/bolt/format.js";
+import { layoutOf } from "../../../src/storage/data-directory/index.js";
+import type { Host } from "./host.js";
+
+const PAGE_BYTES = 4096;
+/** The rest of a `db` is zeros: it grows by 16 MiB at a time. */
+const USED_BYTES_MAX = 128 * PAGE_BYTES;
+/** The field `value` of a stored pair, with the value of one of the first keys; and the same after the change. */
+const VALUE = /\*.k\d/s;
+const CHANGED = /\*.K\d/s;
+/** Is within the metadata at the head of a segment. */
+const HEAD_BYTE = 40;
+
+export const databaseOf = ({ machine }: Host): string => layoutOf(machine.dataDir).dbPath;
+
+function textOf({ machine: { disk } }: Host, path: string): string {
+  return Buffer.from(disk.file(path).head(USED_BYTES_MAX)).toString("latin1");
+}
+
+/** Changes a value in `db`, as a bit that flips in memory does: the pages stay valid. @returns false if it has none yet */
+export function changeValue(host: Host): boolean {
+  const text = textOf(host, databaseOf(host));
+  const [value] = VALUE.exec(text) ?? [];
+  if (value === undefined) return false;
+  const file = host.machine.disk.file(databaseOf(host));
+  const bytes = file.head(USED_BYTES_MAX);
+  for (let at = text.indexOf(value); at >= 0; at = text.indexOf(value, at + 1)) {
+    const id = Math.floor(at / PAGE_BYTES);
+    const page = bytes.slice(id * PAGE_BYTES, (id + 1) * PAGE_BYTES);
+    page[(at % PAGE_BYTES) + 2] = "K".charCodeAt(0);
+    sealPage(page, id);
+    file.put(id * PAGE_BYTES, page);
+  }
+  return true;
+}
+
+export const hasChangedValue = (host: Host): boolean => CHANGED.test(textOf(host, databaseOf(host)));
+
+/** Flips a bit in the entry with this key; without one, in the head of the last segment. */
+export function damageLog(host: Host, key?: string): void {
+  const { disk } = host.machine;
+  const { walDir } = layoutOf(host.options.dataDir, host.options.walDir);
+  const segments = [...disk.tree().keys()].filter((path) => path.startsWith(`${walDir}/`) && path.endsWith(".wal"));
+  const path = segments.sort().findLast((each) => key === undefined || textOf(host, each).includes(key))!;
+  disk.file(path).flipBit(8 * (key === undefined ? HEAD_BYTE : textOf(host, path).lastIndexOf(key)));
+}

@@ -1,0 +1,90 @@
+/**
+ * Decides what a stopped member does with files that may be damaged, by the verdict of `doctor` and the answers of the others.
+ *
+ * Invariants: it keeps its ID only with a whole log, or as the only voter; it uses its own files only where nothing is lost; it gives them up
+ * only with the support of a majority.
+ */
+import { askFor, type Wait } from "../journal.js";
+import { namesOf, runningOf, type Answer } from "../survey.js";
+import { decideSupport, type Compare, type Supporter, type SupportFacts } from "./decide-support.js";
+import type { Diagnosis } from "./doctor.js";
+import type { Sign } from "./suspicion.js";
+
+export interface RepairFacts extends SupportFacts {
+  readonly sign: Sign;
+  readonly diagnosis: Diagnosis;
+  /** Whether its list or its files name another member. */
+  readonly hasOthers: boolean;
+  /** Set when it was repaired too often. */
+  readonly repeats: Wait | undefined;
+  /** Whether it has the part `members`, and is on its list. */
+  readonly mayRejoin: boolean;
+}
+
+export type Repair =
+  /** It ends as it would without autopilot. */
+  | { readonly kind: "exit"; readonly wait?: Wait }
+  | { readonly kind: "restart" | "rebuild" | "fix"; readonly reason: string }
+  | { readonly kind: "fetch"; readonly sources: readonly Supporter[]; readonly reason: string }
+  | { readonly kind: "rejoin"; readonly clusterId: bigint }
+  | Compare
+  | Wait;
+
+/** @param facts with the answers of all places, also from other clusters */
+export function decideRepair(facts: RepairFacts): Repair {
+  const { sign, diagnosis, finding, doctor } = facts;
+  const exit = (cause: string, why: string): Repair => ({
+    kind: "exit",
+    wait: askFor(cause, `${finding}. Nothing is changed, because ${why}; ${doctor} prints the ways out`),
+  });
+  if (diagnosis.isBlocked) return { kind: "exit" };
+  const isWrong = sign === "diverged" || sign === "inconsistent" || sign === "borrowed";
+  const hasLostEntries = diagnosis.log !== "whole" && !diagnosis.isOnlyVoter && facts.mayRejoin;
+  if (diagnosis.refusal === undefined && !isWrong) {
+    // Without any file, a start could found a new cluster.
+    if (sign === "refused" || diagnosis.log === "missing") return { kind: "exit" };
+    if (!hasLostEntries)
+      return facts.repeats ?? { kind: "restart", reason: `${finding}; a start needs no help with that` };
+  }
+  const answers = facts.answers.filter((answer) => isOfSameCluster(diagnosis, answer));
+  const foreign = answers.length > 0 ? [] : facts.answers.filter(({ cluster }) => cluster !== undefined);
+  if (diagnosis.isMixed || foreign.length > 0) {
+    const which = diagnosis.isMixed ? "some of the files" : `unlike ${namesOf(foreign)}, the files`;
+    const reason = `${finding}. Nothing is changed, because ${which} belong to another cluster. Stop the member and check its volume; ${doctor} says more`;
+    return askFor("other-cluster", reason);
+  }
+  const own = isWrong ? undefined : ownWay(facts);
+  if (own === undefined && !facts.hasOthers)
+    return exit("would-lose", "a repair may lose writes that no other member has");
+  const isLogSound = sign !== "borrowed" && diagnosis.log === "whole";
+  const cannotRejoin = exit("cannot-rejoin", "only the part members of autopilot could give this member a new ID");
+  if (own === undefined && !isLogSound && !facts.mayRejoin) return cannotRejoin;
+  if (facts.repeats !== undefined) return facts.repeats;
+  if (own !== undefined) return own;
+
+  const support = decideSupport({ ...facts, answers });
+  if (support.kind !== "supported") return support;
+  if (sign === "inconsistent" && !support.isUnanimous) return exit("others-differ", "another member differs, too");
+  // A copy of db would hide that the log is an old one.
+  const wasFurther = answers.some((answer) => (runningOf(answer)?.asker.storedIndex ?? 0) > diagnosis.lastIndex);
+  const isMember = support.view.members.some(({ id }) => id === diagnosis.memberId);
+  if (isLogSound && !wasFurther && isMember && support.sources.length > 0)
+    return { kind: "fetch", sources: support.sources, reason: `${finding}; the log is sound` };
+  return facts.mayRejoin && support.canAdd ? { kind: "rejoin", clusterId: support.view.clusterId } : cannotRejoin;
+}
+
+/** A repair that needs no other member. */
+function ownWay({ sign, diagnosis, finding }: RepairFacts): Repair | undefined {
+  const { way, log, isOnlyVoter } = diagnosis;
+  if (way === "rebuild" && (log === "whole" || isOnlyVoter))
+    return { kind: "rebuild", reason: `${finding}; db is made again from the log` };
+  // At a start, a log that is missing may be in a --wal-dir that was left out.
+  if (way === undefined || !isOnlyVoter || (log === "missing" && sign === "refused")) return undefined;
+  return { kind: "fix", reason: `${finding}; doctor has a repair that loses nothing` };
+}
+
+function isOfSameCluster({ clusterId, members }: Diagnosis, { cluster }: Answer): boolean {
+  if (cluster === undefined) return false;
+  if (clusterId !== undefined) return cluster.clusterId === clusterId;
+  return members.length === 0 || members.some(({ id }) => cluster.members.some((member) => member.id === id));
+}

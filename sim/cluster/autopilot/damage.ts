@@ -101,10 +101,10 @@ export class Damage {
   // ---- checks ------------------------------------------------------------------------------------------------------
 
   onBooted(host: Host, { clusterId, memberId }: Member, isNew: boolean): void {
-    const { laws } = this.#fleet;
+    const { laws, list } = this.#fleet;
     const { disk, process } = host.machine;
     // Damage at the end of the log looks like a torn write, and the member has lost entries like an old copy.
-    if (!isNew && this.#woundOf(host)?.kind === "log") laws.onOldCopy(host, { clusterId, memberId });
+    if (!isNew && list.length > 1 && this.#woundOf(host)?.kind === "log") laws.onOldCopy(host, { clusterId, memberId });
     const folder = this.#announced.get(process!);
     this.#announced.delete(process!);
     if (folder !== undefined && !disk.exists(`${folder}/snap/db`))

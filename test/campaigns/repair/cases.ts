@@ -32,8 +32,6 @@ export interface Outcome {
   readonly result: string;
 }
 
-/** The member that has received a snapshot, which one of the mishaps needs. */
-const DAMAGED = 2;
 /** Time in which a running member has read its small files once more. */
 const PASS_MS = 1.5 * timingOf({ electionMs: ELECTION_MS }).checkMs;
 
@@ -65,9 +63,11 @@ async function startAll(seats: readonly Seat[]): Promise<void> {
 }
 
 async function damageOne({ origin, kind, isRunning, seed }: Case, seats: readonly Seat[]): Promise<Outcome> {
-  const seat = seats[DAMAGED]!;
+  // The last member has received a snapshot. Only the log of another one, in a young directory, can replace `db`.
+  const damaged = origin.isAged || kind === "crash during a transfer" ? 2 : 1;
+  const seat = seats[damaged]!;
   const { dataDir } = seat.config;
-  const copy = (name: "backup" | "received"): Scene["backup"] => memberAt(directoryOf(origin, name, DAMAGED));
+  const copy = (name: "backup" | "received"): Scene["backup"] => memberAt(directoryOf(origin, name, damaged));
   const what = await MISHAPS.find(([, each]) => each === kind)![2]({
     random: new SeededRandom(seed).stream(`${origin.name} ${kind} ${isRunning}`),
     dataDir,
@@ -89,7 +89,7 @@ async function damageOne({ origin, kind, isRunning, seed }: Case, seats: readonl
     } else for (const other of seats) if (other !== seat) other.start();
     seat.start();
     await untilAlike(seats);
-    return { what, result: resultOf(seats, hadFiles) };
+    return { what, result: resultOf(seats, seat, hadFiles) };
   } catch (cause) {
     throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
   }
@@ -108,9 +108,9 @@ async function untilOver(seat: Seat): Promise<void> {
   await eventually("the repair", WITHIN_MS, () => Promise.resolve(isOver() || (seat.request ?? seat.actions.join())));
 }
 
-function resultOf(seats: readonly Seat[], hadDatabase: boolean): string {
-  const { config, actions, aside } = seats[DAMAGED]!;
-  for (const other of seats.filter((_, i) => i !== DAMAGED))
+function resultOf(seats: readonly Seat[], seat: Seat, hadDatabase: boolean): string {
+  const { config, actions, aside } = seat;
+  for (const other of seats.filter((each) => each !== seat))
     assert.deepEqual(other.aside, [], `the sound member ${other.config.name} has moved files`);
   const repairs = actions.flatMap((action) => REPAIRS[action] ?? []);
   assert.equal(aside.length, repairs.length, "each repair leaves one folder");

@@ -24,6 +24,7 @@ export class Leadership {
   readonly #listeners: (() => void)[] = [];
   #leader = NONE;
   #since = Number.NEGATIVE_INFINITY;
+  #silentTicks = 0;
 
   constructor(d: LeadershipDependencies) {
     this.#d = d;
@@ -43,6 +44,15 @@ export class Leadership {
   /** Time at which this leader was first seen, on the monotonic clock. */
   get since(): number {
     return this.#since;
+  }
+
+  /** On a follower: the ticks since the last message from the leader. */
+  get silentTicks(): number {
+    return this.#silentTicks;
+  }
+
+  onLeaderMessage(): void {
+    this.#silentTicks = 0;
   }
 
   get hasLeader(): boolean {
@@ -84,11 +94,13 @@ export class Leadership {
     if (!isNew) return false;
     metrics.count("etcd_server_leader_changes_seen_total");
     this.#since = clock.now();
+    this.#silentTicks = 0;
     return true;
   }
 
   /** @returns milliseconds since the last tick; 0 at the first */
   onTick(): number {
+    this.#silentTicks++;
     return this.#staleLeader.onTick(this.#d.clock.now());
   }
 

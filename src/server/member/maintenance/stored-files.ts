@@ -1,4 +1,4 @@
-/** Reads the files of a running member by their names, as its next start would. Only autopilot does. */
+/** Reads the files of a running member by their names, as its next start would. Only autopilot and the backup do. */
 import { kibibytes } from "../../../base/units.js";
 import { DiskError, type Clock, type Platform } from "../../../base/platform/index.js";
 import { BoltError, type ReadTransaction } from "../../../storage/bolt/index.js";

@@ -56,7 +56,10 @@ export class PeerMessages implements PeerReceiver {
       return;
     }
     if (!abstention.mayReceive(message)) return;
-    if (message.from === leadership.leader) abstention.onLeaderMessage();
+    if (message.from === leadership.leader) {
+      abstention.onLeaderMessage();
+      leadership.onLeaderMessage();
+    }
     if (message.type === MessageType.heartbeatResponse && membership.member(message.from) !== undefined) {
       handover.onHeartbeatResponse(message);
       this.#d.steering.onHeartbeatResponse(message.from);

@@ -1,0 +1,128 @@
+/**
+ * What a member and its backup know of each other. The server may not import the tools, so `tools/backup` is given to it from above. All
+ * arguments and results but `BackupSource` are plain data, so that they can pass between threads.
+ */
+
+/**
+ * Committed entries are the same on all members, so any of them can upload.
+ *
+ * - `leader` uploads, and does all other work;
+ * - `stand-in` has not heard of a leader lately, and uploads the entries that it may have left;
+ * - `none` makes no requests.
+ */
+export type Duty = "leader" | "stand-in" | "none";
+
+export interface SourceStatus {
+  /** In hexadecimal. */
+  readonly clusterId: string;
+  readonly duty: Duty;
+  readonly appliedIndex: number;
+  /** The term of that entry, or a later one that the member has seen. It must not be read before `appliedIndex`. */
+  readonly term: number;
+  /** The peer URLs of each voter. */
+  readonly voters: readonly (readonly string[])[];
+  /** Size of `db`. */
+  readonly databaseBytes: number;
+}
+
+/** The response to HashKV for the newest revision. */
+export interface KeysHash {
+  readonly hash: number;
+  readonly revision: number;
+  /** -1 if there was no compaction. */
+  readonly compactRevision: number;
+}
+
+/** A running etcd or Walnut. Its entries are read from the files of its log, so a slow store costs it no memory. */
+export interface BackupSource {
+  /** Absolute paths. A restore leaves a note in `memberDir`, which lets the cluster continue the backup that it came from. */
+  readonly walDir: string;
+  readonly memberDir: string;
+  /** Called several times a second. */
+  status(): Promise<SourceStatus>;
+  /** `db` in parts, which are valid until the next one is requested. Its SHA-256 may follow as a part of its own. */
+  snapshot(): AsyncIterable<Uint8Array>;
+  hash(): Promise<KeysHash>;
+}
+
+export type BackupTask = "store" | "log" | "snapshot" | "upkeep" | "rehearsal";
+
+/** The outcome of the last rehearsal. `checked`: without an identity, only the checksums of the objects were compared. */
+export interface Rehearsal {
+  readonly at: number;
+  readonly outcome: "restored" | "checked" | "failed";
+  /** The entry that it reached; 0 if it failed. */
+  readonly index: number;
+}
+
+/** For the metrics and `walnut doctor`. Times are in milliseconds since 1970, and 0 for never or unknown. */
+export interface BackupState {
+  readonly duty: Duty;
+  /** Whether the store rejects the second of two writes of one name; undefined until that was tried. */
+  readonly isConditional: boolean | undefined;
+  /** The rest is known only on duty. */
+  readonly timeline: number;
+  /** The last entry in the backup, and when it was uploaded. */
+  readonly durableIndex: number;
+  readonly uploadedAt: number;
+  /** The backup has all that the member had applied at this time. The lag is the time since then. */
+  readonly completeAt: number;
+  readonly snapshotAt: number;
+  readonly rehearsal: Rehearsal | undefined;
+  /** The tasks that failed at their last attempt. */
+  readonly problems: readonly { readonly task: BackupTask; readonly code: string; readonly reason: string }[];
+  /** Totals since the start of the process. */
+  readonly uploadedBytes: Readonly<Record<"log" | "snapshot", number>>;
+  readonly failures: Readonly<Record<BackupTask, number>>;
+  /** Timelines that were begun because entries could not be uploaded in time, or the newest object was damaged. */
+  readonly gaps: number;
+}
+
+/** The end of a backup. It moves with each upload. */
+export interface BackupEnd {
+  readonly timelineId: string;
+  readonly sequence: number;
+}
+
+/** What is at the URL. */
+export type BackupFinding =
+  | { readonly kind: "empty" }
+  | {
+      readonly kind: "backup";
+      readonly end: BackupEnd;
+      /** The last entry. */
+      readonly index: number;
+      /** The peer URLs of each voter at that time. */
+      readonly voters: readonly (readonly string[])[];
+    };
+
+/** Makes the files of the only voter of a new cluster from the state at `end`. */
+export interface RestoreOrder {
+  readonly end: BackupEnd;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** A data directory that does not exist yet, and a separate folder for the log, if there is one. Files beside them may be used meanwhile. */
+  readonly dataDir: string;
+  readonly walDir: string | undefined;
+  readonly segmentBytes: number | undefined;
+  /** The version of `--emulate`. */
+  readonly emulate: "3.5" | "3.6" | "3.7" | undefined;
+}
+
+/** The backup at one URL. All methods that return a promise reject with BackupError or DiskError. */
+export interface BackupService {
+  /** Without credentials. */
+  readonly url: string;
+  readonly state: BackupState;
+  /** Backs up this member until `unfollow`. It never fails: see `state.problems`. */
+  follow(source: BackupSource): void;
+  /** Uploads the last entries, if the member was on duty and the store answers within a few seconds. Call it when the member has stopped. */
+  unfollow(): Promise<void>;
+  find(): Promise<BackupFinding>;
+  /** Makes the files, and uploads their `db`. The backup still belongs to the old cluster. */
+  prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }>;
+  /** Gives the backup to the prepared cluster. Returns false, without effect, if its end has moved. */
+  completeRestore(): Promise<boolean>;
+  /** Cancels all work. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,4 @@
+/** A member's side of its continuous backup (docs/backup.md). `tools/backup` does the work. */
+export type * from "./contract.js";
+export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
+export { sourceOfMember } from "./member-source.js";

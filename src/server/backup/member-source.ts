@@ -1,0 +1,41 @@
+/** A running member as the source of a backup. */
+import { mebibytes } from "../../base/units.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import type { Member, MemberOptions } from "../member/index.js";
+import type { BackupSource, Duty } from "./contract.js";
+
+/** Heartbeats without a message from the leader, after which a follower stands in. An election takes too long for a loss of 2 s at most. */
+const SILENT_TICKS_MAX = 3;
+
+/** `status` also works after the member has stopped, and then has the duty that it had last. */
+export function sourceOfMember(member: Member, options: Pick<MemberOptions, "dataDir" | "walDir">): BackupSource {
+  const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
+  return {
+    walDir,
+    memberDir,
+    status: () => {
+      const { appliedIndex, appliedTerm } = member.observe();
+      return Promise.resolve({
+        clusterId: memberIdText(member.clusterId),
+        duty: dutyOf(member),
+        appliedIndex,
+        term: appliedTerm,
+        voters: member.steering.members().flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : [peerUrls])),
+        databaseBytes: member.maintenance.status().dbSize,
+      });
+    },
+    async *snapshot() {
+      yield* (await member.files.copyDatabase(new Uint8Array(mebibytes(1)))).chunks;
+    },
+    hash: async () => {
+      const { hash, hashRevision: revision, compactRevision } = await member.maintenance.hashKv({ revision: 0 });
+      return { hash, revision, compactRevision };
+    },
+  };
+}
+
+function dutyOf({ leadership }: Member): Duty {
+  if (leadership.isLeader) return "leader";
+  return leadership.hasLeader && leadership.silentTicks <= SILENT_TICKS_MAX ? "none" : "stand-in";
+}

@@ -1,0 +1,15 @@
+/** The interface to compression and encryption: gzip, then age if there is a recipient. `node/` has the real implementation. */
+
+export interface Codec {
+  /** Whether it has a recipient, and whether it has an identity. */
+  readonly encrypts: boolean;
+  readonly canDecrypt: boolean;
+  /** The parts may change once the next one is requested; the results stay valid. An error of `parts` is passed on. */
+  pack(parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncIterable<Uint8Array>;
+  /**
+   * Gives parts of bounded size, however well the data is compressed. An error of `parts` is passed on.
+   *
+   * @throws BackupError `BACKUP_WRONG_KEY` or `BACKUP_DAMAGED`; its detail is a clause without the object's name
+   */
+  unpack(parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, isEncrypted: boolean): AsyncIterable<Uint8Array>;
+}

@@ -1,0 +1,41 @@
+/** The real stores and the real codec. Their libraries are loaded when a setting needs them. */
+import { createHash } from "node:crypto";
+import type { Platform } from "../../../base/platform/index.js";
+import type { BackupDependencies } from "../dependencies.js";
+import type { ObjectStore } from "../object-store.js";
+import { openCodec } from "./codec/codec.js";
+import { FolderStore } from "./folder/folder-store.js";
+import { parseBackupUrl, type BackupLocation } from "./url.js";
+
+export { isBackupUrl, parseBackupUrl, type BackupLocation } from "./url.js";
+
+/** Where a backup is, and its keys. */
+export interface BackupSettings {
+  /** `s3://bucket/prefix` or `file:///path`. */
+  readonly url: string;
+  /** Public keys, `age1…`. Without one, objects are not encrypted. */
+  readonly recipients?: readonly string[] | undefined;
+  /** Path of a file with private keys, as `age-keygen` writes it. */
+  readonly identityFile?: string | undefined;
+}
+
+/**
+ * Checks the settings. It makes no request, so it also succeeds while the store is down. End with `store.close()`.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID`
+ */
+export async function openBackupDependencies(
+  settings: BackupSettings,
+  { disk, clock, log, random }: Pick<Platform, "disk" | "clock" | "log" | "random">,
+): Promise<BackupDependencies> {
+  const location = parseBackupUrl(settings.url);
+  const codec = await openCodec(settings.recipients ?? [], settings.identityFile);
+  const store = await openStore(location);
+  return { disk, clock, log, random, store, codec, sha256: () => createHash("sha256") };
+}
+
+async function openStore(location: BackupLocation): Promise<ObjectStore> {
+  if (location.kind === "file") return new FolderStore(location);
+  const { S3Store } = await import("./s3/s3-store.js");
+  return new S3Store(location);
+}

@@ -1,0 +1,54 @@
+/** The variables that the SDK does not read, or does not check. It reads all others itself. */
+import { readFileSync } from "node:fs";
+import { BackupError } from "../../../../server/backup/errors.js";
+import { printable } from "../stores.js";
+
+export interface S3Environment {
+  readonly region: string | undefined;
+  /** Whether the bucket is in the path of a request and not in its host; undefined if the endpoint decides. */
+  readonly usesPathStyle: boolean | undefined;
+  /** Certificate authorities, as PEM. */
+  readonly ca: string | undefined;
+}
+
+/** @throws BackupError `BACKUP_SETTING_INVALID` */
+export function readEnvironment(env: NodeJS.ProcessEnv): S3Environment {
+  const value = (name: string): string | undefined => (env[name] === "" ? undefined : env[name]);
+  for (const name of ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) checkEndpoint(value(name), name);
+  const region = value("AWS_REGION") ?? value("AWS_DEFAULT_REGION");
+  if (region !== undefined && !/^[a-z\d][a-z\d-]*$/i.test(region))
+    throw invalid(`"${printable(region)}" is no region: set AWS_REGION to one such as eu-west-1`);
+  const style = value("AWS_S3_FORCE_PATH_STYLE")?.toLowerCase();
+  if (style !== undefined && style !== "true" && style !== "false")
+    throw invalid(`AWS_S3_FORCE_PATH_STYLE is "${printable(style)}": set it to true or false`);
+  const bundle = value("AWS_CA_BUNDLE");
+  return {
+    region,
+    usesPathStyle: style === undefined ? undefined : style === "true",
+    ca: bundle === undefined ? undefined : readBundle(bundle),
+  };
+}
+
+/** The text is not repeated: it may contain a password. */
+export function checkEndpoint(text: string | undefined, name: string): void {
+  if (text !== undefined && !(/^https?:\/\/[^@?#\s]+$/i.test(text) && URL.canParse(text)))
+    throw invalid(`${name} is no address of a store: use the form https://host:port, without credentials or a query`);
+}
+
+function readBundle(path: string): string {
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (error) {
+    throw invalid(
+      `cannot read AWS_CA_BUNDLE, ${printable(path)} (${(error as NodeJS.ErrnoException).code}): check its path and mode`,
+    );
+  }
+  if (!text.includes("-----BEGIN CERTIFICATE-----"))
+    throw invalid(`AWS_CA_BUNDLE, ${printable(path)}, has no certificate: give a file in PEM format`);
+  return text;
+}
+
+function invalid(detail: string): BackupError {
+  return new BackupError("BACKUP_SETTING_INVALID", detail);
+}

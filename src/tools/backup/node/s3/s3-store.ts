@@ -1,0 +1,236 @@
+/** A backup in a bucket of AWS S3 or a compatible store. Only the store's own word, `NoSuchKey` or a whole listing, means that something is missing. */
+import {
+  DeleteObjectCommand,
+  DeleteObjectsCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  type GetObjectCommandOutput,
+  type ListObjectsV2CommandOutput,
+} from "@aws-sdk/client-s3";
+import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import type { ObjectStore, StoredObject } from "../../object-store.js";
+import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.js";
+import { Connection } from "./connection.js";
+import { isPassing, isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.js";
+import { abortUploads, partBytesFor, uploadInParts } from "./multipart.js";
+
+/** S3's limit for DeleteObjects. */
+const REMOVED_KEYS_MAX = 1000;
+/** For a store without that operation. */
+const REMOVALS_IN_FLIGHT = 8;
+
+export class S3Store implements ObjectStore {
+  readonly url: string;
+  readonly #bucket: string;
+  readonly #prefix: string;
+  readonly #connection: Connection;
+  /** Whether the store accepts If-None-Match. Once it has, no error makes this store write without it. */
+  #acceptsCondition: boolean | undefined;
+  #removesMany = true;
+
+  /** @throws BackupError `BACKUP_SETTING_INVALID` for a variable of the environment */
+  constructor(
+    location: { readonly url: string; readonly bucket: string; readonly prefix: string },
+    stallMs = STALL_MS,
+  ) {
+    this.url = location.url;
+    this.#bucket = location.bucket;
+    this.#prefix = location.prefix;
+    this.#connection = new Connection(location.url, stallMs);
+  }
+
+  async *list(folder: string, after?: string): AsyncIterable<StoredObject> {
+    const purpose = this.#purpose("list", folder, "s3:ListBucket");
+    const all = { Bucket: this.#bucket, Prefix: this.#prefix + folder, EncodingType: "url" } as const;
+    const tokens = new Set<string>();
+    let from: object = after === undefined || after === "" ? {} : { StartAfter: this.#prefix + after };
+    for (;;) {
+      const page = await this.#connection.request(purpose, (client) =>
+        client.send(new ListObjectsV2Command({ ...all, ...from })),
+      );
+      if (page.IsTruncated === undefined) throw this.#odd("the response is no listing", purpose);
+      yield* this.#objectsOf(page, folder, purpose).filter(({ key }) => compareKeys(key, after ?? "") > 0);
+      if (!page.IsTruncated) return;
+      const token = page.NextContinuationToken ?? "";
+      if (token === "" || tokens.has(token)) throw this.#odd("the listing does not say where it continues", purpose);
+      tokens.add(token);
+      from = { ContinuationToken: token };
+    }
+  }
+
+  async read(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
+    // Without the second, AWS answers 403 for an object that does not exist.
+    const purpose = this.#purpose("read", key, "s3:GetObject and s3:ListBucket");
+    try {
+      return this.#partsOf(await this.#get(key, purpose), key, purpose);
+    } catch (error) {
+      if (error instanceof S3Error && error.failure.status === 404 && error.failure.code === "NoSuchKey")
+        return undefined;
+      throw error;
+    }
+  }
+
+  async create(key: string, bytes: Uint8Array): Promise<boolean> {
+    if (this.#acceptsCondition !== false) {
+      try {
+        await this.#put(key, bytes, { IfNoneMatch: "*" });
+        this.#acceptsCondition = true;
+        return true;
+      } catch (error) {
+        if (!(error instanceof S3Error)) throw error;
+        if (error.failure.status === 412) {
+          this.#acceptsCondition = true;
+          return false;
+        }
+        if (this.#acceptsCondition === true || !isUnsupported(error.failure)) throw error;
+      }
+    }
+    await this.#put(key, bytes);
+    this.#acceptsCondition ??= false;
+    return true;
+  }
+
+  async write(key: string, parts: Parts, bytesMax: number): Promise<void> {
+    const size = partBytesFor(bytesMax);
+    const blocks = blocksOf(parts, size);
+    try {
+      const first = (await blocks.next()).value ?? EMPTY_BYTES;
+      if (first.length < size) return await this.#put(key, first);
+      const all = (async function* () {
+        yield first;
+        yield* blocks;
+      })();
+      await uploadInParts(this.#connection, this.#purpose("write", key, "s3:PutObject"), this.#target(key), all);
+    } finally {
+      await blocks.return();
+    }
+  }
+
+  async remove(keys: readonly string[]): Promise<void> {
+    for (let at = 0; at < keys.length; at += REMOVED_KEYS_MAX) {
+      const rest = await this.#removeMany(keys.slice(at, at + REMOVED_KEYS_MAX));
+      while (rest.length > 0) await Promise.all(rest.splice(0, REMOVALS_IN_FLIGHT).map((key) => this.#removeOne(key)));
+    }
+  }
+
+  removeUnfinished(before: number): Promise<void> {
+    const action = `remove the unfinished uploads of ${this.url}`;
+    return abortUploads(this.#connection, action, { Bucket: this.#bucket, Prefix: this.#prefix }, before);
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+
+  /** Without the empty objects that consoles make for folders. */
+  #objectsOf(page: ListObjectsV2CommandOutput, folder: string, purpose: Purpose): StoredObject[] {
+    const objects = (page.Contents ?? []).map(({ Key = "", Size }) => {
+      const name = page.EncodingType === "url" ? decoded(Key) : Key;
+      if (
+        name?.startsWith(this.#prefix + folder) !== true ||
+        Size === undefined ||
+        !Number.isSafeInteger(Size) ||
+        Size < 0
+      )
+        throw this.#odd(`the listing has an invalid entry, "${Key}"`, purpose);
+      return { name, bytes: Size };
+    });
+    return objects
+      .filter(({ name }) => !name.endsWith("/"))
+      .map(({ name, bytes }) => ({ key: name.slice(this.#prefix.length), bytes }))
+      .sort((a, b) => compareKeys(a.key, b.key));
+  }
+
+  #get(key: string, purpose: Purpose, range = {}): Promise<GetObjectCommandOutput> {
+    return this.#connection.request(purpose, (client) =>
+      client.send(new GetObjectCommand({ ...this.#target(key), ...range })),
+    );
+  }
+
+  /** Continues after a broken connection, as long as each one brings bytes: stores close that of a slow reader. */
+  async *#partsOf(first: GetObjectCommandOutput, key: string, purpose: Purpose): AsyncIterable<Uint8Array> {
+    let response = first;
+    let bytes = 0;
+    for (;;) {
+      const bytesBefore = bytes;
+      try {
+        for await (const part of response.Body as AsyncIterable<Uint8Array>) {
+          bytes += part.length;
+          yield part;
+        }
+        return;
+      } catch (error) {
+        const failure = this.#connection.failureOf(error);
+        const cut = this.#connection.error({ ...failure, message: `${failure.message} after ${bytes} bytes` }, purpose);
+        if (bytes === first.ContentLength) return;
+        if (!isPassing(failure) || bytes === bytesBefore || first.ETag === undefined) throw cut;
+        response = await this.#get(key, purpose, { Range: `bytes=${bytes}-`, IfMatch: first.ETag }).catch(() =>
+          Promise.reject(cut),
+        );
+        if (response.ETag === first.ETag && response.ContentRange?.startsWith(`bytes ${bytes}-`) === true) continue;
+        (response.Body as { destroy(): void }).destroy();
+        throw cut;
+      }
+    }
+  }
+
+  async #put(key: string, Body: Uint8Array, condition = {}): Promise<void> {
+    const purpose = this.#purpose("write", key, "s3:PutObject");
+    const { ETag } = await this.#connection.request(purpose, (client) =>
+      client.send(new PutObjectCommand({ ...this.#target(key), Body, ...condition })),
+    );
+    if (ETag === undefined) throw this.#odd("the response has no ETag", purpose);
+  }
+
+  /** Returns the keys that are left to single requests, which are repeated and explain their failure. */
+  async #removeMany(keys: string[]): Promise<string[]> {
+    if (!this.#removesMany || keys.length === 1) return keys;
+    const Delete = { Objects: keys.map((key) => ({ Key: this.#prefix + key })), Quiet: true };
+    try {
+      const { Errors = [] } = await this.#connection.request(
+        this.#purpose("remove from", "", "s3:DeleteObject"),
+        (client) => client.send(new DeleteObjectsCommand({ Bucket: this.#bucket, Delete })),
+      );
+      const failed = new Set(Errors.filter(({ Code }) => Code !== "NoSuchKey").map(({ Key }) => Key));
+      const known = keys.filter((key) => failed.has(this.#prefix + key));
+      return known.length === failed.size ? known : keys;
+    } catch (error) {
+      if (!(error instanceof S3Error && (isUnsupported(error.failure) || error.failure.code === "MalformedXML")))
+        throw error;
+      this.#removesMany = false;
+      return keys;
+    }
+  }
+
+  async #removeOne(key: string): Promise<void> {
+    try {
+      await this.#connection.request(this.#purpose("remove", key, "s3:DeleteObject"), (client) =>
+        client.send(new DeleteObjectCommand(this.#target(key))),
+      );
+    } catch (error) {
+      if (!(error instanceof S3Error && error.failure.code === "NoSuchKey")) throw error;
+    }
+  }
+
+  #target(key: string): { readonly Bucket: string; readonly Key: string } {
+    return { Bucket: this.#bucket, Key: this.#prefix + key };
+  }
+
+  #purpose(verb: string, key: string, permission: string): Purpose {
+    return { action: `${verb} ${this.url}${key === "" ? "" : `/${printable(key)}`}`, permission };
+  }
+
+  #odd(message: string, purpose: Purpose): Error {
+    return this.#connection.error(oddResponse(message), purpose);
+  }
+}
+
+/** As in a form: S3 writes `+` for a space. */
+function decoded(key: string): string | undefined {
+  try {
+    return decodeURIComponent(key.replaceAll("+", " "));
+  } catch {
+    return undefined;
+  }
+}

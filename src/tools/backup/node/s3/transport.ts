@@ -1,0 +1,216 @@
+/**
+ * Sends the SDK's requests. Its own handler has no limit for a response that stops in the middle, and none for the size of a document.
+ *
+ * Time counts only while the store owes progress: not while the reader of an object is busy.
+ */
+import { lookup, type LookupAddress } from "node:dns";
+import * as http from "node:http";
+import * as https from "node:https";
+import type { LookupFunction } from "node:net";
+import { Readable } from "node:stream";
+import { clearTimeout, setImmediate, setTimeout } from "../../../../base/platform/node/real-time.js";
+import { kibibytes, mebibytes, seconds } from "../../../../base/units.js";
+
+/** The SDK's `HttpRequest`. */
+interface Request {
+  readonly protocol: string;
+  readonly hostname: string;
+  readonly port?: number;
+  readonly method: string;
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string | readonly string[] | null>>;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string | Uint8Array;
+}
+
+interface Response {
+  readonly statusCode: number;
+  readonly headers: http.IncomingHttpHeaders;
+  readonly body: Readable;
+}
+
+/** A page of 1,000 of the longest keys has 3 MB. */
+const DOCUMENT_BYTES_MAX = mebibytes(16);
+const SLICE_BYTES = kibibytes(64);
+/** What the kernel has accepted may not have been sent yet. For each such amount, up to its largest buffer, the limit is extended once. */
+const UNSEEN_BYTES_PER_STALL = mebibytes(2);
+const UNSEEN_BYTES_MAX = mebibytes(4);
+/** Some stores are silent while they join the parts of an upload. */
+const COMPLETION_STALLS = 12;
+/** Less than the time after which stores close an idle connection. */
+const IDLE_MS = seconds(4);
+
+/** The store made no progress. */
+export class StallError extends Error {
+  override readonly name = "StallError";
+}
+
+export class Transport {
+  readonly #stallMs: number;
+  readonly #agents: { readonly http: http.Agent; readonly https: https.Agent };
+  #isClosed = false;
+
+  /** @param ca replaces Node's certificate authorities */
+  constructor(stallMs: number, ca: string | undefined) {
+    this.#stallMs = stallMs;
+    const options = { keepAlive: true, timeout: IDLE_MS, lookup: lookUpOnce };
+    this.#agents = { http: new http.Agent(options), https: new https.Agent({ ...options, ca }) };
+  }
+
+  async handle(request: Request): Promise<{ response: Response }> {
+    if (this.#isClosed) throw new Error("closed");
+    const body = typeof request.body === "string" ? Buffer.from(request.body) : (request.body ?? Buffer.alloc(0));
+    const isCompletion = request.method === "POST" && request.query?.["uploadId"] !== undefined;
+    const stalls = isCompletion
+      ? COMPLETION_STALLS
+      : 1 + Math.min(body.length, UNSEEN_BYTES_MAX) / UNSEEN_BYTES_PER_STALL;
+    const message = await this.#exchange(request, body, stalls * this.#stallMs);
+    const { statusCode = 0, headers } = message;
+    const isObject = request.query?.["x-id"] === "GetObject" && statusCode < 300;
+    const parts = receive(message, (isCompletion ? stalls : 1) * this.#stallMs);
+    const stream = Readable.from(isObject ? parts : [await collect(parts)], { objectMode: false });
+    // A reader sees the error when it reads on. A stream that is destroyed before its first read does not run the end of `receive`.
+    stream.on("error", () => {}).once("close", () => message.destroy());
+    return { response: { statusCode, headers, body: stream } };
+  }
+
+  /** The SDK calls these two on every handler. */
+  updateHttpClientConfig(): void {}
+  httpHandlerConfigs(): Record<string, never> {
+    return {};
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#agents.http.destroy();
+    this.#agents.https.destroy();
+  }
+
+  #exchange(request: Request, body: Uint8Array, sendingMs: number): Promise<http.IncomingMessage> {
+    const isSecure = request.protocol === "https:";
+    const outgoing = (isSecure ? https : http).request({
+      agent: isSecure ? this.#agents.https : this.#agents.http,
+      host: request.hostname.replace(/^\[(.*)\]$/, "$1"),
+      port: request.port,
+      method: request.method,
+      path: request.path + queryOf(request),
+      headers: request.headers,
+    });
+    const watchdog = new Watchdog((error) => outgoing.destroy(error));
+    watchdog.expect(this.#stallMs);
+    const send = (at: number): void => {
+      const sent = (error?: Error | null): void => {
+        if (error) return;
+        watchdog.expect(sendingMs);
+        if (at + SLICE_BYTES < body.length) send(at + SLICE_BYTES);
+      };
+      if (at + SLICE_BYTES < body.length) outgoing.write(body.subarray(at, at + SLICE_BYTES), sent);
+      else outgoing.end(body.subarray(at), sent);
+    };
+    return new Promise<http.IncomingMessage>((resolve, reject) => {
+      outgoing.on("error", reject).once("response", (message) => {
+        // A store may reject a request before it has read all of it.
+        message.on("error", () => {}).once("close", () => outgoing.writableFinished || outgoing.destroy());
+        resolve(message);
+      });
+      send(0);
+    }).finally(() => watchdog.end());
+  }
+}
+
+/** Calls back when the expected progress is overdue. */
+export class Watchdog {
+  readonly #onStall: (error: StallError) => void;
+  #timer: NodeJS.Timeout | undefined;
+  #hasEnded = false;
+
+  constructor(onStall: (error: StallError) => void) {
+    this.#onStall = onStall;
+  }
+
+  expect(withinMs: number): void {
+    this.rest();
+    if (this.#hasEnded) return;
+    // If this thread was blocked, the answer may be waiting: timers run before input is read.
+    const timer = setTimeout(() => {
+      setImmediate(() => {
+        if (this.#timer === timer) this.#onStall(new StallError(`no progress for ${Math.round(withinMs / 1000)} s`));
+      });
+    }, withinMs);
+    this.#timer = timer;
+  }
+
+  rest(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.rest();
+  }
+}
+
+/** Node fails the message if it has fewer bytes than it announced. */
+async function* receive(message: http.IncomingMessage, stallMs: number): AsyncGenerator<Buffer, void> {
+  const watchdog = new Watchdog((error) => message.destroy(error));
+  try {
+    watchdog.expect(stallMs);
+    for await (const part of message as AsyncIterable<Buffer>) {
+      watchdog.rest();
+      yield part;
+      watchdog.expect(stallMs);
+    }
+  } finally {
+    watchdog.end();
+  }
+}
+
+async function collect(parts: AsyncIterable<Buffer>): Promise<Buffer> {
+  const all: Buffer[] = [];
+  let size = 0;
+  for await (const part of parts) {
+    size += part.length;
+    if (size > DOCUMENT_BYTES_MAX) throw new Error("the response is too large for a document of S3");
+    all.push(part);
+  }
+  return Buffer.concat(all);
+}
+
+/** Encoded as in the signature. */
+function queryOf({ query = {} }: Request): string {
+  const encode = (text: string): string =>
+    encodeURIComponent(text).replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+  const pairs = Object.entries(query).flatMap(([name, values]) =>
+    [values].flat().map((value) => (value === null ? encode(name) : `${encode(name)}=${encode(value)}`)),
+  );
+  return pairs.length === 0 ? "" : `?${pairs.sort().join("&")}`;
+}
+
+type Found = (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void;
+
+/** Who waits for the addresses of each host. The first host is being looked up. */
+const lookups = new Map<string, Found[]>();
+
+/** One lookup at a time: each takes one of libuv's threads until the name server answers, however early its request has given up. */
+const lookUpOnce: LookupFunction = (host, options, done) => {
+  const found: Found = (error, addresses) => {
+    if (error !== null) done(error, []);
+    else if (options.all === true) done(null, addresses);
+    else done(null, addresses[0]!.address, addresses[0]!.family);
+  };
+  const isIdle = lookups.size === 0;
+  lookups.set(host, [...(lookups.get(host) ?? []), found]);
+  if (isIdle) lookUpNext(options.hints ?? 0);
+};
+
+function lookUpNext(hints: number): void {
+  const [host] = lookups.keys();
+  if (host === undefined) return;
+  lookup(host, { all: true, hints }, (error, addresses) => {
+    const waiting = lookups.get(host) ?? [];
+    lookups.delete(host);
+    lookUpNext(hints);
+    for (const found of waiting) found(error, addresses);
+  });
+}

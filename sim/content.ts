@@ -36,6 +36,15 @@ export class Content {
     return this.#size;
   }
 
+  /** Size without the zeros at the end. */
+  get writtenBytes(): number {
+    for (let index = this.#pages.length - 1; index >= 0; index--) {
+      const last = this.#pages[index]?.bytes.findLastIndex((byte) => byte !== 0) ?? -1;
+      if (last >= 0) return index * PAGE_BYTES + last + 1;
+    }
+    return 0;
+  }
+
   /** Creates an independent copy; no page is copied until one of the two is written. */
   clone(): Content {
     const copy = new Content();

@@ -302,10 +302,19 @@ export class SimDisk implements Disk {
 
   /** All paths with their contents, folders with `undefined`, sorted. */
   tree(): Map<string, Uint8Array | undefined> {
-    const found = new Map<string, Uint8Array | undefined>();
+    return this.#walk((content) => content.bytes());
+  }
+
+  /** The same with the sizes of the files, which copies nothing. */
+  sizes(): Map<string, number | undefined> {
+    return this.#walk((content) => content.size);
+  }
+
+  #walk<Value>(valueOf: (content: Content) => Value): Map<string, Value | undefined> {
+    const found = new Map<string, Value | undefined>();
     const visit = (path: string, inode: Inode): void => {
       const names = this.#live.folders.get(inode);
-      found.set(path === "" ? "/" : path, names === undefined ? this.#live.files.get(inode)!.bytes() : undefined);
+      found.set(path === "" ? "/" : path, names === undefined ? valueOf(this.#live.files.get(inode)!) : undefined);
       for (const name of [...(names ?? new Map<string, Inode>()).keys()].sort())
         visit(`${path}/${name}`, names!.get(name)!);
     };

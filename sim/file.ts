@@ -207,6 +207,11 @@ export class StoredFile {
     return this.#content().size;
   }
 
+  /** Size without the zeros at the end. */
+  get writtenBytes(): number {
+    return this.#content().writtenBytes;
+  }
+
   bytes(): Uint8Array {
     return this.#content().bytes();
   }

@@ -291,15 +291,14 @@ export class Machine implements NetworkMachine {
 
   /** Corrupts a file: changes a bit, or zeroes a sector. */
   rot(part = this.#random.pick<DiskPart>(["log", "log", "db", "snapshots"])): void {
-    const files = [...this.disk.tree()].filter(
-      ([path, content]) =>
-        content !== undefined && content.length > 0 && this.#partOf(path) === part && ROTS.test(path),
+    const files = [...this.disk.sizes()].filter(
+      ([path, size = 0]) => size > 0 && this.#partOf(path) === part && ROTS.test(path),
     );
     if (files.length === 0) return;
-    const [path, bytes] = this.#random.pick(files);
-    // The zeros after the last record are never read: only corruption before them matters.
-    const written = bytes!.findLastIndex((byte) => byte !== 0) + 1;
+    const [path] = this.#random.pick(files);
     const file = this.disk.file(path);
+    // The zeros after the last record are never read: only corruption before them matters.
+    const written = file.writtenBytes;
     if (this.#random.oneIn(2)) file.flipBit(this.#random.below(8 * written));
     else {
       const sector = Math.floor(this.#random.below(written) / SECTOR_BYTES);

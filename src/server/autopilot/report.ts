@@ -150,10 +150,12 @@ function list<Value>(read: Reader<Value>): Reader<Value[]> {
 }
 
 function object<Value>(fields: { readonly [Name in keyof Value]-?: Reader<Value[Name]> }): Reader<Value> {
+  const readers = Object.entries<Reader<unknown>>(fields);
   return (value, where) => {
     if (typeof value !== "object" || value === null) return malformed(where, "an object");
-    const readers = Object.entries<Reader<unknown>>(fields);
-    return Object.fromEntries(readers.map(([name, read]) => [name, read(Reflect.get(value, name), name)])) as Value;
+    const result: Record<string, unknown> = {};
+    for (const [name, read] of readers) result[name] = read(Reflect.get(value, name), name);
+    return result as Value;
   };
 }
 

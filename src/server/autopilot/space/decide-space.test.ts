@@ -36,6 +36,7 @@ const FACTS: SpaceFacts = {
   hasClaimed: false,
   sinceDefragmentationMs: Infinity,
   fruitless: 0,
+  misjudged: 0,
   hasRetention: false,
   hourOldRevision: undefined,
 };
@@ -57,6 +58,8 @@ const CASES: [title: string, facts: Partial<SpaceFacts>, outcome: string][] = [
   ["its alarm, and free pages", { ...own, ...sizes(1_000, 890), sinceDefragmentationMs: 0 }, "claim"],
   ["its alarm, and half-empty pages", { ...own, ...sizes(1_000, 1_000, 600) }, "claim"],
   ["its alarm, just after a failure", { ...own, ...sizes(1_000, 9), fruitless: 1, sinceDefragmentationMs: 0 }, "busy"],
+  ["its alarm, free pages, and three wrong estimates", { ...own, ...sizes(1_000, 890), misjudged: 3 }, "claim"],
+  ["its alarm, and a fourth estimate", { ...own, ...sizes(1_000, 1_000, 600), misjudged: 3 }, "wait full!"],
   ["the alarm of another", { alarms: [3n] }, "wait other-alarm"],
   ["of one that is down", { alarms: [3n], peers: [peer(1), peer(3, {}, 10_000)] }, "wait foreign-alarm!"],
   ["of one without autopilot", { alarms: [3n], peers: [peer(1), plain(3)] }, "wait foreign-alarm!"],

@@ -30,9 +30,9 @@ export interface SpaceFacts {
   /** This member's; Infinity without one. */
   readonly quotaBytes: number;
   readonly fileBytes: number;
-  /** Size of the pages in use. */
+  /** Size of the pages in use, and of the writes that are not committed yet. */
   readonly usedBytes: number;
-  /** The size that the file would have after a defragmentation. */
+  /** The size that the file would have after a defragmentation. What it is below `usedBytes` is an estimate. */
   readonly packedBytes: number;
   /** What no compaction can free, as far as it is known. */
   readonly floorBytes: number;
@@ -44,8 +44,10 @@ export interface SpaceFacts {
   /** Whether it claimed the turn before the peers were asked. */
   readonly hasClaimed: boolean;
   readonly sinceDefragmentationMs: number;
-  /** Defragmentations within the last hour that have failed, or freed less than half of what was expected. */
+  /** Defragmentations within the last hour that have failed, or have left most of the free pages. */
   readonly fruitless: number;
+  /** Those that have freed little because the estimate was wrong. */
+  readonly misjudged: number;
   readonly hasRetention: boolean;
   /** The revision of an hour ago, if nobody has compacted since. */
   readonly hourOldRevision: number | undefined;
@@ -61,7 +63,9 @@ export type SpaceDecision =
   | { readonly kind: "busy" }
   | Wait;
 
-export function decideSpace(facts: SpaceFacts): SpaceDecision | undefined {
+export function decideSpace(given: SpaceFacts): SpaceDecision | undefined {
+  // Wrong estimates say nothing about the disk, and must not keep free pages in a file that has an alarm.
+  const facts = given.misjudged < FRUITLESS_MAX ? given : { ...given, packedBytes: given.usedBytes };
   const decision = decideClearing(facts) ?? decideDefragmentation(facts) ?? explainAlarm(facts) ?? decideHourly(facts);
   if (decision === undefined || !facts.isCorrupt) return decision;
   return waitFor("corrupt", "db is left as it is while the CORRUPT alarm is active");

@@ -23,6 +23,7 @@ export class SpacePart implements RunningPart {
   readonly #keeper: QuotaKeeper;
   readonly #ages = new RevisionAges();
   readonly #fruitless = new RecentEvents();
+  readonly #misjudged = new RecentEvents();
   #claimsTurn = false;
   #defragmentedAt = -Infinity;
   /** The compact revision at the last defragmentation: only a later compaction leaves pages half empty. */
@@ -73,6 +74,7 @@ export class SpacePart implements RunningPart {
     const { space, memberId } = this.#member;
     const { leader, term, appliedTerm, revision, compactRevision } = this.#member.observe();
     const now = platform.clock.now();
+    const usedBytes = space.usedBytes + space.uncommittedBytes;
     return {
       timing,
       selfId: memberId,
@@ -82,8 +84,8 @@ export class SpacePart implements RunningPart {
       isCorrupt: space.isCorrupt,
       quotaBytes: space.quotaBytes,
       fileBytes: space.fileBytes,
-      usedBytes: space.usedBytes,
-      packedBytes: space.usedBytes - (compactRevision === this.#packedAt ? 0 : this.#keeper.slackBytes),
+      usedBytes,
+      packedBytes: usedBytes - (compactRevision === this.#packedAt ? 0 : this.#keeper.slackBytes),
       floorBytes: this.#keeper.floorBytes,
       isMakingRoom: this.#keeper.isWorking,
       diskBytes,
@@ -91,6 +93,7 @@ export class SpacePart implements RunningPart {
       hasClaimed: this.#claimsTurn,
       sinceDefragmentationMs: now - this.#defragmentedAt,
       fruitless: this.#fruitless.count(now),
+      misjudged: this.#misjudged.count(now),
       hasRetention: options.autoCompaction !== undefined,
       hourOldRevision: this.#ages.onRound(now, revision, compactRevision),
     };
@@ -135,22 +138,26 @@ export class SpacePart implements RunningPart {
     });
   }
 
-  async #defragment({ fileBytes, packedBytes }: SpaceFacts): Promise<void> {
+  async #defragment({ fileBytes, usedBytes, packedBytes }: SpaceFacts): Promise<void> {
     const { clock } = this.#run.context.platform;
     const { space, maintenance } = this.#member;
     const { revision, compactRevision } = space;
-    const hasFreePages = space.usedBytes <= (fileBytes + packedBytes) / 2;
-    let isFruitful = false;
     try {
       await maintenance.defragment();
-      // What was written meanwhile may take the place of what was freed.
-      isFruitful = space.fileBytes <= (fileBytes + packedBytes) / 2 || (hasFreePages && space.revision !== revision);
-      this.#packedAt = compactRevision;
-      this.#keeper.slackBytes = 0;
+    } catch (error) {
+      this.#fruitless.add(clock.now());
+      throw error;
     } finally {
       this.#defragmentedAt = clock.now();
-      if (!isFruitful) this.#fruitless.add(clock.now());
     }
+    const halfwayBytes = (fileBytes + packedBytes) / 2;
+    if (space.fileBytes > halfwayBytes) {
+      if (usedBytes > halfwayBytes) this.#misjudged.add(clock.now());
+      // What was written meanwhile may take the place of what was freed.
+      else if (space.revision === revision) this.#fruitless.add(clock.now());
+    }
+    this.#packedAt = compactRevision;
+    this.#keeper.slackBytes = 0;
     this.#keeper.check();
   }
 

@@ -9,7 +9,7 @@ import type { Platform } from "../../base/platform/index.js";
 import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../member/index.js";
-import { decideSetAside } from "./decide-set-aside.js";
+import { asideCauseOf, decideSetAside } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
 import type { Journal } from "./journal.js";
 import { Admissions } from "./members/admissions.js";
@@ -45,13 +45,6 @@ interface Unusable {
   readonly finding: string;
   readonly clusterId: bigint | undefined;
 }
-
-const CAUSES: Readonly<Record<string, AsideCause>> = {
-  MEMBER_REMOVED: "removed",
-  RAFT_LOG_LOST: "outdated",
-  AUTOPILOT_OUTDATED: "outdated",
-  AUTOPILOT_UNUSED: "unused",
-};
 
 export class Autopilot {
   readonly #settings: AutopilotSettings;
@@ -209,9 +202,9 @@ export class Autopilot {
   /** Undefined if autopilot cannot help. */
   async #unusableAfter({ settings, options, lists }: PilotContext, error: unknown): Promise<Unusable | undefined> {
     if (!(error instanceof CodedError) || !settings.parts.includes("members")) return undefined;
-    const cause = CAUSES[String(error.code)];
     const self = { name: options.name, peerUrls: options.initialAdvertisePeerUrls };
-    if (cause === undefined || !isListed(await lists.refresh(), self)) return undefined;
+    const cause = asideCauseOf(String(error.code), isListed(await lists.refresh(), self));
+    if (cause === undefined) return undefined;
     const finding = cause === "removed" ? "this member was removed from the cluster, but is on the list" : error.detail;
     return { cause, finding, clusterId: this.#clusterId };
   }

@@ -5,6 +5,22 @@ import { REPEAT_WINDOW_MS } from "./recent-events.js";
 import { FOLDERS_KEPT, type AsideCause, type FolderAside } from "./set-aside.js";
 import { runningOf, type Answer } from "./survey.js";
 
+const CAUSES: Readonly<Record<string, AsideCause>> = {
+  MEMBER_REMOVED: "removed",
+  RAFT_LOG_LOST: "outdated",
+  AUTOPILOT_OUTDATED: "outdated",
+  AUTOPILOT_UNUSED: "unused",
+};
+
+/**
+ * Why the files are of no use after a run that has ended with this code; undefined if they stay. A member that is not on its list keeps its data
+ * and ends. Without data it is an empty one, which waits to be listed.
+ */
+export function asideCauseOf(code: string, isListed: boolean): AsideCause | undefined {
+  const cause = CAUSES[code];
+  return isListed || cause === "unused" ? cause : undefined;
+}
+
 export interface SetAsideFacts {
   readonly cause: AsideCause;
   /** What is wrong with the files, as a clause. */

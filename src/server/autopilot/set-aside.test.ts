@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
-import { decideSetAside, type SetAsideFacts } from "./decide-set-aside.js";
+import { asideCauseOf, decideSetAside, type SetAsideFacts } from "./decide-set-aside.js";
 import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
 import { CLUSTER, outcomeOf, running, silent } from "./testing/answers.js";
 
@@ -54,6 +54,19 @@ test("the newest three with data are kept, also when the clock goes back; logs w
   );
   assert.equal(filesOf(disk).length, 8);
 });
+
+const ENDS: [code: string, listed: AsideCause | undefined, unlisted: AsideCause | undefined][] = [
+  ["MEMBER_REMOVED", "removed", undefined],
+  ["AUTOPILOT_OUTDATED", "outdated", undefined],
+  ["AUTOPILOT_UNUSED", "unused", "unused"],
+  ["DISK_FULL", undefined, undefined],
+];
+
+for (const [code, ...causes] of ENDS) {
+  test(`after ${code}, a listed member moves its files as ${causes[0]}, and another one as ${causes[1]}`, () => {
+    assert.deepEqual([asideCauseOf(code, true), asideCauseOf(code, false)], causes);
+  });
+}
 
 const earlier = (minutes: number) => ({ cause: "damaged" as const, at: NOW - minutes * 60_000, suffix: "" });
 const CASES: [title: string, facts: Partial<SetAsideFacts>, outcome: string][] = [

@@ -41,7 +41,7 @@ export const hasChangedValue = (host: Host): boolean => CHANGED.test(textOf(host
 export function damageLog(host: Host, key?: string): void {
   const { disk } = host.machine;
   const { walDir } = layoutOf(host.options.dataDir, host.options.walDir);
-  const segments = [...disk.tree().keys()].filter((path) => path.startsWith(`${walDir}/`) && path.endsWith(".wal"));
+  const segments = [...disk.sizes().keys()].filter((path) => path.startsWith(`${walDir}/`) && path.endsWith(".wal"));
   const path = segments.sort().findLast((each) => key === undefined || textOf(host, each).includes(key))!;
   disk.file(path).flipBit(8 * (key === undefined ? HEAD_BYTE : textOf(host, path).lastIndexOf(key)));
 }

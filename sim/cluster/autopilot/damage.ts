@@ -58,14 +58,24 @@ export class Damage {
   }
 
   /** Its files were just damaged. */
-  note(host: Host, kind: DamageKind): void {
+  note(host: Host, kind: DamageKind, life = host.machine.lives + Number(!host.isRunning)): void {
     const { machine } = host;
     const { memberId } = this.#fleet.laws.holdings.get(host)!;
-    const wound = { kind, memberId, life: machine.lives + Number(!host.isRunning) };
+    const wound = { kind, memberId, life };
     machine.damaged = kind === "keys" ? "db" : kind;
     this.#wounds.set(host, wound);
     this.struck.add(host);
     this.#watch(host, wound);
+  }
+
+  /** Call it when the disk of the host is copied. @returns what to call when the copy is put back, with the damage that it has */
+  onCopy(host: Host): () => void {
+    const wound = this.#woundOf(host);
+    return () => {
+      host.machine.damaged = undefined;
+      // No process may count on the log of an old copy.
+      if (wound !== undefined) this.note(host, wound.kind, -1);
+    };
   }
 
   /** A running member reads `.snap` files only at its next start. */

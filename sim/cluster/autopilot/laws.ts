@@ -291,7 +291,7 @@ export class Laws {
   }
 
   #foldersOf({ machine }: Host): string[] {
-    return [...machine.disk.tree().keys()].filter((path) => /\/member\.(?!unused)[a-z]+-\w+$/.test(path));
+    return [...machine.disk.sizes().keys()].filter((path) => /\/member\.(?!unused)[a-z]+-\w+$/.test(path));
   }
 
   /** A member that starts anew has kept its last files, unless its disk was wiped. */
@@ -301,7 +301,7 @@ export class Laws {
     const log = this.#plan.hasSeparateLog
       ? `${host.machine.dataDir}-wal${folder.slice(folder.indexOf("."))}/`
       : `${folder}/wal/`;
-    if (![...host.machine.disk.tree().keys()].some((path) => path.startsWith(log) && path.endsWith(".wal"))) {
+    if (![...host.machine.disk.sizes().keys()].some((path) => path.startsWith(log) && path.endsWith(".wal"))) {
       this.violated("law-6-nothing-deleted", `${host.name} starts empty, and its log is not in ${log}`);
     }
   }

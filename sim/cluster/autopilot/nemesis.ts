@@ -13,10 +13,16 @@ import type { PilotFault } from "./plan.js";
 
 const HOUR_MS = 3_600_000;
 
+interface Copy {
+  readonly disk: SimDisk;
+  readonly holding: Holding;
+  readonly onRestored: () => void;
+}
+
 export class PilotNemesis {
   readonly #fleet: Fleet;
   readonly #random: SeededRandom;
-  readonly #copies = new Map<Host, { readonly disk: SimDisk; readonly holding: Holding }>();
+  readonly #copies = new Map<Host, Copy>();
   /** Hosts whose member may be removed at any time, or whose URL leads elsewhere. */
   readonly #doomed = new Map<Host, bigint>();
   #isStopped = false;
@@ -202,22 +208,22 @@ export class PilotNemesis {
 
   /** Copies a disk, or puts the copy back. */
   #oldCopy(host: Host): boolean {
-    const { laws, hosts } = this.#fleet;
+    const { laws, hosts, damage } = this.#fleet;
     const holder = this.#random.oneIn(3) ? host : (hosts.find((each) => this.#copies.has(each)) ?? host);
     const copy = this.#copies.get(holder);
     if (copy === undefined) {
       const holding = laws.holdings.get(holder);
       if (holder.isServing && holding !== undefined)
-        this.#copies.set(holder, { disk: holder.machine.disk.copy(), holding });
+        this.#copies.set(holder, { disk: holder.machine.disk.copy(), holding, onRestored: damage.onCopy(holder) });
       return false;
     }
     if (!this.mayLose(holder) || !this.#hasOtherPilot(holder)) return false;
     if (holder.isRunning) holder.end();
     this.#copies.delete(holder);
     holder.machine.disk = copy.disk;
-    holder.machine.damaged = undefined;
     holder.configure();
     laws.onOldCopy(holder, copy.holding);
+    copy.onRestored();
     this.#fleet.startLater(holder, this.#downMs());
     return true;
   }

@@ -45,6 +45,7 @@ for (const worker of [false, true]) {
       dataDir: join(folder, name),
     });
     const failures: unknown[] = [];
+    const events: string[] = [];
     const [a, b] = await Promise.all([
       Walnut.start({ ...options("a"), member: { ...QUICK.member, strictReconfigCheck: false } }),
       Walnut.start({
@@ -52,11 +53,10 @@ for (const worker of [false, true]) {
         worker,
         autopilot: { leaderPriority: 2 },
         onFailure: (error) => failures.push(error),
-      }),
+        // Right after its own start: it may be elected before that of `a` ends.
+      }).then((b) => b.on("elected", () => events.push("elected")).on("deposed", () => events.push("deposed"))),
     ]);
     try {
-      const events: string[] = [];
-      b.on("elected", () => events.push("elected")).on("deposed", () => events.push("deposed"));
       await until(() => events.at(-1) === "elected" && a.leader?.name === "b", "b leads, by its priority");
       await b.client.put("kept", "1");
       const [formerId, member] = [b.memberId, worker ? undefined : b.member];

@@ -4,7 +4,7 @@ import { memberIdText } from "../../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { Timing } from "../settings.js";
 import { namesOf } from "../survey.js";
-import { CLEAR_SHARE } from "./levels.js";
+import { CLEAR_SHARE, COPY_FACTOR } from "./levels.js";
 import type { SpacePeer } from "./space-peers.js";
 
 /** A file with this share and this number of free bytes is defragmented, at most once in this time. */
@@ -14,8 +14,6 @@ const DEFRAGMENT_PERIOD_MS = 600_000;
 /** With this share of live data, or a file above the quota, a gain of the second share of the quota is enough. */
 const TIGHT_SHARE = 0.85;
 const TIGHT_GAIN_SHARE = 0.1;
-/** The copy grows by the writes that are made meanwhile. */
-const COPY_FACTOR = 1.25;
 const FRUITLESS_MAX = 3;
 
 export interface SpaceFacts {

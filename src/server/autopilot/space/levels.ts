@@ -12,10 +12,12 @@ export const TARGET_SHARE = 0.5;
 /** Share up to which an alarm is cleared. The rest is the margin that keeps it from coming back at once. */
 export const CLEAR_SHARE = 0.9;
 /** Live data from this share on leaves too little to work with: etcd's rules apply. */
-export const FULL_SHARE = 0.97;
+const FULL_SHARE = 0.97;
 const BASE_SHARE = 0.6;
 /** While room is being made, `db` may exceed its quota up to this multiple without an alarm. */
-export const OVERRUN_FACTOR = 2;
+const OVERRUN_FACTOR = 2;
+/** Room that a defragmentation needs, as a multiple of the data: the copy grows by the writes that are made meanwhile. */
+export const COPY_FACTOR = 1.25;
 
 export interface Levels {
   readonly isFull: boolean;
@@ -24,6 +26,17 @@ export interface Levels {
   readonly followerCompactBytes: number;
   readonly hurryBytes: number;
   readonly delayBytes: number;
+}
+
+/**
+ * The size that `db` may reach above its quota without an alarm; 0 for none. The disk must keep room for the copy that shrinks it again.
+ *
+ * @param capacityBytes size of the file, and what the disk has left for it
+ */
+export function overrunLimitOf(quotaBytes: number, floorBytes: number, capacityBytes: number): number {
+  if (floorBytes >= FULL_SHARE * quotaBytes) return 0;
+  const copyBytes = COPY_FACTOR * Math.max(floorBytes, TARGET_SHARE * quotaBytes);
+  return Math.min(OVERRUN_FACTOR * quotaBytes, capacityBytes - copyBytes);
 }
 
 /** @param quotaBytes Infinity without a quota @param floorBytes what no compaction can free, as far as it is known */

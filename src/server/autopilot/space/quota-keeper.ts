@@ -11,7 +11,7 @@ import { CodedError } from "../../../base/errors.js";
 import type { MeasuredHistory, Member, QuotaGuard, Space } from "../../member/index.js";
 import type { Run } from "../run.js";
 import { decideCompaction, queryFor, savedAt, type CompactionDecision } from "./decide-compaction.js";
-import { CLEAR_SHARE, FULL_SHARE, levelsOf, OVERRUN_FACTOR, type Levels } from "./levels.js";
+import { CLEAR_SHARE, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
 import type { SpacePeers } from "./space-peers.js";
 import { WriteGate } from "./write-gate.js";
 
@@ -37,6 +37,8 @@ export class QuotaKeeper implements QuotaGuard {
   #kept: { readonly state: string; readonly at: number; readonly tookMs: number } | undefined;
   /** Empty space within the pages in use, as far as it is known. A defragmentation frees it. */
   slackBytes = 0;
+  /** Size of the file and what the disk has left for it, as last measured; Infinity if that is unknown. */
+  capacityBytes = Infinity;
 
   constructor(run: Run, member: Member, peers: SpacePeers) {
     const { space } = member;
@@ -82,8 +84,7 @@ export class QuotaKeeper implements QuotaGuard {
   }
 
   allowsOverrun(dbBytes: number): boolean {
-    const { quotaBytes } = this.#space;
-    return this.#floorBytes < FULL_SHARE * quotaBytes && dbBytes < OVERRUN_FACTOR * quotaBytes;
+    return dbBytes < overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes);
   }
 
   onCommit(): void {

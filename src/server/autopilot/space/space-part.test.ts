@@ -151,6 +151,19 @@ test("the alarm stays after few keys are deleted, and while the disk has no room
   await pilot.put("k/1", VALUE);
 });
 
+for (const [freeBytes, isAllowed] of [
+  [1e9, true],
+  [700_000, false],
+] as const) {
+  test(`with ${freeBytes} bytes free on the disk, a write beyond the quota is ${isAllowed ? "accepted" : "refused"}`, async (t) => {
+    const pilot = await Pilot.start(t, QUOTA);
+    pilot.machine.platform.disk.space = () => Promise.resolve({ freeBytes, canCreateFiles: true });
+    await pilot.pass(5_000);
+    const put = pilot.put("a", "v".repeat(QUOTA.quotaBytes));
+    await (isAllowed ? put : assert.rejects(put, { code: "SERVER_NO_SPACE" }));
+  });
+}
+
 test("frequent compactions do not push other actions out of the journal", () => {
   const journal = new Journal(machineOf(new SimDisk()));
   journal.onAction("space", "defragment", "");

@@ -29,6 +29,7 @@ export class SpacePart implements RunningPart {
   /** The compact revision at the last defragmentation: only a later compaction leaves pages half empty. */
   #packedAt: number | undefined;
   #hasNamedPrefixes = false;
+  #isMeasuringDisk = false;
 
   constructor(run: Run, member: Member) {
     this.#run = run;
@@ -51,6 +52,7 @@ export class SpacePart implements RunningPart {
   async onRound(answers: readonly Answer[]): Promise<boolean> {
     const peers = this.#peers.onRound(answers);
     this.#keeper.check();
+    if (!this.#isMeasuringDisk) this.#inBackground(this.#measureCapacity());
     let facts = this.#gather(peers, Infinity);
     let decision = decideSpace(facts);
     if (decision?.kind === "claim" || decision?.kind === "defragment") {
@@ -104,6 +106,20 @@ export class SpacePart implements RunningPart {
     const left = await platform.disk.space?.(options.dataDir);
     if (left === undefined) return Infinity;
     return left.canCreateFiles ? left.freeBytes - SEGMENTS_RESERVED * options.segmentBytes : 0;
+  }
+
+  /** Not during a defragmentation, whose copy takes the room that was kept for it. */
+  async #measureCapacity(): Promise<void> {
+    const { space } = this.#member;
+    const { fileBytes, isDefragmenting } = space;
+    if (isDefragmenting) return;
+    this.#isMeasuringDisk = true;
+    try {
+      this.#keeper.capacityBytes = fileBytes + (await this.#diskBytes());
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error; // the last value stays
+    }
+    this.#isMeasuringDisk = false;
   }
 
   async #carryOut(decision: SpaceDecision, facts: SpaceFacts): Promise<void> {

@@ -1,0 +1,15 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { overrunLimitOf } from "./levels.js";
+
+/** With a quota of 1,000. */
+const CASES: [title: string, floor: number, capacity: number, limit: number][] = [
+  ["a large disk", 0, Infinity, 2_000],
+  ["a disk of twice the quota", 0, 2_000, 1_375],
+  ["that disk, and much live data", 720, 2_000, 1_100],
+  ["live data that fills the quota", 970, Infinity, 0],
+];
+
+for (const [title, floor, capacity, limit] of CASES) {
+  test(`${title}: the file may reach ${limit}`, () => assert.equal(overrunLimitOf(1_000, floor, capacity), limit));
+}

@@ -96,6 +96,18 @@ const sources = {
   },
 };
 
+/** Takes the ES modules of the AWS SDK, of which only what is used is bundled. Its CommonJS files have all operations of all services. */
+const awsModules = {
+  name: "aws-modules",
+  resolveId: {
+    filter: { id: /^@(?:aws|aws-sdk|smithy)\// },
+    async handler(id, importer) {
+      const found = await this.resolve(id, importer);
+      return { id: found.id.replace(/\bdist-cjs\b/, "dist-es"), moduleSideEffects: false };
+    },
+  },
+};
+
 /**
  * Packages with native code are resolved from here: from this file, and in a bundle that somebody made of it, where ES modules have no
  * `__filename`, from the program.
@@ -179,7 +191,7 @@ const bundle = await rolldown({
     ...Object.fromEntries(entries.map(({ file, module }) => [file, module])),
   },
   platform: "node",
-  plugins: [sources],
+  plugins: [sources, awsModules],
 });
 const { output } = await bundle.generate({
   dir: folder,

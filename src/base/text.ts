@@ -81,3 +81,8 @@ function continues(lead: number, position: number, byte: number | undefined): bo
 export function hexText(value: number | bigint, width = 0): string {
   return value.toString(16).padStart(width, "0");
 }
+
+/** Lower-case hexadecimal, two digits for each byte. */
+export function hexOfBytes(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => hexText(byte, 2)).join("");
+}

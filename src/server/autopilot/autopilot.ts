@@ -8,6 +8,7 @@ import { CodedError, invariant } from "../../base/errors.js";
 import type { Platform } from "../../base/platform/index.js";
 import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
+import { sourceOfMember, type BackupService } from "../backup/index.js";
 import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../member/index.js";
 import { asideCauseOf, decideSetAside } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
@@ -20,6 +21,7 @@ import type { LoadDoctor } from "./repair/doctor.js";
 import { RepairPart } from "./repair/repair-part.js";
 import { Repairs } from "./repair/repairs.js";
 import { suspicionOf, type Suspicion } from "./repair/suspicion.js";
+import { installRestored } from "./restore/restored-files.js";
 import { runRounds } from "./rounds.js";
 import { Run, type Ports } from "./run.js";
 import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
@@ -33,6 +35,8 @@ export interface AutopilotDependencies {
   readonly journal: Journal;
   /** Needed for the part `repair`. */
   readonly loadDoctor?: LoadDoctor | undefined;
+  /** Backs the member up whenever it serves. With the part `members`, it is restored when all members are empty. */
+  readonly backup?: BackupService | undefined;
   /** Opens the ports again, for a further start. */
   readonly reopen: () => Promise<Ports>;
   /** The member has ended for a reason that autopilot cannot help, after it had begun to serve. Its ports are closed. */
@@ -104,13 +108,14 @@ export class Autopilot {
       const cause = await this.#runOnce(run, unusable, ports === first, onServing);
       const isGivenUp = unusable !== undefined && "error" in unusable && unusable.error === cause;
       if (this.#stop !== undefined || isGivenUp) throw cause;
+      const isRestored = cause instanceof AutopilotError && cause.code === "AUTOPILOT_RESTORED";
       unusable = (await this.#unusableAfter(context, cause)) ?? this.#suspicionAfter(run, cause, ports === first);
-      if (unusable === undefined) throw cause;
+      if (unusable === undefined && !isRestored) throw cause;
     }
   }
 
   async #openContext(): Promise<PilotContext> {
-    const { platform, journal } = this.#d;
+    const { platform, journal, backup } = this.#d;
     const [settings, options] = [this.#settings, this.#options];
     checkOptions(options);
     checkSettings(settings, options);
@@ -118,7 +123,7 @@ export class Autopilot {
     if (settings.rootPasswordFile !== undefined)
       await readSettingFile(platform.disk, "--autopilot-root-password-file", settings.rootPasswordFile);
     const lists = await ListSource.open(() => this.#readList());
-    const context = { platform, settings, options, timing: timingOf(options), journal, lists };
+    const context = { platform, settings, options, timing: timingOf(options), journal, lists, backup };
     if (settings.parts.includes("repair")) {
       invariant(this.#d.loadDoctor !== undefined, "the part repair is given the doctor");
       this.#repairs = new Repairs(context, this.#d.loadDoctor);
@@ -150,6 +155,7 @@ export class Autopilot {
       if (unusable !== undefined) await setAsideWhenSafe(run, unusable);
       member = await this.#startMember(run, isFirst);
       run.ports.serve(member);
+      this.#d.backup?.follow(sourceOfMember(member, this.#options));
       this.#hasServed = true;
       this.#served = run;
       onServing();
@@ -157,7 +163,11 @@ export class Autopilot {
       run.end(error);
     }
     const cause = await run.ended;
-    await run.ports.close(member);
+    try {
+      await run.ports.close(member);
+    } finally {
+      await this.#d.backup?.unfollow();
+    }
     return cause;
   }
 
@@ -165,6 +175,8 @@ export class Autopilot {
     const { platform, settings, options } = run.context;
     const managesMembers = settings.parts.includes("members");
     const forceNewCluster = options.forceNewCluster && isFirst;
+    if (run.context.backup !== undefined)
+      await installRestored(platform.disk, layoutOf(options.dataDir, options.walDir));
     await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
     await this.#repairs?.completeInterrupted();
     run.throwIfAborted();

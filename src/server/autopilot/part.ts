@@ -1,5 +1,6 @@
 /** What the parts of autopilot are given while a member runs. */
 import type { Platform } from "../../base/platform/index.js";
+import type { BackupService } from "../backup/index.js";
 import type { MemberOptions } from "../member/index.js";
 import type { Journal } from "./journal.js";
 import type { AutopilotSettings, Timing } from "./settings.js";
@@ -14,6 +15,7 @@ export interface PilotContext {
   readonly timing: Timing;
   readonly journal: Journal;
   readonly lists: ListSource;
+  readonly backup: BackupService | undefined;
 }
 
 /** A part, for one start of the member. */

@@ -49,7 +49,7 @@ export class Run implements AbortSignalLike {
     return this.#end !== undefined;
   }
 
-  /** Pending and later calls of `ask` and `pause` reject with the cause. */
+  /** Pending and later calls of `ask`, `race` and `pause` reject with the cause. */
   end(cause: unknown): void {
     this.#end ??= { cause };
     this.#resolve(cause);
@@ -74,6 +74,17 @@ export class Run implements AbortSignalLike {
     const answers = await survey(this.ports.transport, places, questionFor, this.context.timing.answerMs);
     this.throwIfAborted();
     return answers;
+  }
+
+  /** Settles like `work`, but rejects with the cause as soon as the run ends. */
+  async race<Result>(work: Promise<Result>): Promise<Result> {
+    let onEnd!: () => void;
+    const ended = new Promise<void>((resolve) => this.#listeners.add((onEnd = resolve)));
+    if (this.aborted) onEnd();
+    await Promise.race([work.catch(() => undefined), ended]);
+    this.#listeners.delete(onEnd);
+    this.throwIfAborted();
+    return work;
   }
 
   async pause(ms: number): Promise<void> {

@@ -104,7 +104,7 @@ export interface RestoreOrder {
   /** A data directory that does not exist yet, and a separate folder for the log, if there is one. Files beside them may be used meanwhile. */
   readonly dataDir: string;
   readonly walDir: string | undefined;
-  readonly segmentBytes: number | undefined;
+  readonly segmentBytes: number;
   /** The version of `--emulate`. */
   readonly emulate: "3.5" | "3.6" | "3.7" | undefined;
 }

@@ -1,12 +1,16 @@
-/** When a failed task may run again: the pause doubles with each failure, up to a minute. */
-
-const PAUSE_MS_MIN = 1000;
-const PAUSE_MS_MAX = 60_000;
+/** When a failed task may run again: the pause doubles with each failure, by default from a second to a minute. */
 
 export class Retry {
   /** Number of failures since the last success. */
   failures = 0;
+  readonly #pauseMsMin: number;
+  readonly #pauseMsMax: number;
   #nextAt = 0;
+
+  constructor(pauseMsMin = 1000, pauseMsMax = 60_000) {
+    this.#pauseMsMin = pauseMsMin;
+    this.#pauseMsMax = pauseMsMax;
+  }
 
   /** @param now monotonic time in milliseconds */
   isDue(now: number): boolean {
@@ -15,7 +19,7 @@ export class Retry {
 
   /** Returns the pause in milliseconds. */
   failed(now: number): number {
-    const pause = Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** Math.min(this.failures, 10));
+    const pause = Math.min(this.#pauseMsMax, this.#pauseMsMin * 2 ** Math.min(this.failures, 10));
     this.failures++;
     this.#nextAt = now + pause;
     return pause;

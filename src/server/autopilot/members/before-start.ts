@@ -4,20 +4,28 @@ import type { RemoteCluster } from "../../../storage/membership/peer-transport.j
 import { MemberError, type Identity, type Member } from "../../member/index.js";
 import { AutopilotError } from "../errors.js";
 import type { Question } from "../report.js";
+import { Restorer } from "../restore/restorer.js";
 import type { Run } from "../run.js";
 import { readSettingFile } from "../setting-files.js";
 import { runningOf, type Answer, type Place } from "../survey.js";
 import { decideArrival } from "./decide-arrival.js";
 import { decideReturn } from "./decide-return.js";
 
-/** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read */
+const NO_BACKUP = { kind: "no-backup" } as const;
+
+/** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read; as `Restorer.restore` */
 export async function arrive(run: Run): Promise<Identity> {
-  const { journal, lists, timing, settings } = run.context;
+  const { journal, lists, timing, settings, backup: service } = run.context;
+  const restorer = service && new Restorer(run, service);
   let agreed: RemoteCluster | undefined;
   let answers: Answer[] = [];
   run.responder.onEmpty(0n);
   for (;;) {
+    await restorer?.look(areAllEmpty(run, answers));
     const list = await lists.refresh();
+    const backup = restorer === undefined ? NO_BACKUP : restorer.decide(list.places);
+    // It takes back its word while there is a backup, but still founds a cluster that the others have begun on that word.
+    run.responder.onEmpty(backup === undefined || backup.kind === "no-backup" ? (agreed?.clusterId ?? 0n) : 0n);
     answers = await run.ask(list.places, await questionsAfter(run, answers));
     const version = await clusterVersionOf(run, answers);
     const hasRootPassword = settings.rootPasswordFile !== undefined;
@@ -28,11 +36,17 @@ export async function arrive(run: Run): Promise<Identity> {
       agreed,
       hasRootPassword,
       isExpected: run.responder.isExpected,
+      backup,
     });
     switch (arrival.kind) {
       case "agree":
         agreed = arrival.cluster;
         run.responder.onEmpty(agreed.clusterId);
+        break;
+      case "look":
+        break;
+      case "restore":
+        await restorer!.restore();
         break;
       case "renumber":
         run.responder.renumber();
@@ -45,11 +59,18 @@ export async function arrive(run: Run): Promise<Identity> {
       case "join": {
         const { kind, cluster, memberId, reason } = arrival;
         journal.onAction("members", kind, reason);
+        await restorer?.discard();
         const [founders, joined] = kind === "found" ? [cluster.members, []] : [[], cluster.members];
         return { memberId, clusterId: cluster.clusterId, founders, joined, version };
       }
     }
   }
+}
+
+/** As `decideArrival` sees it: a member that is alone on its list need not reach itself. */
+function areAllEmpty({ self }: Run, answers: readonly Answer[]): boolean {
+  const others = answers.filter(({ name }) => name !== self.name);
+  return answers.length > 0 && others.every(({ report }) => report?.standing.kind === "empty");
 }
 
 /** The password goes only to a member that has asked for it. It is read each time, so that a corrected file needs no restart. */

@@ -22,6 +22,7 @@ const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFa
   agreed: undefined,
   hasRootPassword: false,
   isExpected: false,
+  backup: { kind: "no-backup" },
   ...more,
 });
 
@@ -32,6 +33,9 @@ const otherList = { list: listOf(1, 2, 3, 4, 5).text };
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
   ["all are empty", [empty(1), empty(2), empty(3)], "agree"],
   ["all are empty, and a cluster asks for it", [empty(1), empty(2), empty(3)], "wait expected", { isExpected: true }],
+  ["all are empty, and the backup is unknown", [empty(1), empty(2), empty(3)], "look", { backup: undefined }],
+  ["all are empty, with a backup", [empty(1), empty(2), empty(3)], "restore", { backup: { kind: "restore" } }],
+  ["one is silent, with a backup", [empty(1), silent(2), empty(3)], "wait no-answer", { backup: { kind: "restore" } }],
   ["one is silent", [empty(1), silent(2), empty(3)], "wait no-answer"],
   ["one has files", [empty(1), starting(2), empty(3)], "wait no-answer"],
   ["its own URL leads nowhere", [empty(1), empty(2), silent(3)], "wait no-answer"],

@@ -8,6 +8,7 @@
 import { computeClusterId, initialMembers, memberIdText, type Member } from "../../../storage/membership/member.js";
 import type { RemoteCluster } from "../../../storage/membership/peer-transport.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
+import type { RestoreDecision } from "../restore/decide-restore.js";
 import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
 import { isSamePlace, type WantedList } from "../wanted-list.js";
 import { duplicateWait, listsWait, managesMembers, quorumWait, twoClustersWait, type Self } from "./waits.js";
@@ -22,6 +23,8 @@ export interface ArrivalFacts {
   readonly hasRootPassword: boolean;
   /** Whether a running member has recently asked this one. */
   readonly isExpected: boolean;
+  /** What the backup calls for if all are empty; undefined until it was looked at. */
+  readonly backup: RestoreDecision | undefined;
 }
 
 export type Arrival =
@@ -34,6 +37,9 @@ export type Arrival =
     }
   /** The leader has added and removed this process before it noticed: it needs another number. */
   | { readonly kind: "renumber" }
+  /** All are empty. The backup is looked at only now, since a cluster that runs is newer than any backup. */
+  | { readonly kind: "look" }
+  | { readonly kind: "restore" }
   | Wait;
 
 export function decideArrival(facts: ArrivalFacts): Arrival {
@@ -64,7 +70,8 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
   return listsWait(list, others) ?? joinAsListed(self, others) ?? admissionWait(facts, others);
 }
 
-function decideFounding({ self, list, answers, agreed, isExpected }: ArrivalFacts, others: readonly Answer[]): Arrival {
+function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival {
+  const { self, list, answers, agreed, isExpected, backup } = facts;
   // Its own answer shows that the others reach this process, and not another one with its name.
   const silent = (others.length === 0 ? [] : answers).filter((answer) => !hasAnswered(answer));
   if (silent.length > 0) {
@@ -79,6 +86,8 @@ function decideFounding({ self, list, answers, agreed, isExpected }: ArrivalFact
       "all listed members are empty, but a running cluster asks for this one. To join it, put one of its voters on the list",
     );
   }
+  if (backup === undefined) return { kind: "look" };
+  if (backup.kind !== "no-backup") return backup;
   const processes = [self.process, ...others.map(({ report }) => report!.process)].map(memberIdText).sort();
   const urlsByName = new Map(list.places.map(({ name, peerUrls }) => [name, peerUrls]));
   const members = initialMembers(urlsByName, `${list.token} ${processes.join(" ")}`);

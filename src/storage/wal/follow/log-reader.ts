@@ -254,7 +254,7 @@ export class LogReader {
       case "state":
         return receiver.onCommit(record.hardState.commit);
       case "snapshot":
-        return receiver.onSnapshot(record.snapshot.index);
+        return receiver.onSnapshot(record.snapshot.index, record.snapshot.term);
       case "metadata":
         return receiver.onMetadata(record.metadata);
       case "damage":

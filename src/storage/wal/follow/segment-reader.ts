@@ -10,8 +10,8 @@
 import { equalBytes } from "../../../base/bytes.js";
 import { mebibytes } from "../../../base/units.js";
 import type { DiskFile } from "../../../base/platform/disk.js";
-import { decodeHardState } from "../../../base/proto/raft.js";
-import { decodeWalSnapshot } from "../../../base/proto/wal.js";
+import { decodeHardState, type HardState } from "../../../base/proto/raft.js";
+import { decodeWalSnapshot, type WalSnapshot } from "../../../base/proto/wal.js";
 import { chainCrc, RecordType } from "../encoder.js";
 import { firstNonZero, FrameParser } from "../frames.js";
 import { EntryFields } from "../log-rules.js";
@@ -26,7 +26,7 @@ export interface RecordReceiver {
   /** The data is `bytes[entry.dataStart, entry.dataEnd)`. */
   onEntry(entry: EntryFields, bytes: Uint8Array): void;
   onCommit(index: number): void;
-  onSnapshot(index: number): void;
+  onSnapshot(index: number, term: number): void;
   onMetadata(metadata: Uint8Array): void;
 }
 
@@ -172,10 +172,10 @@ export class SegmentReader {
     } else if (type === RecordType.metadata) {
       this.#receiver.onMetadata(bytes.subarray(dataStart, dataEnd));
     } else if (type !== RecordType.crc) {
-      const index = indexIn(type, bytes.subarray(dataStart, dataEnd));
-      if (index === undefined) return false;
-      if (type === RecordType.state) this.#receiver.onCommit(index);
-      else this.#receiver.onSnapshot(index);
+      const found = pointIn(type, bytes.subarray(dataStart, dataEnd));
+      if (found === undefined) return false;
+      if ("commit" in found) this.#receiver.onCommit(found.commit);
+      else this.#receiver.onSnapshot(found.index, found.term);
     }
     return true;
   }
@@ -197,10 +197,10 @@ export class SegmentReader {
   }
 }
 
-/** The commit index of a state, or the index of a snapshot; undefined if the data cannot be decoded. */
-function indexIn(type: number, data: Uint8Array): number | undefined {
+/** A state or a snapshot; undefined if the data cannot be decoded. */
+function pointIn(type: number, data: Uint8Array): HardState | WalSnapshot | undefined {
   try {
-    return type === RecordType.state ? decodeHardState(data).commit : decodeWalSnapshot(data).index;
+    return type === RecordType.state ? decodeHardState(data) : decodeWalSnapshot(data);
   } catch {
     return undefined;
   }

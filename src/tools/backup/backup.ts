@@ -1,0 +1,166 @@
+/** The backup at one URL, for a member or an archiver. */
+import { invariant } from "../../base/errors.js";
+import { formatDuration } from "../../base/go-duration.js";
+import { hexOfBytes, hexText } from "../../base/text.js";
+import {
+  BackupError,
+  type BackupFinding,
+  type BackupService,
+  type BackupSource,
+  type BackupState,
+  type RestoreOrder,
+} from "../../server/backup/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import type { BackupDependencies } from "./dependencies.js";
+import type { TimelineRecord } from "./format/records.js";
+import type { RebuildProgress } from "./reading/rebuild.js";
+import { restoreBackup } from "./restore.js";
+import { maybeNewest, type Newest } from "./writing/attach-facts.js";
+import { CheckedStore } from "./writing/checked-store.js";
+import type { BackupOptions } from "./writing/options.js";
+import { Scratch } from "./writing/scratch.js";
+import { commitSnapshot, describeCopy, FIRST_PLACE, uploadSnapshot } from "./writing/snapshots.js";
+import { commitTimeline, nextRecord } from "./writing/succession.js";
+import { Tasks } from "./writing/tasks.js";
+import { Work } from "./writing/work.js";
+import { Writer, type Totals } from "./writing/writer.js";
+
+const PROGRESS_MS = 5000;
+
+const OFF_DUTY = {
+  duty: "none",
+  timeline: 0,
+  durableIndex: 0,
+  uploadedAt: 0,
+  completeAt: 0,
+  snapshotAt: 0,
+  rehearsal: undefined,
+} as const;
+
+export class Backup implements BackupService {
+  readonly url: string;
+  readonly #d: BackupDependencies;
+  readonly #options: BackupOptions;
+  readonly #store: CheckedStore;
+  readonly #tasks: Tasks;
+  readonly #scratch: Scratch;
+  readonly #work: Work;
+  readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
+  #writer: Writer | undefined;
+  #prepared: { readonly previous: Newest; readonly record: TimelineRecord } | undefined;
+
+  /** Checks the store in the background, so that each member reports wrong settings at its start, and not when it first leads. */
+  constructor(d: BackupDependencies, options: BackupOptions) {
+    this.url = d.store.url;
+    this.#store = new CheckedStore(d.store, d.log);
+    this.#d = { ...d, store: this.#store };
+    this.#options = options;
+    this.#tasks = new Tasks(d, options.uploadMs);
+    this.#scratch = new Scratch(d.disk, options.scratch);
+    this.#work = new Work(d.clock, Infinity);
+    if (d.codec.encrypts && !d.codec.canDecrypt) {
+      d.log.warn(
+        "the backup is encrypted and there is no identity file: a rehearsal only compares checksums, and autopilot cannot restore",
+      );
+    }
+    void this.#checkStore();
+  }
+
+  get state(): BackupState {
+    const { problems, failures } = this.#tasks;
+    const { uploadedBytes, gaps } = this.#totals;
+    const { isConditional } = this.#store;
+    return {
+      ...(this.#writer?.state ?? OFF_DUTY),
+      isConditional,
+      problems,
+      failures: { ...failures },
+      uploadedBytes: { ...uploadedBytes },
+      gaps,
+    };
+  }
+
+  follow(source: BackupSource): void {
+    invariant(this.#writer === undefined, "a backup follows one member at a time");
+    const parts = { options: this.#options, tasks: this.#tasks, scratch: this.#scratch, totals: this.#totals };
+    this.#writer = new Writer({
+      ...this.#d,
+      ...parts,
+      source,
+      isConditional: () => this.#store.isConditional === true,
+    });
+  }
+
+  async unfollow(): Promise<void> {
+    const writer = this.#writer;
+    this.#writer = undefined;
+    await writer?.stop();
+  }
+
+  async find(): Promise<BackupFinding> {
+    const newest = await maybeNewest(this.#d);
+    if (newest === undefined) return { kind: "empty" };
+    // Without a head the restore fails, and says how far it would reach.
+    const { index, voters } = newest.head?.position ?? newest.timeline.record.start;
+    return { kind: "backup", end: newest.end, index, voters };
+  }
+
+  async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {
+    const d = this.#d;
+    const began = d.clock.now();
+    const { end, name, peerUrls, dataDir } = order;
+    this.#prepared = undefined;
+    const previous = await maybeNewest(d);
+    if (previous?.end.timelineId !== end.timelineId || previous.end.sequence !== end.sequence)
+      throw new BackupError("BACKUP_OTHER_CLUSTER", `the backup at ${this.url} has changed since it was looked at`);
+    const { clusterId, index, revision, skipped } = await restoreBackup(d, {
+      ...order,
+      newest: previous.timeline,
+      initialCluster: peerUrls.map((url) => `${name}=${url}`).join(","),
+      initialAdvertisePeerUrls: peerUrls,
+      initialClusterToken: hexOfBytes(d.random.bytes(8)),
+      scratch: `${dataDir}.db`,
+      onProgress: this.#progressLog(),
+    });
+    for (const { message } of skipped)
+      d.log.warn("restoring from an older snapshot, with the same result", { error: message });
+    d.log.info("uploading the restored database, with which the next timeline begins", { index, revision });
+    const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
+    const start = { index: copy.index, at: copy.at, voters: [peerUrls], logBytes: 0 };
+    const record = nextRecord(d, previous, { clusterId: hexText(clusterId), cause: "restore", start });
+    await commitSnapshot(d, await uploadSnapshot(d, record, copy, FIRST_PLACE, this.#work.pace));
+    this.#prepared = { previous, record };
+    d.log.info("prepared the restore", { took: formatDuration(d.clock.now() - began) });
+    return { index, revision };
+  }
+
+  completeRestore(): Promise<boolean> {
+    invariant(this.#prepared !== undefined, "a restore is prepared before it is completed");
+    return commitTimeline(this.#d, this.#prepared.previous, this.#prepared.record);
+  }
+
+  async close(): Promise<void> {
+    this.#work.cancel();
+    await this.unfollow();
+    this.#store.close();
+  }
+
+  async #checkStore(): Promise<void> {
+    for (; !this.#work.isCanceled; await this.#work.pause(this.#options.uploadMs)) {
+      this.#tasks.begin("store", async () => void (await this.#store.check()));
+      await this.#tasks.ended("store");
+      if (this.#store.isConditional !== undefined) return this.#tasks.forget("store");
+    }
+  }
+
+  #progressLog(): (progress: RebuildProgress) => void {
+    const { clock, log } = this.#d;
+    let loggedAt = clock.now();
+    return ({ phase, done, total }) => {
+      this.#work.check();
+      if (clock.now() - loggedAt < PROGRESS_MS) return;
+      loggedAt = clock.now();
+      log.info("restoring the backup", { phase, percent: Math.floor((100 * done) / total) });
+    };
+  }
+}

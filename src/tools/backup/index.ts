@@ -1,0 +1,10 @@
+/** Continuous backup to a bucket or a folder (docs/backup.md). `format/` has the objects, `writing/` the writer, `reading/` the readers. */
+export { Backup } from "./backup.js";
+export type { Codec } from "./codec.js";
+export type { BackupDependencies } from "./dependencies.js";
+export { handOver } from "./hand-over.js";
+export type { ObjectStore, StoredObject } from "./object-store.js";
+export { rebuild, type RebuildOptions, type RebuildProgress, type Rebuilt } from "./reading/rebuild.js";
+export { mustHaveTimeline, Timeline } from "./reading/timeline.js";
+export { restoreBackup, type BackupRestored, type BackupRestoreOptions } from "./restore.js";
+export { DEFAULT_TIMING, type BackupOptions, type BackupTiming } from "./writing/options.js";

@@ -1,0 +1,133 @@
+/** Finds or begins the timeline that a member writes: carries out `decideAttach`. */
+import { BackupError, type BackupSource, type SourceStatus } from "../../../server/backup/index.js";
+import type { BackupDependencies } from "../dependencies.js";
+import type { TimelineRecord } from "../format/records.js";
+import { Timeline } from "../reading/timeline.js";
+import { compareLog, maybeMarkAt, maybeNewest, maybeSuccession, type Compared, type Newest } from "./attach-facts.js";
+import { Chain } from "./chain.js";
+import { CommittedLog } from "./committed-log.js";
+import { decideAttach, type Comparison } from "./decide-attach.js";
+import type { BackupOptions } from "./options.js";
+import type { Scratch } from "./scratch.js";
+import { commitSnapshot, copySource, FIRST_PLACE, uploadSnapshot, type DatabaseCopy } from "./snapshots.js";
+import { commitTimeline, nextRecord } from "./succession.js";
+import type { Work } from "./work.js";
+
+/** Intervals between uploads after which a leader has applied all that others could upload. */
+const BEHIND_INTERVALS_MAX = 5;
+
+export interface AttacherDependencies extends BackupDependencies {
+  readonly options: BackupOptions;
+  readonly source: BackupSource;
+  readonly scratch: Scratch;
+  readonly work: Work;
+}
+
+/** `began` is set for a new timeline. */
+export interface Attached {
+  readonly chain: Chain;
+  readonly began?: { readonly cause: TimelineRecord["cause"]; readonly snapshotBytes: number };
+}
+
+export class Attacher {
+  readonly #d: AttacherDependencies;
+  /** The timeline that was seen to have another history. That can no longer be seen once the log has lost the entry. */
+  #foreignId: string | undefined;
+  /** Since when the member has not reached an entry of the backup, on the monotonic clock. */
+  #behind: { readonly index: number; readonly since: number } | undefined;
+  /** The copy for a new timeline whose upload has failed. */
+  #copy: DatabaseCopy | undefined;
+
+  constructor(d: AttacherDependencies) {
+    this.#d = d;
+  }
+
+  /**
+   * @param statusNow is asked after the store, so that the member has had time to apply what is there
+   * @returns undefined if the member must wait
+   * @throws BackupError, DiskError
+   */
+  async attach(statusNow: () => Promise<SourceStatus>): Promise<Attached | undefined> {
+    const d = this.#d;
+    const began = d.clock.now();
+    const newest = await maybeNewest(d);
+    const succession = await maybeSuccession(d, d.source);
+    const status = await statusNow();
+    const isOwn = newest?.timeline.record.clusterId === status.clusterId && newest.head?.successor === undefined;
+    const compared =
+      isOwn && newest.head ? await compareLog(d.disk, d.source.walDir, status, newest.head.position) : undefined;
+    const decision = decideAttach({
+      url: d.store.url,
+      status,
+      newest: newest && { ...newest, record: newest.timeline.record },
+      comparison: compared && this.#remembered(newest!, compared),
+      succession,
+      isLongBehind: this.#isLongBehind(status, newest, compared),
+    });
+    if (decision.kind !== "continue") await compared?.log?.close();
+    if (decision.kind === "begin") return this.#begin(status, newest, decision.cause);
+    await this.dropCopy();
+    if (decision.kind === "reject") throw new BackupError("BACKUP_OTHER_CLUSTER", decision.reason);
+    if (decision.kind === "wait") return undefined;
+    return { chain: new Chain(d, d.options, newest!.timeline, newest!.head!, compared!.log!, began) };
+  }
+
+  async dropCopy(): Promise<void> {
+    const copy = this.#copy;
+    this.#copy = undefined;
+    if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+  }
+
+  #remembered({ end }: Newest, { comparison }: Compared): Comparison {
+    if (comparison === "differs") this.#foreignId = end.timelineId;
+    return this.#foreignId === end.timelineId ? "differs" : comparison;
+  }
+
+  #isLongBehind({ appliedIndex }: SourceStatus, newest: Newest | undefined, compared: Compared | undefined): boolean {
+    const { clock, options } = this.#d;
+    if (compared?.comparison !== "behind" || appliedIndex >= (this.#behind?.index ?? Infinity))
+      this.#behind = undefined;
+    if (compared?.comparison !== "behind") return false;
+    this.#behind ??= { index: newest!.head!.position.index, since: clock.now() };
+    return clock.now() - this.#behind.since >= BEHIND_INTERVALS_MAX * options.uploadMs;
+  }
+
+  async #begin(
+    status: SourceStatus,
+    previous: Newest | undefined,
+    cause: TimelineRecord["cause"],
+  ): Promise<Attached | undefined> {
+    const d = this.#d;
+    const copy = await this.#freshCopy(status);
+    const { index, at } = copy;
+    const now = await d.source.status();
+    const mark = await maybeMarkAt(d.disk, d.source.walDir, now, index);
+    const start = { index, at, mark, voters: now.voters, logBytes: 0 };
+    const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start });
+    const uploaded = await uploadSnapshot(d, record, copy, FIRST_PLACE, d.work.pace);
+    await commitSnapshot(d, uploaded);
+    const began = d.clock.now();
+    const isCommitted = await commitTimeline(d, previous, record);
+    await this.dropCopy();
+    if (!isCommitted) return undefined;
+    const head = { sequence: 0, position: start, successor: undefined };
+    const log = new CommittedLog(d.disk, d.source.walDir, index + 1);
+    return {
+      chain: new Chain(d, d.options, new Timeline(d, record), head, log, began),
+      began: { cause, snapshotBytes: uploaded.manifest.bytes },
+    };
+  }
+
+  async #freshCopy({ databaseBytes }: SourceStatus): Promise<DatabaseCopy> {
+    const { clock, options, scratch, source, work } = this.#d;
+    if (this.#copy !== undefined && clock.wallNow() - this.#copy.at < options.snapshotMsMin) return this.#copy;
+    await this.dropCopy();
+    const path = await scratch.pathFor(databaseBytes);
+    try {
+      return (this.#copy = await copySource(this.#d, source, path, work.pace));
+    } catch (error) {
+      await scratch.remove(path);
+      throw error;
+    }
+  }
+}

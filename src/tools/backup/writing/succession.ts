@@ -1,0 +1,63 @@
+/**
+ * Begins a timeline. The order of effects:
+ *
+ * 1. its first snapshot is uploaded, so that no timeline is ever without one;
+ * 2. the previous timeline is sealed, which fails if it has grown meanwhile, and keeps its writers out from then on;
+ * 3. the record is written, which fails if another writer was first.
+ *
+ * After a crash between two steps, the previous timeline is still the newest one, and whole.
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.js";
+import { hexOfBytes } from "../../../base/text.js";
+import type { BackupDependencies } from "../dependencies.js";
+import { encodeFrame } from "../format/frame.js";
+import { logKey, timelineKey } from "../format/keys.js";
+import { encodeRecord, FORMAT, type TimelineRecord } from "../format/records.js";
+import { headOrFault, Timeline } from "../reading/timeline.js";
+import type { Newest } from "./attach-facts.js";
+
+const ID_BYTES = 16;
+
+/** The record of the timeline after `previous`. Nothing is written. */
+export function nextRecord(
+  { random }: Pick<BackupDependencies, "random">,
+  previous: Newest | undefined,
+  content: Pick<TimelineRecord, "clusterId" | "cause" | "start">,
+): TimelineRecord {
+  return {
+    format: FORMAT,
+    number: (previous?.timeline.number ?? 0) + 1,
+    id: hexOfBytes(random.bytes(ID_BYTES)),
+    ...content,
+  };
+}
+
+/** Steps 2 and 3. It can be repeated. Returns false if another writer was first. @throws BackupError */
+export async function commitTimeline(
+  d: BackupDependencies,
+  previous: Newest | undefined,
+  record: TimelineRecord,
+): Promise<boolean> {
+  if (previous !== undefined && !(await seal(d, previous, record.clusterId))) return false;
+  if (await d.store.create(timelineKey(record.number), encodeRecord(record))) return true;
+  return (await Timeline.open(d, record.number)).record.id === record.id;
+}
+
+/** Ends a timeline, so that only `successor` may begin the next one. It can be repeated. Returns false if the timeline has grown. */
+export async function seal(
+  d: BackupDependencies,
+  { timeline, end, head }: Newest,
+  successor: string,
+): Promise<boolean> {
+  // A frame that was merged and removed could be written again, so its absence proves nothing.
+  const { sequence: last } = await timeline.end();
+  const sequence = end.sequence + 1;
+  if (last === end.sequence && head?.successor === successor) return true;
+  if (last > sequence) return false;
+  const position = head?.position ?? timeline.record.start;
+  const header = { timelineId: end.timelineId, sequence, first: position.index + 1, position, successor };
+  const frame = encodeFrame({ ...header, arrivals: [], isEncrypted: false, plainBytes: 0 }, EMPTY_BYTES, d.sha256());
+  if (last < sequence && (await d.store.create(logKey(timeline.number, sequence), frame))) return true;
+  const found = await headOrFault(timeline, { ...end, sequence });
+  return "successor" in found && found.successor === successor;
+}

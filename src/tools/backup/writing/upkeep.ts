@@ -1,0 +1,138 @@
+/** Merges small objects and removes old ones. It needs no key, and may be interrupted anywhere or run by two writers at once. */
+import { isUnreadable, type BackupError } from "../../../server/backup/index.js";
+import type { BackupDependencies } from "../dependencies.js";
+import { DATA_FOLDERS, folderOf, maybeSnapshotName, maybeTimelineOf, mergedKey, timelineKey } from "../format/keys.js";
+import { inOrder, listNamed } from "../reading/objects.js";
+import { Timeline, type StoredFrame } from "../reading/timeline.js";
+import { ABANDONED_MS, decideUpkeep } from "./decide-upkeep.js";
+import type { BackupTiming } from "./options.js";
+import type { Pace } from "./work.js";
+
+const READS_IN_FLIGHT_MAX = 4;
+/** Keys that are removed at a time. */
+const REMOVED_KEYS_MAX = 1000;
+
+export interface UpkeepResult {
+  readonly hasMore: boolean;
+  /** Frames that could not be merged. */
+  readonly damage: readonly Damage[];
+}
+
+interface Damage {
+  readonly sequence: number;
+  readonly error: BackupError;
+}
+
+export class Upkeep {
+  readonly #d: BackupDependencies;
+  readonly #timing: BackupTiming;
+  /** When each merged object was first seen, on the monotonic clock. */
+  #seenAt = new Map<string, number>();
+
+  constructor(d: BackupDependencies, timing: BackupTiming) {
+    this.#d = d;
+    // Writers rely on frames staying for an interval (`chain.ts`).
+    this.#timing = {
+      ...timing,
+      keepMs: timing.keepMs === undefined ? undefined : Math.max(timing.keepMs, timing.upkeepMs),
+    };
+  }
+
+  /** One pass over the timeline that is being written. @throws BackupError */
+  async run(timeline: Timeline, pace: Pace): Promise<UpkeepResult> {
+    const { store, clock } = this.#d;
+    const timing = this.#timing;
+    const snapshots = await listNamed(store, folderOf("snapshots", timeline.number), maybeSnapshotName);
+    const [merged, unmerged] = [await timeline.merged(), await timeline.unmerged()];
+    const now = clock.now();
+    this.#seenAt = new Map(merged.map(({ key }) => [key, this.#seenAt.get(key) ?? now]));
+    const settled = new Set([...this.#seenAt].flatMap(([key, at]) => (now - at >= timing.upkeepMs ? [key] : [])));
+    const plan = decideUpkeep({
+      timelineId: timeline.record.id,
+      snapshots,
+      merged,
+      unmerged,
+      settled,
+      now: clock.wallNow(),
+      timing,
+    });
+    for (const keys of plan.removals) if (keys.length > 0) await store.remove(keys);
+    const damage: Damage[] = [];
+    for (const group of plan.merges) {
+      await this.#merge(
+        timeline,
+        group.map(({ name }) => name),
+        pace,
+        damage,
+      );
+    }
+    return { hasMore: plan.hasMore && damage.length === 0, damage };
+  }
+
+  /** Removes the timelines that ended before the time to keep, and what interrupted writes have left. @throws BackupError */
+  async sweep(): Promise<void> {
+    const { store, clock } = this.#d;
+    const { keepMs } = this.#timing;
+    await store.removeUnfinished(clock.wallNow() - ABANDONED_MS);
+    if (keepMs === undefined) return;
+    const numbers = await Timeline.numbers(this.#d);
+    // The record goes first, so that no timeline is listed with a part of its objects.
+    while (
+      numbers.length > 1 &&
+      clock.wallNow() - (await Timeline.open(this.#d, numbers[1]!)).record.start.at >= keepMs
+    ) {
+      this.#d.log.info("removing an old timeline from the backup", { timeline: numbers[0] });
+      await store.remove([timelineKey(numbers.shift()!)]);
+    }
+    if ((numbers[0] ?? 1) === 1) return;
+    for (const folder of DATA_FOLDERS) await this.#removeBefore(`${folder}/`, numbers[0]!);
+  }
+
+  async #removeBefore(folder: string, timeline: number): Promise<void> {
+    const { store } = this.#d;
+    const keys: string[] = [];
+    for await (const { key } of store.list(folder)) {
+      const number = maybeTimelineOf(key);
+      if (number === undefined) continue;
+      if (number >= timeline) break;
+      if (keys.push(key) === REMOVED_KEYS_MAX) await store.remove(keys.splice(0));
+    }
+    if (keys.length > 0) await store.remove(keys);
+  }
+
+  /** A frame that cannot be read stays as it is, and divides the group. */
+  async #merge(timeline: Timeline, sequences: readonly number[], pace: Pace, damage: Damage[]): Promise<void> {
+    const read = (sequence: number): Promise<StoredFrame | undefined> =>
+      timeline.frame(sequence).catch((error: unknown) => {
+        if (!isUnreadable(error)) throw error;
+        damage.push({ sequence, error });
+        return undefined;
+      });
+    let run: StoredFrame[] = [];
+    for await (const frame of inOrder(sequences, READS_IN_FLIGHT_MAX, read)) {
+      if (
+        frame === undefined ||
+        frame.header.first !== (run.at(-1)?.header.position.index ?? frame.header.first - 1) + 1
+      ) {
+        await this.#write(timeline, run);
+        run = [];
+      }
+      if (frame !== undefined) run.push(frame);
+      await pace(frame?.bytes.length ?? 0);
+    }
+    await this.#write(timeline, run);
+  }
+
+  async #write(timeline: Timeline, run: readonly StoredFrame[]): Promise<void> {
+    const { store, clock } = this.#d;
+    if (run.length === 0) return;
+    const { sequence: last, position } = run.at(-1)!.header;
+    const key = mergedKey(timeline.number, { first: run[0]!.header.sequence, last, index: position.index });
+    await store.write(
+      key,
+      run.map(({ bytes }) => bytes),
+      run.reduce((sum, { bytes }) => sum + bytes.length, 0),
+    );
+    this.#seenAt.set(key, clock.now());
+  }
+}

@@ -1,0 +1,214 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../../sim/index.js";
+import { memberIdText } from "../../../storage/membership/member.js";
+import { machineOf } from "../../../server/member/testing/fixture.js";
+import { handOver } from "../hand-over.js";
+import { BackupFixture, dependenciesOf } from "../testing/fixture.js";
+import { fakeCodec, MemoryStore } from "../testing/memory-store.js";
+
+const QUICK_UPKEEP = { upkeepMs: 9000, confirmedMsMax: 3000, mergedFramesMin: 3 };
+const otherCluster = { initialClusterToken: "other" };
+
+test("a write is in the backup a second later, across segments of the log", async () => {
+  const f = await BackupFixture.start();
+  for (let round = 0; round < 5; round++) {
+    await f.put(40);
+    await f.pass(1.2);
+    await f.assertComplete();
+  }
+  const { timeline, durableIndex, problems, isConditional } = f.backup.state;
+  assert.deepEqual(
+    [timeline, durableIndex, problems, isConditional],
+    [1, f.running.member.observe().appliedIndex, [], true],
+  );
+  await f.stop();
+});
+
+test("an idle member makes no request, and a busy one makes one a second", async () => {
+  const f = await BackupFixture.start();
+  await f.write(2);
+  await f.pass(601);
+  f.store.requests.length = 0;
+  await f.pass(1200);
+  assert.equal(f.store.requests.join(), "");
+  await f.write(2);
+  f.store.requests.length = 0;
+  for (let i = 0; i < 100; i++) {
+    await f.put();
+    await f.pass(0.1);
+  }
+  assert.ok(
+    f.store.requests.length <= 11 && f.store.requests.every((request) => request.startsWith("create log/")),
+    f.store.requests.join(),
+  );
+  await f.stop();
+});
+
+test("the last entries are uploaded at a stop, and the next start continues the timeline", async () => {
+  const first = await BackupFixture.start();
+  await first.write(1);
+  await first.put(3);
+  await first.stop();
+  assert.equal((await first.restore()).revision, 5);
+  const f = await BackupFixture.start({ machine: first.running, objects: first.store.objects });
+  await f.write(2);
+  await f.assertComplete();
+  assert.deepEqual(f.store.keys("timelines/"), ["timelines/000001.json"]);
+  await f.stop();
+});
+
+test("while the store is down the lag grows; then the backup catches up, with the times of the entries", async () => {
+  const f = await BackupFixture.start();
+  await f.write(1);
+  f.store.fault = () => "fail";
+  const downAt = f.running.clock.wallNow();
+  await f.write(10);
+  const [index, at] = [f.running.member.observe().appliedIndex, f.running.clock.wallNow() - 1000];
+  await f.write(10);
+  assert.deepEqual(f.problems(), ["BACKUP_UNREACHABLE"]);
+  assert.ok(Math.abs(f.backup.state.completeAt - downAt) <= 250);
+  f.store.fault = () => undefined;
+  await f.pass(6);
+  await f.assertComplete();
+  assert.deepEqual(f.problems(), []);
+  assert.ok(f.running.clock.wallNow() - f.backup.state.completeAt <= 250);
+  assert.ok(Math.abs((await f.restore(index)).at - at) <= 250);
+  await f.stop();
+});
+
+test("entries that the member has deleted before they were uploaded begin a new timeline", async () => {
+  const f = await BackupFixture.start({ member: { segmentsKept: 1 } });
+  await f.write(1);
+  f.store.fault = () => "fail";
+  await f.write(1);
+  await f.put(400);
+  await f.pass(40);
+  f.store.fault = () => undefined;
+  await f.write(8);
+  assert.deepEqual([f.backup.state.timeline, f.backup.state.gaps], [2, 1]);
+  await f.assertComplete();
+  await f.stop();
+});
+
+test("any one request that fails, or whose response is lost, leaves no gap", async () => {
+  const timing = { ...QUICK_UPKEEP, snapshotMsMax: 8000, keepMs: 9000 };
+  const run = async (at: number, fault: "fail" | "lose"): Promise<number> => {
+    let count = 0;
+    const prepareStore = (store: MemoryStore): void => {
+      store.fault = (operation) => (operation !== "list" && operation !== "read" && ++count === at ? fault : undefined);
+    };
+    const f = await BackupFixture.start({ timing, prepareStore });
+    await f.write(30);
+    await f.pass(1);
+    await f.assertComplete();
+    const oldest = Number(
+      /\/(\d+)-[^/]*\.json$/.exec(f.store.keys("snapshots/").find((key) => key.endsWith(".json"))!)![1],
+    );
+    for (const index of [oldest + 1, oldest + 6]) assert.equal((await f.restore(index)).index, index, `request ${at}`);
+    assert.equal(f.backup.state.gaps, 0);
+    await f.stop();
+    return count;
+  };
+  const total = await run(0, "fail");
+  assert.ok(total > 50);
+  for (let at = 1; at <= total; at += at < 8 ? 1 : 5) await run(at, at % 2 === 0 ? "fail" : "lose");
+});
+
+test("small objects are merged, and what no kept moment needs is removed", async () => {
+  const f = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMax: 20_000, keepMs: 30_000 } });
+  await f.write(80);
+  const kept = f.running.member.observe().appliedIndex - 10;
+  await f.write(20);
+  assert.ok(f.store.keys("log/").length <= 20);
+  assert.ok(f.store.keys("merged/").length > 2 && !f.store.keys("merged/")[0]!.includes("/000000000000001-"));
+  assert.equal((await f.restore(kept)).index, kept);
+  await assert.rejects(f.restore(10), { code: "BACKUP_NOT_FOUND" });
+  await f.assertComplete();
+  await f.stop();
+});
+
+for (const [title, member] of [
+  ["another cluster", otherCluster],
+  ["a cluster with the same ID", {}],
+] as const) {
+  test(`${title} is rejected, and changes nothing`, async () => {
+    const first = await BackupFixture.start();
+    await first.write(3);
+    const before = new Map(first.store.objects);
+    const machine = machineOf(new SimDisk(), 2);
+    machine.clock.jumpWall(5000);
+    const second = await BackupFixture.start({
+      objects: first.store.objects,
+      machine,
+      member: { ...member, segmentsKept: 1 },
+    });
+    await second.pass(20);
+    assert.deepEqual(second.problems(), ["BACKUP_OTHER_CLUSTER"], "while it is behind");
+    await second.put(10);
+    await second.pass(40);
+    await second.put(400);
+    await second.pass(100);
+    assert.deepEqual(second.problems(), ["BACKUP_OTHER_CLUSTER"], "when its log no longer shows the difference");
+    assert.deepEqual(first.store.objects, before);
+    await first.write(1);
+    await first.assertComplete();
+    await Promise.all([first.stop(), second.stop()]);
+  });
+}
+
+test("after a hand-over the first cluster is rejected, and the second begins a timeline", async () => {
+  const first = await BackupFixture.start();
+  await first.write(2);
+  const second = await BackupFixture.start({ objects: first.store.objects, member: otherCluster, seed: 2 });
+  const d = dependenciesOf(second.running, new MemoryStore(first.store.objects));
+  assert.equal((await handOver(d, memberIdText(second.running.member.clusterId))).timeline, 1);
+  await first.write(2);
+  assert.deepEqual(first.problems(), ["BACKUP_OTHER_CLUSTER"]);
+  await second.write(8);
+  await second.assertComplete();
+  assert.deepEqual([second.backup.state.timeline, second.problems()], [2, []]);
+  await Promise.all([first.stop(), second.stop()]);
+});
+
+test("a store without conditional writes is reported at the start, and used", async () => {
+  const f = await BackupFixture.start({ prepareStore: (store) => void (store.isConditional = false) });
+  assert.equal(f.backup.state.isConditional, false);
+  assert.equal(f.running.log.lines.filter(({ message }) => message.includes("no conditional writes")).length, 1);
+  await f.write(2);
+  await f.assertComplete();
+  await f.stop();
+});
+
+test("a bucket that is emptied under a running member is filled again", async () => {
+  const f = await BackupFixture.start({ timing: QUICK_UPKEEP });
+  await f.write(5);
+  f.store.objects.clear();
+  await f.write(25);
+  await f.assertComplete();
+  await f.stop();
+});
+
+for (const [title, codec, outcome] of [
+  ["with an identity", fakeCodec({ recipient: 9, identity: 9 }), "restored"],
+  ["without one", fakeCodec({ recipient: 9 }), "checked"],
+] as const) {
+  test(`a rehearsal ${title} finds a lost object, and a new snapshot leads past it`, async () => {
+    const f = await BackupFixture.start({ codec, timing: { rehearsalMs: 10_000 } });
+    await f.write(5);
+    await f.until(f.running.member.requests.request({ compaction: { revision: 3, physical: false } }));
+    await f.write(7);
+    assert.equal(f.backup.state.rehearsal?.outcome, outcome);
+    f.store.objects.delete(f.store.keys("log/")[3]!);
+    await f.write(10);
+    assert.deepEqual([f.backup.state.rehearsal.outcome, f.problems()], ["failed", ["BACKUP_DAMAGED"]]);
+    await f.write(10);
+    assert.deepEqual([f.backup.state.rehearsal.outcome, f.problems()], [outcome, []]);
+    assert.equal(
+      (await f.restore(undefined, fakeCodec({ identity: 9 }))).index,
+      f.running.member.observe().appliedIndex,
+    );
+    assert.deepEqual(await f.running.disk.list("/data/scratch"), []);
+    await f.stop();
+  });
+}

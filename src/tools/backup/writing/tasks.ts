@@ -48,6 +48,11 @@ export class Tasks {
     );
   }
 
+  /** Counts as an attempt that has failed, unless the task runs or pauses. */
+  fail(task: BackupTask, error: unknown): void {
+    if (!this.#running.has(task) && this.#retries[task].isDue(this.#clock.now())) this.#onFailure(task, error);
+  }
+
   /** Resolves when the task does not run. */
   async ended(task: BackupTask): Promise<void> {
     await this.#running.get(task);

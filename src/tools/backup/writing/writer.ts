@@ -129,7 +129,7 @@ export class Writer implements ChainHolder {
         this.#onTick(await this.#look());
       } catch (error) {
         this.#mustAttach = true; // so that the next attempt ends the problem, even without a new entry
-        tasks.begin("log", () => Promise.reject(error));
+        tasks.fail("log", error);
       }
     }
   }

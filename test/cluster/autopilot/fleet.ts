@@ -45,6 +45,10 @@ export class Machine {
     return `http://127.0.0.1:${this.config.clientPort}`;
   }
 
+  get pid(): number {
+    return this.#process!.child.pid!;
+  }
+
   get isRunning(): boolean {
     return this.#process?.child.exitCode === null && this.#process.child.signalCode === null;
   }
@@ -92,7 +96,7 @@ export class Machine {
   }
 
   describe(): string {
-    const telling = this.log.filter((line) => /autopilot|"level":"(error|fatal|panic)"|^[^{]/.test(line));
+    const telling = this.log.filter((line) => /autopilot|backup|"level":"(error|fatal|panic)"|^[^{]/.test(line));
     return [`${this.name}${this.isRunning ? "" : ", not running"}:`, ...telling.slice(-12)].join("\n");
   }
 }

@@ -1,0 +1,49 @@
+/**
+ * The backup with real processes and a real S3 server: `npm run test:backup`. It checks times, so the machine must be idle.
+ *
+ *   node dist/test/cluster/backup/main.js [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S]
+ */
+import { parseArgs } from "node:util";
+import { chooseSeed } from "../../support/random.js";
+import { outage } from "./outage.js";
+import type { Scenario } from "./scenario.js";
+import { Site } from "./site.js";
+import { totalLoss } from "./total-loss.js";
+import { twoClusters } from "./two-clusters.js";
+
+const SCENARIOS = new Map<string, Scenario>([
+  ["total-loss", totalLoss],
+  ["outage", outage],
+  ["two-clusters", twoClusters],
+]);
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: "string", default: "10" },
+    rate: { type: "string", default: "2000" },
+    seconds: { type: "string", default: "300" },
+    seed: { type: "string" },
+  },
+});
+const unknown = positionals.find((name) => !SCENARIOS.has(name));
+if (unknown !== undefined) throw new Error(`no scenario "${unknown}": choose of ${[...SCENARIOS.keys()].join(", ")}`);
+const options = {
+  rounds: Number(values.rounds),
+  perSecond: Number(values.rate),
+  seconds: Number(values.seconds),
+  checksTimes: true,
+  electionMs: 1000,
+  seed: chooseSeed(values.seed),
+  print: (text: string) => console.log(text),
+};
+for (const name of positionals.length > 0 ? positionals : SCENARIOS.keys()) {
+  console.log(`${name}, seed ${options.seed}`);
+  try {
+    await Site.with((site) => SCENARIOS.get(name)!(site, options));
+    console.log(`${name}: passed\n`);
+  } catch (error) {
+    console.error(`${name}: FAILED`, error);
+    process.exitCode = 1;
+  }
+}

@@ -1,0 +1,32 @@
+/** What the scenarios of the backup have in common. */
+import { metricsOf } from "../../support/metrics-page.js";
+import { listOf, type Machine } from "../autopilot/fleet.js";
+import type { Site } from "./site.js";
+
+export interface ScenarioOptions {
+  readonly rounds: number;
+  /** Puts of the load. */
+  readonly perSecond: number;
+  /** Length of an outage. */
+  readonly seconds: number;
+  /** Whether limits on times are checked, which needs an idle machine. Otherwise a scenario waits until the backup has caught up. */
+  readonly checksTimes: boolean;
+  readonly electionMs: number;
+  readonly seed: number;
+  readonly print: (text: string) => void;
+}
+
+/** @throws when the cluster does anything else than it should */
+export type Scenario = (site: Site, options: ScenarioOptions) => Promise<void>;
+
+/** The flags of a member of this list, without autopilot or a backup. */
+export function clusterFlags({ electionMs }: ScenarioOptions, list: readonly Machine[]): string[] {
+  return [`--election-timeout=${electionMs}`, `--heartbeat-interval=${electionMs / 10}`, `--initial-cluster=${listOf(list)}`];
+}
+
+/** The value of `walnut_backup_NAME`. @throws if the member does not have it */
+export async function backupMetric({ config }: Machine, name: string): Promise<number> {
+  const value = (await metricsOf(`127.0.0.1:${config.clientPort}`)).series.get(`walnut_backup_${name}`);
+  if (value === undefined) throw new Error(`${config.name} has no metric walnut_backup_${name}`);
+  return value;
+}

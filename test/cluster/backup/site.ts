@@ -1,0 +1,64 @@
+/** Machines, a real S3 server behind a proxy that can fail, and a key. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { walnut } from "../../support/binaries.js";
+import { useS3Environment } from "../../support/s3-environment.js";
+import { S3Proxy } from "../../support/s3-proxy.js";
+import { Seaweedfs } from "../../support/seaweedfs.js";
+import { TestServers } from "../../support/servers.js";
+import { run, type Output } from "../../support/tools.js";
+import { Fleet } from "../autopilot/fleet.js";
+
+export class Site {
+  readonly testServers: TestServers;
+  readonly store: Seaweedfs;
+  /** All processes reach the store through it, unless `isDirect`. */
+  readonly proxy: S3Proxy;
+  readonly #keyFlags: readonly [recipient: string, identity: string];
+  readonly #fleets: Fleet[] = [];
+
+  private constructor(testServers: TestServers, store: Seaweedfs, proxy: S3Proxy, keyFlags: [string, string]) {
+    this.testServers = testServers;
+    this.store = store;
+    this.proxy = proxy;
+    this.#keyFlags = keyFlags;
+  }
+
+  static with<Result>(body: (site: Site) => Promise<Result>, { isDirect = false } = {}): Promise<Result> {
+    return TestServers.with(async (testServers) => {
+      const identity = await generateIdentity();
+      const path = join(testServers.folder, "backup.key");
+      writeFileSync(path, `${identity}\n`, { mode: 0o600 });
+      const store = await Seaweedfs.start();
+      const proxy = await S3Proxy.start(store);
+      useS3Environment(isDirect ? store.env : proxy.env);
+      const recipient = await identityToRecipient(identity);
+      const site = new Site(testServers, store, proxy, [`--backup-recipient=${recipient}`, `--backup-identity-file=${path}`]);
+      try {
+        return await body(site);
+      } finally {
+        await Promise.all(site.#fleets.map((fleet) => fleet.close()));
+        await proxy.close();
+        await store.stop();
+      }
+    });
+  }
+
+  /** For one cluster. */
+  fleet(hasPeerTls = false): Fleet {
+    this.#fleets.push(new Fleet(this.testServers, { hasPeerTls }));
+    return this.#fleets.at(-1)!;
+  }
+
+  /** The flags of an encrypted backup. */
+  flags(prefix: string): string[] {
+    return [`--backup-url=${this.store.url(prefix)}`, ...this.#keyFlags];
+  }
+
+  /** Runs a command that reads a backup. */
+  command(words: readonly string[], prefix: string, ...flags: readonly string[]): Promise<Output> {
+    const [command, ...first] = walnut().command;
+    return run(command!, [...first, ...words, this.store.url(prefix), this.#keyFlags[1], ...flags]);
+  }
+}

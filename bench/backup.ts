@@ -45,19 +45,31 @@ async function startCluster(site: Site, names: readonly string[], flags: readonl
 }
 
 function untilUploaded(fleet: Fleet, machine: Machine): Promise<boolean> {
-  return until(async () => (await backupMetric(machine, "last_index")) === (await fleet.status(machine))?.raftIndex, "the upload", LONG);
+  return until(
+    async () => (await backupMetric(machine, "last_index")) === (await fleet.status(machine))?.raftIndex,
+    "the upload",
+    LONG,
+  );
 }
 
 /** Both clusters stay up, so that both are warm; the one that is not measured is idle. */
 async function throughput(site: Site): Promise<void> {
   const body = putBody(site.testServers.folder);
-  const sides = [await startCluster(site, ["a1", "a2", "a3"], site.flags("throughput")), await startCluster(site, ["b1", "b2", "b3"], [])];
+  const sides = [
+    await startCluster(site, ["a1", "a2", "a3"], site.flags("throughput")),
+    await startCluster(site, ["b1", "b2", "b3"], []),
+  ];
   const measure = async (fleet: Fleet, requests: number): Promise<{ perSecond: number; microseconds: number }> => {
     const leader = await fleet.leader();
     const cpu = (): number => fleet.machines.reduce((sum, { pid }) => sum + cpuSeconds(pid), 0);
     const revision = async (): Promise<number> => (await fleet.status(leader))!.header!.revision;
     const [cpuBefore, before] = [cpu(), await revision()];
-    const { perSecond } = await h2load({ address: `127.0.0.1:${leader.config.clientPort}`, body, inFlight: 100, requests });
+    const { perSecond } = await h2load({
+      address: `127.0.0.1:${leader.config.clientPort}`,
+      body,
+      inFlight: 100,
+      requests,
+    });
     if ((await revision()) - before !== requests) throw new Error("not all puts took effect");
     if (fleet === sides[0]) await untilUploaded(fleet, leader);
     return { perSecond, microseconds: (1e6 * (cpu() - cpuBefore)) / requests };
@@ -70,10 +82,14 @@ async function throughput(site: Site): Promise<void> {
   }
   for (const [at, name] of ["with a backup", "without"].entries()) {
     const speeds = describeSpread(spread(results[at]!.map(({ perSecond }) => perSecond)));
-    console.log(`  ${name.padEnd(14)} ${speeds} puts/s; ${readable(median(results[at]!.map(({ microseconds }) => microseconds)))} µs of CPU a put`);
+    console.log(
+      `  ${name.padEnd(14)} ${speeds} puts/s; ${readable(median(results[at]!.map(({ microseconds }) => microseconds)))} µs of CPU a put`,
+    );
   }
   const ratios = spread(results[0]!.map(({ perSecond }, round) => perSecond / results[1]![round]!.perSecond));
-  console.log(`  ratio, round by round: ${ratios.median.toFixed(3)} (${ratios.low.toFixed(2)} to ${ratios.high.toFixed(2)})`);
+  console.log(
+    `  ratio, round by round: ${ratios.median.toFixed(3)} (${ratios.low.toFixed(2)} to ${ratios.high.toFixed(2)})`,
+  );
 }
 
 async function requests(site: Site): Promise<void> {
@@ -91,7 +107,9 @@ async function requests(site: Site): Promise<void> {
   await pause(minutes * 60_000);
   load.stop();
   for (const [name, own] of counts) {
-    const kinds = [...own].map(([operation, count]) => `${operation} ${count} (${readable((count * MONTH_MINUTES) / minutes)} a month)`);
+    const kinds = [...own].map(
+      ([operation, count]) => `${operation} ${count} (${readable((count * MONTH_MINUTES) / minutes)} a month)`,
+    );
     console.log(`  ${name}, in ${minutes} minutes: ${kinds.join(", ") || "none"}`);
   }
 }

@@ -43,10 +43,14 @@ export const outage: Scenario = async (site, options) => {
   while (performance.now() - began < 1000 * options.seconds) await Promise.all([...sides.map(sample), pause(1000)]);
   const ended = performance.now();
   site.proxy.set(undefined);
-  const caughtUp = await Promise.all(sides.map(({ machine }) => untilCaughtUp(machine).then(() => performance.now() - ended)));
+  const caughtUp = await Promise.all(
+    sides.map(({ machine }) => untilCaughtUp(machine).then(() => performance.now() - ended)),
+  );
   for (const { load } of sides) load.stop();
 
-  const p99s = sides.map(({ load }) => p99Of(load.acknowledged.filter(({ at }) => began <= at && at < ended).map(({ tookMs }) => tookMs)));
+  const p99s = sides.map(({ load }) =>
+    p99Of(load.acknowledged.filter(({ at }) => began <= at && at < ended).map(({ tookMs }) => tookMs)),
+  );
   for (const [at, { machine, load, most }] of sides.entries()) {
     options.print(
       `${machine.name.padEnd(8)} ${load.acknowledged.length} puts, p99 ${p99s[at]!.toFixed(2)} ms (${(p99s[at]! / p99s[0]!).toFixed(2)}); ` +
@@ -76,10 +80,17 @@ async function startSide(site: Site, options: ScenarioOptions, name: string): Pr
 async function sample({ machine, most }: Side): Promise<void> {
   const { dataDir } = machine.config;
   const kibibytes = /^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${machine.pid}/status`, "latin1"))![1];
-  const others = readdirSync(dataDir, { recursive: true, encoding: "utf8" }).filter((path) => !/^member(\/|$)/.test(path));
-  const sizes = others.map((path) => statSync(join(dataDir, path), { throwIfNoEntry: false })).map((stat) => (stat?.isFile() === true ? stat.size : 0));
+  const others = readdirSync(dataDir, { recursive: true, encoding: "utf8" }).filter(
+    (path) => !/^member(\/|$)/.test(path),
+  );
+  const sizes = others
+    .map((path) => statSync(join(dataDir, path), { throwIfNoEntry: false }))
+    .map((stat) => (stat?.isFile() === true ? stat.size : 0));
   most.memoryBytes = Math.max(most.memoryBytes, 1024 * Number(kibibytes));
-  most.scratchBytes = Math.max(most.scratchBytes, sizes.reduce((sum, bytes) => sum + bytes, 0));
+  most.scratchBytes = Math.max(
+    most.scratchBytes,
+    sizes.reduce((sum, bytes) => sum + bytes, 0),
+  );
   most.lagSeconds = Math.max(most.lagSeconds, await backupMetric(machine, "lag_seconds"));
 }
 
@@ -103,7 +114,9 @@ async function checkComplete(site: Site, options: ScenarioOptions, { fleet, mach
   site.proxy.set(undefined);
   await fleet.untilVoters([machine]);
   assert.deepEqual(await load.missingIn(fleet.client(machine)), []);
-  options.print(`${machine.name}: wiped; ${machine.name === "slow" ? "" : "it waited for the store, and "}restored every put`);
+  options.print(
+    `${machine.name}: wiped; ${machine.name === "slow" ? "" : "it waited for the store, and "}restored every put`,
+  );
 }
 
 function p99Of(times: readonly number[]): number {

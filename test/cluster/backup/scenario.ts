@@ -21,7 +21,11 @@ export type Scenario = (site: Site, options: ScenarioOptions) => Promise<void>;
 
 /** The flags of a member of this list, without autopilot or a backup. */
 export function clusterFlags({ electionMs }: ScenarioOptions, list: readonly Machine[]): string[] {
-  return [`--election-timeout=${electionMs}`, `--heartbeat-interval=${electionMs / 10}`, `--initial-cluster=${listOf(list)}`];
+  return [
+    `--election-timeout=${electionMs}`,
+    `--heartbeat-interval=${electionMs / 10}`,
+    `--initial-cluster=${listOf(list)}`,
+  ];
 }
 
 /** The value of `walnut_backup_NAME`. @throws if the member does not have it */

@@ -34,7 +34,10 @@ export class Site {
       const proxy = await S3Proxy.start(store);
       useS3Environment(isDirect ? store.env : proxy.env);
       const recipient = await identityToRecipient(identity);
-      const site = new Site(testServers, store, proxy, [`--backup-recipient=${recipient}`, `--backup-identity-file=${path}`]);
+      const site = new Site(testServers, store, proxy, [
+        `--backup-recipient=${recipient}`,
+        `--backup-identity-file=${path}`,
+      ]);
       try {
         return await body(site);
       } finally {

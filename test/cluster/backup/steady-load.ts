@@ -30,7 +30,10 @@ export class SteadyLoad {
   constructor(prefix: string, perSecond: number, clients: () => readonly Client[]) {
     this.#prefix = prefix;
     this.#clients = clients;
-    this.#timer = setInterval(() => this.#send(((performance.now() - this.#began) * perSecond) / 1000), STEP_MS).unref();
+    this.#timer = setInterval(
+      () => this.#send(((performance.now() - this.#began) * perSecond) / 1000),
+      STEP_MS,
+    ).unref();
   }
 
   /** Acknowledged puts a second, so far. */
@@ -59,7 +62,8 @@ export class SteadyLoad {
     const clients = this.#clients();
     for (; this.#sent < due; this.#sent++) {
       const client = clients[this.#sent % clients.length];
-      if (client !== undefined && this.#inFlight < IN_FLIGHT_MAX) void this.#put(client, `${this.#prefix}${this.#sent}`);
+      if (client !== undefined && this.#inFlight < IN_FLIGHT_MAX)
+        void this.#put(client, `${this.#prefix}${this.#sent}`);
     }
   }
 
@@ -67,7 +71,9 @@ export class SteadyLoad {
     const began = performance.now();
     this.#inFlight++;
     try {
-      const { header } = await client.put(PutRequest.create({ key: Buffer.from(key), value: randomBytes(VALUE_BYTES) }));
+      const { header } = await client.put(
+        PutRequest.create({ key: Buffer.from(key), value: randomBytes(VALUE_BYTES) }),
+      );
       const at = performance.now();
       this.acknowledged.push({ key, revision: header!.revision, at, tookMs: at - began });
     } catch {

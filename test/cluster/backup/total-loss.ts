@@ -19,13 +19,15 @@ export const totalLoss: Scenario = async (site, options) => {
   startAll(machines, [...clusterFlags(options, machines), "--autopilot", ...site.flags("total-loss")]);
   await fleet.untilVoters(machines);
   await fleet.enableAuthentication(machines[0]!);
-  const { ID: lease } = await fleet.client(machines[0]!).leaseGrant({ ID: 0n, TTL: 3600n });
+  const { ID: lease } = await fleet.client(machines[0]!).leaseGrant({ ID: 0n, TTL: 3600 });
   await fleet.client(machines[0]!).put(PutRequest.create({ key: LEASED, lease }));
   const random = new SeededRandom(options.seed);
   let [keys, worstMs] = [0, 0];
   for (let round = 1; round <= options.rounds; round++) {
     const serving = new Set(machines);
-    const load = new SteadyLoad(`load/${round}/`, options.perSecond, () => [...serving].map((machine) => fleet.client(machine)));
+    const load = new SteadyLoad(`load/${round}/`, options.perSecond, () =>
+      [...serving].map((machine) => fleet.client(machine)),
+    );
     await changeMembers(fleet, serving, random);
     const { killedAt, how } = await killAll(fleet, load, options, random, round % 2 === 0);
     for (const machine of machines) machine.start();
@@ -45,7 +47,10 @@ export const totalLoss: Scenario = async (site, options) => {
     assert.ok(Number(count) >= keys + load.acknowledged.length - lost.length, "the keys of earlier rounds are there");
     keys = Number(count);
     await checkLeaseAndUsers(fleet, machines[0]!, lease);
-    await checkWatcher(client, load.acknowledged.reduce((last, { revision }) => Math.max(last, revision), 0));
+    await checkWatcher(
+      client,
+      load.acknowledged.reduce((last, { revision }) => Math.max(last, revision), 0),
+    );
   }
   const verified = await site.command(["archive", "verify"], "total-loss");
   assert.equal(verified.code, 0, verified.stdout + verified.stderr);
@@ -101,8 +106,13 @@ async function killAll(
 
 async function checkLeaseAndUsers(fleet: Fleet, machine: Machine, lease: bigint): Promise<void> {
   const { keys, grantedTTL } = await fleet.client(machine).leaseTimeToLive({ ID: lease, keys: true });
-  assert.deepEqual([keys.map((key) => Buffer.from(key)), grantedTTL], [[LEASED], 3600n]);
-  const stranger = new Client({ endpoints: [machine.url], proxyVariables: {} });
+  assert.deepEqual([keys.map((key) => Buffer.from(key)), grantedTTL], [[LEASED], 3600]);
+  const stranger = new Client({
+    endpoints: [machine.url],
+    dialTimeoutMs: 10_000,
+    callTimeoutMs: 60_000,
+    proxyVariables: {},
+  });
   await assert.rejects(stranger.range(RangeRequest.create({ key: LEASED })), /user name is empty/);
   stranger.close();
 }
@@ -110,7 +120,8 @@ async function checkLeaseAndUsers(fleet: Fleet, machine: Machine, lease: bigint)
 /** As Kubernetes' reflector: it continues after the last revision that it saw, is told that this is gone, lists, and watches from there. */
 async function checkWatcher(client: Client, seen: number): Promise<void> {
   const firstAnswer = async (startRevision: number): Promise<WatchResponse | undefined> => {
-    for await (const answer of client.watch(WatchCreateRequest.create({ ...LOAD, startRevision })).answers()) return answer;
+    for await (const answer of client.watch(WatchCreateRequest.create({ ...LOAD, startRevision })).answers())
+      return answer;
     return undefined;
   };
   const refused = await firstAnswer(seen + 1);

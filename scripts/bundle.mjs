@@ -96,14 +96,23 @@ const sources = {
   },
 };
 
-/** Takes the ES modules of the AWS SDK, of which only what is used is bundled. Its CommonJS files have all operations of all services. */
-const awsModules = {
-  name: "aws-modules",
-  resolveId: {
-    filter: { id: /^@(?:aws|aws-sdk|smithy)\// },
-    async handler(id, importer) {
-      const found = await this.resolve(id, importer);
-      return { id: found.id.replace(/\bdist-cjs\b/, "dist-es"), moduleSideEffects: false };
+/** The modules of the packages that `awsSdk` has bundled. */
+const awsModules = [];
+
+/**
+ * Makes one module of the AWS SDK: its own modules import each other in cycles, with which the bundler would stop merging the files of the whole package.
+ * It takes the SDK's ES modules, of which only what is used remains.
+ */
+const awsSdk = {
+  name: "aws-sdk",
+  load: {
+    filter: { id: /[/\\]s3[/\\]sdk\.js$/ },
+    async handler(input) {
+      const resolve = { mainFields: ["module", "main"], conditionNames: ["module", "node", "import"] };
+      const sdk = await rolldown({ input, platform: "node", resolve });
+      const { output } = await sdk.generate({ format: "esm", codeSplitting: false, comments: { jsdoc: false } });
+      awsModules.push(...output[0].moduleIds);
+      return output[0].code;
     },
   },
 };
@@ -149,12 +158,21 @@ function noticesOf(modules) {
   const packages = new Set(
     modules.flatMap((id) => /^.*node_modules[/\\](?:@[^/\\]+[/\\])?[^/\\]+/.exec(id)?.[0] ?? []),
   );
-  return [...packages].map((path) => {
+  // The AWS SDK is two dozen packages with a few texts.
+  const titlesByText = new Map();
+  for (const path of packages) {
     const { name, version: its, license } = JSON.parse(readFileSync(join(path, "package.json"), "utf8"));
-    const texts = readdirSync(path).filter((file) => /^(licen[cs]e|notice|copying)/i.test(file));
-    const text = texts.map((file) => readFileSync(join(path, file), "utf8").trim()).join("\n\n");
-    return `${name} ${its} (${license})\n\n${text}\n`;
-  });
+    // A few of them have no file, and get that of their repository from the client.
+    const owner = name.startsWith("@aws-sdk/") && licenseIn(path) === "" ? join(path, "../client-s3") : path;
+    const text = licenseIn(owner);
+    titlesByText.set(text, [...(titlesByText.get(text) ?? []), `${name} ${its} (${license})`]);
+  }
+  return [...titlesByText].map(([text, titles]) => `${titles.join("\n")}\n\n${text}\n`);
+}
+
+function licenseIn(path) {
+  const texts = readdirSync(path).filter((file) => /^(licen[cs]e|notice|copying)/i.test(file));
+  return texts.map((file) => readFileSync(join(path, file), "utf8").trim()).join("\n\n");
 }
 
 /** The declarations of these modules and of all that they mention, below `types/`. */
@@ -191,7 +209,7 @@ const bundle = await rolldown({
     ...Object.fromEntries(entries.map(({ file, module }) => [file, module])),
   },
   platform: "node",
-  plugins: [sources, awsModules],
+  plugins: [awsSdk, sources],
 });
 const { output } = await bundle.generate({
   dir: folder,
@@ -226,7 +244,7 @@ const files = new Map([
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],
-  ["LICENSES.txt", noticesOf(chunks.flatMap(({ moduleIds }) => moduleIds)).join(`\n${"-".repeat(80)}\n\n`)],
+  ["LICENSES.txt", noticesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...awsModules]).join(`\n${"-".repeat(80)}\n\n`)],
   // The declarations describe CommonJS, too.
   ["package.json", '{ "type": "commonjs" }\n'],
 ]);

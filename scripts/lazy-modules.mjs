@@ -34,7 +34,7 @@ export function withLazyModules(code) {
     const { start, end, expression } = statement;
     const variable = statement.declarations?.length === 1 ? statement.declarations[0] : undefined;
     // A declaration of several lines contains the package's code. Such a file is loaded for that package.
-    if (variable !== undefined && isLate(variable) && !textOf(statement).includes("\n")) {
+    if (variable !== undefined && isLate(variable) && !textOf(statement).includes("\n") && !isDeclaredTwice(variable.id.name, code)) {
       loads.set(variable.id.name, { start, end, load: textOf(variable.init) });
     } else if (isCopyOfExports(expression) && loads.has(expression.left.name)) {
       const found = loads.get(expression.left.name);
@@ -60,6 +60,11 @@ function isLate({ id, init }) {
   return init.callee?.name === "require" && LATE.has(init.arguments[0].value?.replace(/^node:/, ""));
 }
 
+/** A function of the AWS SDK has a variable `node_http` of its own. */
+function isDeclaredTwice(name, code) {
+  return new RegExp(String.raw`^[ \t]+(?:const|let|var) ${name.replaceAll("$", "\\$")} =`, "m").test(code);
+}
+
 /** `node_tls = __toESM(node_tls, 1)` follows where the source imports all exports under one name. */
 function isCopyOfExports(expression) {
   if (expression?.type !== "AssignmentExpression") return false;
@@ -72,7 +77,7 @@ function isUnusedModule(expression) {
   return expression?.type === "CallExpression" && expression.callee.name?.startsWith("require_") === true;
 }
 
-/** The edits that turn the uses of these variables into calls. The bundler gives no other variable their names. */
+/** The edits that turn the uses of these variables into calls. No other variable has their names. */
 function usesOf(loads, statement) {
   const edits = [];
   walk(statement, (node, parent) => {

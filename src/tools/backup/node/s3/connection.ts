@@ -3,7 +3,7 @@
  * to which it was sent. A client keeps credentials that have no expiry for ever, so it is replaced when they are rejected.
  */
 import { createHash } from "node:crypto";
-import { S3Client, type S3ClientConfig } from "@aws-sdk/client-s3";
+import { S3Client, type S3ClientConfig } from "./sdk.js";
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.js";
 import { BackupError } from "../../../../server/backup/errors.js";
 import { stoppedError } from "../stores.js";

@@ -6,7 +6,7 @@ import {
   ListMultipartUploadsCommand,
   UploadPartCommand,
   type CompletedPart,
-} from "@aws-sdk/client-s3";
+} from "./sdk.js";
 import { mebibytes } from "../../../../base/units.js";
 import type { Connection } from "./connection.js";
 import { isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.js";

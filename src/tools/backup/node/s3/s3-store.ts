@@ -7,7 +7,7 @@ import {
   PutObjectCommand,
   type GetObjectCommandOutput,
   type ListObjectsV2CommandOutput,
-} from "@aws-sdk/client-s3";
+} from "./sdk.js";
 import { EMPTY_BYTES } from "../../../../base/bytes.js";
 import type { ObjectStore, StoredObject } from "../../object-store.js";
 import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.js";

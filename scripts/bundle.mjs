@@ -244,7 +244,10 @@ const files = new Map([
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],
-  ["LICENSES.txt", noticesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...awsModules]).join(`\n${"-".repeat(80)}\n\n`)],
+  [
+    "LICENSES.txt",
+    noticesOf([...chunks.flatMap(({ moduleIds }) => moduleIds), ...awsModules]).join(`\n${"-".repeat(80)}\n\n`),
+  ],
   // The declarations describe CommonJS, too.
   ["package.json", '{ "type": "commonjs" }\n'],
 ]);

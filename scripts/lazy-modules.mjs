@@ -34,7 +34,12 @@ export function withLazyModules(code) {
     const { start, end, expression } = statement;
     const variable = statement.declarations?.length === 1 ? statement.declarations[0] : undefined;
     // A declaration of several lines contains the package's code. Such a file is loaded for that package.
-    if (variable !== undefined && isLate(variable) && !textOf(statement).includes("\n") && !isDeclaredTwice(variable.id.name, code)) {
+    if (
+      variable !== undefined &&
+      isLate(variable) &&
+      !textOf(statement).includes("\n") &&
+      !isDeclaredTwice(variable.id.name, code)
+    ) {
       loads.set(variable.id.name, { start, end, load: textOf(variable.init) });
     } else if (isCopyOfExports(expression) && loads.has(expression.left.name)) {
       const found = loads.get(expression.left.name);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 
 /** For each Debian package, a shell command that succeeds if it is installed. */
 const PACKAGES = {
+  age: "command -v age-keygen",
   bsdutils: "command -v script",
   curl: "command -v curl",
   "easy-rsa": "test -x /usr/share/easy-rsa/easyrsa",
@@ -25,15 +26,18 @@ const PACKAGES = {
 const isMissing = (name) => spawnSync("/bin/sh", ["-c", PACKAGES[name]]).status !== 0;
 
 /**
- * @param {{ etcd?: string[], packages?: string[] }} needs the Debian suites whose etcd must be unpacked, and packages of the list above
+ * @param {{ etcd?: string[], packages?: string[], seaweedfs?: boolean }} needs the Debian suites whose etcd must be unpacked, packages of the list
+ *   above, and whether the S3 server is used
  * @returns {string[]} the commands that install what is missing
  */
-export function installCommands({ etcd = [], packages = [] }) {
+export function installCommands({ etcd = [], packages = [], seaweedfs = false }) {
   const folder = process.env.WALNUT_ETCD_DIR ?? ".cache/etcd";
   const path = process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "..", folder);
   const suites = etcd.filter((suite) => !existsSync(join(path, suite, "usr/bin/etcd")));
   const missing = packages.filter(isMissing);
+  const weed = process.env.WALNUT_WEED ?? join(import.meta.dirname, "../.cache/seaweedfs/bin/weed");
   return [
+    ...(seaweedfs && !existsSync(weed) ? ["scripts/install-seaweedfs.sh"] : []),
     ...(suites.length > 0 ? [`scripts/install-etcd.sh ${folder} ${suites.join(" ")}`] : []),
     ...(missing.length > 0 ? [`apt-get install ${missing.join(" ")}`] : []),
   ];

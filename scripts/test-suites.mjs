@@ -36,7 +36,9 @@ export const SUITES = {
     jobs: 3,
     needs: {
       etcd: ["trixie", "sid"],
+      seaweedfs: true,
       packages: [
+        "age",
         "bsdutils",
         "curl",
         "iproute2",

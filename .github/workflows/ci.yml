@@ -29,6 +29,11 @@ jobs:
           persist-credentials: false
       # The folder belongs to the runner's user, and git rejects the repository of another user.
       - run: chown -R root:root .
+      # .ci/run installs the S3 server of the tests with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
       - run: .ci/run
 
   installs:

@@ -29,8 +29,11 @@ class NodeCodec implements Codec {
 
   async *unpack(parts: Parts, isEncrypted: boolean): AsyncIterable<Uint8Array> {
     if (!isEncrypted) return yield* decompress(parts);
-    if (this.#keys?.identityFile === undefined)
+    if (this.#keys?.identityFile === undefined) {
+      // A store keeps the file or connection of an object until its reader has begun and stopped.
+      for await (const _ of parts) break;
       throw new BackupError("BACKUP_WRONG_KEY", "it is encrypted, and no identity file was given");
+    }
     yield* decompress(this.#keys.decrypt(parts));
   }
 }

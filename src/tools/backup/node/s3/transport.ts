@@ -39,6 +39,8 @@ const UNSEEN_BYTES_MAX = mebibytes(4);
 const COMPLETION_STALLS = 12;
 /** Less than the time after which stores close an idle connection. */
 const IDLE_MS = seconds(4);
+/** The time to connect to one of a host's addresses. Node's 250 ms are too few for another continent. */
+const ADDRESS_MS = seconds(2);
 
 /** The store made no progress. */
 export class StallError extends Error {
@@ -53,7 +55,14 @@ export class Transport {
   /** @param ca replaces Node's certificate authorities */
   constructor(stallMs: number, ca: string | undefined) {
     this.#stallMs = stallMs;
-    const options = { keepAlive: true, timeout: IDLE_MS, lookup: lookUpOnce };
+    const options = {
+      keepAlive: true,
+      timeout: IDLE_MS,
+      lookup: lookUpOnce,
+      autoSelectFamilyAttemptTimeout: ADDRESS_MS,
+      // Node 24 sets this if NODE_USE_ENV_PROXY is set.
+      proxyEnv: (https.globalAgent.options as { readonly proxyEnv?: object }).proxyEnv,
+    };
     this.#agents = { http: new http.Agent(options), https: new https.Agent({ ...options, ca }) };
   }
 

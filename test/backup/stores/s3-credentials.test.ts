@@ -1,0 +1,150 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test, { after } from "node:test";
+import { create, fails } from "./conformance.js";
+import { mockStore, refusal, startMock, WRITTEN, xml, type Script } from "./mock-s3.js";
+
+const folder = mkdtempSync(join(tmpdir(), "walnut-credentials-"));
+after(() => rmSync(folder, { recursive: true }));
+
+const NO_KEYS = { AWS_ACCESS_KEY_ID: undefined, AWS_SECRET_ACCESS_KEY: undefined };
+const inAnHour = (): string => new Date(Date.now() + 3_600_000).toISOString();
+const role = (id: string): string =>
+  JSON.stringify({
+    Code: "Success",
+    AccessKeyId: id,
+    SecretAccessKey: "role-secret",
+    Token: "role-token",
+    Expiration: inAnHour(),
+  });
+
+function file(name: string, text: string): string {
+  writeFileSync(join(folder, name), text);
+  return join(folder, name);
+}
+
+/** Accepts the first request and then only the key "second". */
+const rotating =
+  (status: number, code: string): Script =>
+  ({ keyId }, count) =>
+    count === 1 || keyId === "second" ? WRITTEN : refusal(status, code);
+
+async function assertRenews(
+  { store, requests }: Awaited<ReturnType<typeof mockStore>>,
+  rotate = (): unknown => 0,
+): Promise<void> {
+  await create(store, "1");
+  rotate();
+  await create(store, "2");
+  await create(store, "3");
+  assert.deepEqual(
+    requests.map(({ keyId }) => keyId),
+    ["first", "first", "second", "second"],
+  );
+}
+
+test("without credentials nothing is sent, and the error says where they come from", async (t) => {
+  const { store, requests } = await mockStore(t, () => WRITTEN, { env: NO_KEYS });
+  await fails(create(store, "1"), "BACKUP_DENIED", /no credentials: .*set AWS_ACCESS_KEY_ID/);
+  assert.equal(requests.length, 0);
+});
+
+test("a changed file of credentials is read when the old key is rejected", async (t) => {
+  const write = (id: string): string =>
+    file("credentials", `[backup]\naws_access_key_id = ${id}\naws_secret_access_key = secret\n`);
+  const env = { ...NO_KEYS, AWS_PROFILE: "backup", AWS_SHARED_CREDENTIALS_FILE: write("first") };
+  await assertRenews(await mockStore(t, rotating(403, "InvalidAccessKeyId"), { env }), () => write("second"));
+});
+
+test("a profile gives the endpoint and the region", async (t) => {
+  const other = await startMock(t, () => WRITTEN);
+  const AWS_CONFIG_FILE = file("config", `[default]\nregion = eu-north-1\nendpoint_url = ${other.endpoint}\n`);
+  const { store } = await mockStore(t, () => WRITTEN, {
+    env: { AWS_CONFIG_FILE, AWS_REGION: undefined, AWS_ENDPOINT_URL: undefined },
+  });
+  await create(store, "1");
+  assert.deepEqual(
+    other.requests.map(({ region, path }) => [region, path]),
+    [["eu-north-1", "/bucket/prod/1"]],
+  );
+});
+
+test("a web identity is exchanged again, with the new token, when its credentials have expired", async (t) => {
+  const sts = await startMock(t, ({ body }) => {
+    const token = new URLSearchParams(body.toString()).get("WebIdentityToken");
+    if (token === "revoked")
+      return {
+        ...xml("ErrorResponse", "<Error><Code>InvalidIdentityToken</Code><Message>No.</Message></Error>"),
+        status: 400,
+      };
+    const credentials = `<AccessKeyId>${token}</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>${inAnHour()}</Expiration>`;
+    return xml(
+      "AssumeRoleWithWebIdentityResponse",
+      `<AssumeRoleWithWebIdentityResult><Credentials>${credentials}</Credentials></AssumeRoleWithWebIdentityResult>`,
+    );
+  });
+  const env = {
+    ...NO_KEYS,
+    AWS_ENDPOINT_URL_STS: sts.endpoint,
+    AWS_ROLE_ARN: "arn:aws:iam::123456789012:role/backup",
+    AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "first"),
+  };
+  await assertRenews(await mockStore(t, rotating(400, "ExpiredToken"), { env }), () => file("token", "second"));
+  file("token", "revoked");
+  await fails(
+    create((await mockStore(t, () => WRITTEN, { env })).store, "1"),
+    "BACKUP_DENIED",
+    /no credentials: .*InvalidIdentityToken/,
+  );
+});
+
+test("the role of a container is used and renewed", async (t) => {
+  const agent = await startMock(t, (_, count) => ({ body: role(count === 1 ? "first" : "second") }));
+  const env = { ...NO_KEYS, AWS_CONTAINER_CREDENTIALS_FULL_URI: `${agent.endpoint}/role` };
+  await assertRenews(await mockStore(t, rotating(400, "ExpiredToken"), { env }));
+});
+
+test("the role of an instance is used and renewed", async (t) => {
+  let id = "first";
+  const metadata = await startMock(t, ({ path }) => ({ body: path.endsWith("/backup") ? role(id) : "backup" }));
+  const env = {
+    ...NO_KEYS,
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: metadata.endpoint,
+    AWS_EC2_METADATA_DISABLED: undefined,
+  };
+  await assertRenews(await mockStore(t, rotating(400, "ExpiredToken"), { env }), () => (id = "second"));
+});
+
+test("the command line of a credential_process is not repeated", async (t) => {
+  const AWS_CONFIG_FILE = file("process", "[default]\ncredential_process = exit 1 # password\n");
+  const { store } = await mockStore(t, () => WRITTEN, { env: { ...NO_KEYS, AWS_CONFIG_FILE } });
+  assert.doesNotMatch((await fails(create(store, "1"), "BACKUP_DENIED", /no credentials/)).message, /password/);
+});
+
+test("without a region the store's own is found, and kept", async (t) => {
+  const answers = [
+    { ...refusal(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": "eu-west-1" } },
+    { ...xml("Error", "<Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region>"), status: 400 },
+  ];
+  for (const answer of answers) {
+    const { store, requests } = await mockStore(t, ({ region }) => (region === "eu-west-1" ? WRITTEN : answer), {
+      env: { AWS_REGION: undefined },
+    });
+    for (const key of ["1", "2"]) await create(store, key);
+    assert.deepEqual(
+      requests.map(({ region }) => region),
+      ["us-east-1", "eu-west-1", "eu-west-1"],
+    );
+  }
+});
+
+test("requests are signed with the store's time if this machine's is wrong", async (t) => {
+  const { store, requests } = await mockStore(t, ({ headers }) => ({
+    ...(String(headers["x-amz-date"]).startsWith("2001") ? WRITTEN : refusal(403, "RequestTimeTooSkewed")),
+    headers: { ...WRITTEN.headers, date: "Fri, 01 Jun 2001 00:00:00 GMT" },
+  }));
+  for (const key of ["1", "2"]) await create(store, key);
+  assert.equal(requests.length, 3);
+});

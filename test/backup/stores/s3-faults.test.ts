@@ -1,0 +1,307 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import dns from "node:dns";
+import { syncBuiltinESMExports } from "node:module";
+import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
+import { until } from "../../../src/base/testing/until.js";
+import { gibibytes, mebibytes } from "../../../src/base/units.js";
+import { partBytesFor } from "../../../src/tools/backup/node/s3/multipart.js";
+import { freePort } from "../../support/ports.js";
+import { TEST_CREDENTIALS } from "../../support/s3-environment.js";
+import { contentOf, create, fails, keysIn, operationsOf, textOf } from "./conformance.js";
+import { mockStore, refusal, WRITTEN, xml, type Answer, type MockRequest } from "./mock-s3.js";
+
+const md5 = (bytes: Buffer): string => createHash("md5").update(bytes).digest("base64");
+const page = (keys: readonly string[], rest = "<IsTruncated>false</IsTruncated>"): Answer =>
+  xml("ListBucketResult", rest + keys.map((key) => `<Contents><Key>${key}</Key><Size>1</Size></Contents>`).join(""));
+const conditions = (requests: readonly MockRequest[]): unknown[] =>
+  requests.map(({ headers }) => headers["if-none-match"]);
+
+test("writes have a checksum that all stores know, and share a connection", async (t) => {
+  const { store, requests, connections } = await mockStore(t, ({ operation }) =>
+    operation === "PutObject" ? WRITTEN : xml("DeleteResult", ""),
+  );
+  await create(store, "a/1");
+  await store.write("a/2", [], 0);
+  await store.remove(["a/1", "a/2"]);
+  assert.deepEqual(
+    requests.map(({ path }) => path),
+    ["/bucket/prod/a/1", "/bucket/prod/a/2", "/bucket/"],
+  );
+  for (const { headers, body } of requests) {
+    assert.equal(headers["content-md5"], md5(body));
+    assert.deepEqual(
+      Object.keys(headers).filter((name) => /checksum|trailer|expect|encoding/.test(name)),
+      [],
+    );
+  }
+  assert.equal(connections(), 1);
+});
+
+test("throttling, a conflict and a damaged upload are repeated, a few times", async (t) => {
+  const refusals = [
+    refusal(503, "SlowDown"),
+    refusal(409, "ConditionalRequestConflict"),
+    refusal(400, "BadDigest"),
+    refusal(429, ""),
+  ];
+  for (const answer of refusals) {
+    const { store, requests } = await mockStore(t, (_, count) => (count === 2 ? WRITTEN : answer));
+    assert.equal(await create(store, "a/1"), true);
+    await fails(
+      create(store, "a/2"),
+      "BACKUP_UNREACHABLE",
+      /^cannot write s3:\/\/bucket\/prod\/a\/2 at http:.*try again later$/,
+    );
+    assert.deepEqual(conditions(requests), ["*", "*", "*", "*", "*"]);
+  }
+});
+
+test("a store that rejects If-None-Match is written without it", async (t) => {
+  for (const answer of [refusal(501, "NotImplemented"), refusal(400, "InvalidArgument")]) {
+    const { store, requests } = await mockStore(t, ({ headers }) => ("if-none-match" in headers ? answer : WRITTEN));
+    assert.deepEqual([await create(store, "a/1"), await create(store, "a/1")], [true, true]);
+    assert.deepEqual(conditions(requests), ["*", undefined, undefined]);
+  }
+});
+
+test("a store that has accepted If-None-Match is never written without it", async (t) => {
+  const { store, requests } = await mockStore(t, (_, count) =>
+    count === 1 ? WRITTEN : refusal(501, "NotImplemented"),
+  );
+  await create(store, "a/1");
+  await fails(create(store, "a/1"), "BACKUP_UNREACHABLE");
+  assert.deepEqual(conditions(requests), ["*", "*"]);
+});
+
+test("only NoSuchKey means that an object is missing", async (t) => {
+  const answers: [Answer, RegExp][] = [
+    [refusal(404, "NoSuchBucket"), /create the bucket/],
+    [refusal(403, "AccessDenied"), /the permission s3:/],
+    [{ status: 404, body: "<html><body>Not Found</body></html>" }, /HTTP 404.*that of an S3 API/],
+    [{ status: 404 }, /HTTP 404.*that of an S3 API/],
+  ];
+  for (const [answer, detail] of answers) {
+    const { store } = await mockStore(t, () => answer);
+    for (const operation of operationsOf(store)) await fails(operation(), "BACKUP_DENIED", detail);
+  }
+});
+
+test("a server that answers 200 to everything is no empty store, and takes no write", async (t) => {
+  for (const body of ["", "<html><body>Sign in</body></html>", "{}"]) {
+    const { store } = await mockStore(t, () => ({ body }));
+    await fails(keysIn(store, "a/"), "BACKUP_UNREACHABLE", /that of an S3 API/);
+    await fails(create(store, "a/1"), "BACKUP_UNREACHABLE", /that of an S3 API/);
+  }
+});
+
+test("a listing is decoded if the store has encoded it, and goes on after an empty page", async (t) => {
+  const more = (token: string): string =>
+    `<IsTruncated>true</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>`;
+  const pages = [
+    page(["prod/a/", "prod%2Fa/1+%2B%C3%BC"], `<EncodingType>url</EncodingType>${more("x+/=")}`),
+    page([], more("y")),
+    page(["prod/a/2+%2B"]),
+  ];
+  const { store, requests } = await mockStore(t, (_, count) => pages[count - 1]);
+  assert.deepEqual(await keysIn(store, "a/", "a/0"), ["a/1 +ü", "a/2+%2B"]);
+  assert.deepEqual(
+    requests.map(({ query }) => [query.get("start-after"), query.get("continuation-token")]),
+    [
+      ["prod/a/0", null],
+      [null, "x+/="],
+      [null, "y"],
+    ],
+  );
+});
+
+test("a listing that is incomplete, endless, foreign or huge is an error", async (t) => {
+  const answers = [
+    page(["prod/a/1"], "<IsTruncated>true</IsTruncated>"),
+    page([], "<IsTruncated>true</IsTruncated><NextContinuationToken>same</NextContinuationToken>"),
+    page(["prod2/a/1"]),
+    { body: page(["prod/a/1", "prod/a/2"]).body!.replace(/<Contents><Key>prod\/a\/2.*/, "") },
+    { body: " ".repeat(mebibytes(17)) },
+  ];
+  for (const answer of answers)
+    await fails(keysIn((await mockStore(t, () => answer)).store, "a/"), "BACKUP_UNREACHABLE");
+});
+
+test("the store's text is cut and escaped, and no secret is in an error", async (t) => {
+  const token = "the-token-of-the-session";
+  const message = `\u009b2J\nagain ${TEST_CREDENTIALS.secret} ${token} ${"long".repeat(1000)}`;
+  const { store } = await mockStore(t, () => refusal(403, "AccessDenied", message), {
+    env: { AWS_SESSION_TOKEN: token },
+  });
+  const error = await fails(
+    create(store, "a/1"),
+    "BACKUP_DENIED",
+    /\(HTTP 403 AccessDenied: \\u009b2J\\nagain \*\*\* \*\*\* long/,
+  );
+  assert.ok(error.message.length < 600);
+  for (const secret of [token, TEST_CREDENTIALS.secret]) assert.ok(!inspect(error, { depth: 9 }).includes(secret));
+});
+
+test("keys that DeleteObjects could not remove are tried singly, as are all where it is missing", async (t) => {
+  const partly = xml(
+    "DeleteResult",
+    "<Error><Key>prod/2</Key><Code>InternalError</Code></Error><Error><Key>prod/3</Key><Code>NoSuchKey</Code></Error>",
+  );
+  const first = await mockStore(t, (_, count) =>
+    count === 2 ? { status: 204 } : count % 2 === 1 && count < 4 ? partly : refusal(403, "AccessDenied"),
+  );
+  await first.store.remove(["1", "2", "3"]);
+  assert.deepEqual(
+    first.requests.map(({ path }) => path),
+    ["/bucket/", "/bucket/prod/2"],
+  );
+  await fails(
+    first.store.remove(["1", "2", "3"]),
+    "BACKUP_DENIED",
+    /cannot remove s3:\/\/bucket\/prod\/2 .*s3:DeleteObject/,
+  );
+
+  const second = await mockStore(t, ({ operation }) =>
+    operation === "DeleteObjects" ? refusal(501, "NotImplemented") : refusal(404, "NoSuchKey"),
+  );
+  for (const _ of [1, 2]) await second.store.remove(["1", "2"]);
+  assert.deepEqual(
+    second.requests.map(({ operation }) => operation),
+    ["DeleteObjects", ...Array<string>(4).fill("DeleteObject")],
+  );
+});
+
+test("parts have at least 5 MiB, and 10,000 of them hold twice the estimate", () => {
+  for (const bytes of [0, mebibytes(1), gibibytes(39), gibibytes(40), gibibytes(2000)])
+    assert.ok(
+      partBytesFor(bytes) >= Math.max(mebibytes(5), (2 * bytes) / 10_000) && partBytesFor(bytes) <= gibibytes(5),
+    );
+});
+
+test("an error inside the 200 of a completion fails the upload, which is aborted", async (t) => {
+  for (const body of [`  \n${refusal(200, "InternalError").body!.replace(/<\?.*\?>/, "")}`, "  "]) {
+    const { store, requests } = await mockStore(t, ({ operation }, count) => {
+      if (operation === "CreateMultipartUpload") return xml("InitiateMultipartUploadResult", "<UploadId>u</UploadId>");
+      if (operation === "CompleteMultipartUpload") return count === 3 ? { body } : refusal(404, "NoSuchUpload");
+      return WRITTEN;
+    });
+    await fails(store.write("a/1", [Buffer.alloc(mebibytes(8))], 0), "BACKUP_UNREACHABLE");
+    assert.equal(requests[1]!.headers["content-md5"], md5(Buffer.alloc(mebibytes(8))));
+    assert.equal(requests.at(-1)!.operation, "AbortMultipartUpload");
+  }
+});
+
+test("old uploads of this prefix are aborted, on all pages", async (t) => {
+  const upload = (key: string, id: string, year: number): string =>
+    `<Upload><Key>${key}</Key><UploadId>${id}</UploadId><Initiated>${year}-01-01T00:00:00.000Z</Initiated></Upload>`;
+  const more =
+    "<IsTruncated>true</IsTruncated><NextKeyMarker>k</NextKeyMarker><NextUploadIdMarker>m</NextUploadIdMarker>";
+  const { store, requests } = await mockStore(t, ({ operation, query }) => {
+    if (operation === "AbortMultipartUpload") return refusal(404, "NoSuchUpload");
+    const isSecond = query.get("key-marker") === "k" && query.get("upload-id-marker") === "m";
+    return xml(
+      "ListMultipartUploadsResult",
+      isSecond
+        ? upload("prod/3", "c", 2001) + upload("prod2/1", "d", 2001)
+        : more + upload("prod/1", "a", 2001) + upload("prod/2", "b", 2003),
+    );
+  });
+  await store.removeUnfinished(Date.UTC(2002, 0));
+  assert.deepEqual(
+    requests.flatMap(({ query }) => query.get("uploadId") ?? []),
+    ["a", "c"],
+  );
+});
+
+test("a request that hangs ends, before its response or in the middle of it, and is not repeated", async (t) => {
+  for (const status of [undefined, 200, 503]) {
+    const { store, requests } = await mockStore(
+      t,
+      (_request, _count, response) =>
+        void (status !== undefined && response.writeHead(status, { "content-length": 9 }).write("<")),
+      { stallMs: 300 },
+    );
+    const operations = operationsOf(store);
+    await Promise.all(operations.map((run) => fails(run(), "BACKUP_UNREACHABLE", /no progress/)));
+    assert.ok(requests.length <= operations.length);
+  }
+});
+
+test("neither a slow response nor a slow reader is a hang", async (t) => {
+  const { store } = await mockStore(
+    t,
+    (_request, count, response) => {
+      if (count === 1) return { body: "x".repeat(1_000_000) };
+      let rest = 30;
+      const timer = setInterval(() => (rest-- > 0 ? response.write("x") : (clearInterval(timer), response.end())), 50);
+      return undefined;
+    },
+    { stallMs: 1000 },
+  );
+  const large = (await store.read("large"))![Symbol.asyncIterator]();
+  let bytes = (await large.next()).value.length as number;
+  assert.equal(await textOf(store, "slow"), "x".repeat(30));
+  for (let next = await large.next(); next.done !== true; next = await large.next()) bytes += next.value.length;
+  assert.equal(bytes, 1_000_000);
+});
+
+test("a body that ends early is an error, also if the store ignores the range of the next request", async (t) => {
+  const { store } = await mockStore(t, (_request, _count, response) => {
+    response
+      .writeHead(200, { "content-length": 9, etag: '"1"' })
+      .write("half", () => void sleep(20).then(() => response.destroy()));
+    return undefined;
+  });
+  await fails(contentOf(store, "a/1"), "BACKUP_UNREACHABLE", /after \d bytes/);
+});
+
+test("close ends a request that hangs, and a read in its middle", async (t) => {
+  const { store, requests } = await mockStore(
+    t,
+    (_request, count, response) => void (count === 1 && response.write("x")),
+  );
+  const parts = (await store.read("a/1"))![Symbol.asyncIterator]();
+  await parts.next();
+  const ended = [parts.next(), create(store, "a/1")].map((work) => fails(work, "BACKUP_STOPPED"));
+  await until(() => requests.length === 2);
+  store.close();
+  await Promise.all(ended);
+});
+
+test("a store that is down is named", async (t) => {
+  const endpoint = `http://127.0.0.1:${await freePort()}`;
+  const { store } = await mockStore(t, () => undefined, { env: { AWS_ENDPOINT_URL_S3: endpoint } });
+  await fails(keysIn(store, "a/"), "BACKUP_UNREACHABLE", new RegExp(`at ${endpoint} \\(connect ECONNREFUSED`));
+});
+
+test("all requests wait for one lookup; the bucket is in the host name only on request", async (t) => {
+  const answers: (() => void)[] = [];
+  const hosts: string[] = [];
+  const { lookup } = dns;
+  const mocked = t.mock.method(
+    dns,
+    "lookup",
+    (host: string, options: dns.LookupAllOptions, done: (...found: unknown[]) => void) => {
+      if (host === "127.0.0.1") return lookup(host, options, done);
+      hosts.push(host);
+      answers.push(() => done(null, [{ address: "127.0.0.1", family: 4 }]));
+    },
+  );
+  syncBuiltinESMExports();
+  t.after(() => (mocked.mock.restore(), syncBuiltinESMExports()));
+  for (const style of [undefined, "false"]) {
+    const { store, endpoint } = await mockStore(t, () => WRITTEN, {
+      env: { AWS_S3_FORCE_PATH_STYLE: style },
+      stallMs: 300,
+    });
+    process.env["AWS_ENDPOINT_URL"] = endpoint.replace("127.0.0.1", "store.localhost");
+    await until(async () => {
+      await Promise.all(["1", "2", "3"].map((key) => fails(create(store, key), "BACKUP_UNREACHABLE", /no progress/)));
+      return answers.length > 0;
+    });
+    answers.pop()!();
+  }
+  assert.deepEqual(hosts, ["store.localhost", "bucket.store.localhost"]);
+});

@@ -44,8 +44,8 @@ export const totalLoss: Scenario = async (site, options) => {
     assert.ok(options.checksTimes ? lostMs <= LOST_MS_MAX : lost.length === 0, `too much is lost\n${fleet.describe()}`);
     worstMs = Math.max(worstMs, lostMs);
     const { count } = await client.range(RangeRequest.create({ ...LOAD, countOnly: true }));
-    assert.ok(Number(count) >= keys + load.acknowledged.length - lost.length, "the keys of earlier rounds are there");
-    keys = Number(count);
+    assert.ok(count >= keys + load.acknowledged.length - lost.length, "the keys of earlier rounds are there");
+    keys = count;
     await checkLeaseAndUsers(fleet, machines[0]!, lease);
     await checkWatcher(
       client,

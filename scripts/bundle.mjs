@@ -23,6 +23,7 @@ const entries = entryPoints(root).map(({ file, module }) => ({ file, module: joi
 const EMBEDDING = {
   "own-client": join(compiled, "embedding/own-client.js"),
   "member-thread": join(compiled, "embedding/worker/main.js"),
+  "backup-thread": join(compiled, "tools/backup/thread/main.js"),
 };
 const nameOf = (id) => moduleName(id, join(root, "dist"));
 
@@ -62,6 +63,7 @@ const GROUPS = [
 const REPLACED = {
   "src/embedding/load-client.js": "export function loadClient() { return WALNUT_OWN_CLIENT; }",
   "src/embedding/worker/thread-code.js": "export const THREAD_CODE = WALNUT_THREAD_CODE;",
+  "src/tools/backup/thread/thread-code.js": "export const THREAD_CODE = WALNUT_BACKUP_THREAD_CODE;",
   "src/server/embed/version.js": `export const VERSION = ${JSON.stringify(version)};`,
   "src/tools/explorer/page-folder.js": 'export const PAGE_FOLDER = __dirname + "/page";',
 };
@@ -236,11 +238,19 @@ const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").s
 const PLACEHOLDERS = {
   WALNUT_BUILD: JSON.stringify(build),
   WALNUT_OWN_CLIENT: 'require("./own-client.cjs")',
-  WALNUT_THREAD_CODE: threadCode(new Map(codes), "member-thread.cjs", OWN_PATH),
+  WALNUT_BACKUP_THREAD_CODE: threadCode(new Map(codes), "backup-thread.cjs", OWN_PATH),
 };
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
+// A member's thread starts that of its backup.
+PLACEHOLDERS.WALNUT_THREAD_CODE = threadCode(
+  new Map(codes.map(([name, code]) => [name, filledIn(code)])),
+  "member-thread.cjs",
+  OWN_PATH,
+);
 const files = new Map([
-  ...codes.filter(([name]) => name !== "member-thread.cjs").map(([name, code]) => [name, filledIn(code)]),
+  ...codes
+    .filter(([name]) => !/^(member|backup)-thread\.cjs$/.test(name))
+    .map(([name, code]) => [name, filledIn(code)]),
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],

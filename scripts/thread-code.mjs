@@ -1,4 +1,4 @@
-// Makes the code of a member's worker thread: one script with all files of the bundle that the thread needs. It is a text in the package, which
+// Makes the code of a worker thread, a member's or a backup's: one script with all files of the bundle that the thread needs. It is a text in the package, which
 // the bundler of a program copies like any other; a file beside the package would be left behind (docs/decisions/worker-thread.md).
 
 /**

@@ -17,6 +17,9 @@ export const NATIVE_PACKAGES: readonly NativePackage[] = [
 /** JSON: the file name of each package's library, which has its version. It is the name of an asset, too. */
 export const NATIVE_INDEX = "native.json";
 
+/** The script that a worker thread runs first. */
+export const THREAD_PRELUDE = "thread-prelude.cjs";
+
 /** Where the .deb and the image have those files. A fixed path that only root can write to, wherever the executable is. */
 export const NATIVE_FOLDER = "/usr/lib/walnut";
 

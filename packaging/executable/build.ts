@@ -7,7 +7,7 @@ import { licenses } from "../licenses.js";
 import { type Build, BUNDLE, manifestIn, NODE, PACKAGES, PROJECT, RUNTIME } from "../release.js";
 import { PackagingError, tool } from "../tool.js";
 import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
-import { NATIVE_FOLDER, NATIVE_INDEX, NATIVE_PACKAGES } from "./assets.js";
+import { NATIVE_FOLDER, NATIVE_INDEX, NATIVE_PACKAGES, THREAD_PRELUDE } from "./assets.js";
 
 /** The text in Node's binary that tells it to look for an application. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
@@ -67,10 +67,9 @@ function nativeLibraries(): { readonly name: string; readonly file: string; read
 
 /** Returns the path of the launcher and the assets in Node's format. Their paths are relative, because Node stores them. */
 async function makeApplication(assets: Tree, execArgv: readonly string[]): Promise<string> {
+  assets.write(THREAD_PRELUDE, await scriptOf("thread-prelude.js"));
   const names = assets.files();
-  const launcher = await rolldown({ input: join(import.meta.dirname, "launcher.js"), platform: "node", cwd: PROJECT });
-  const { output } = await launcher.generate({ format: "cjs", strict: true, comments: false });
-  assets.write("launcher.cjs", output[0].code);
+  assets.write("launcher.cjs", await scriptOf("launcher.js"));
   const settings = {
     main: "launcher.cjs",
     output: "application.blob",
@@ -81,4 +80,11 @@ async function makeApplication(assets: Tree, execArgv: readonly string[]): Promi
   assets.write("settings.json", JSON.stringify(settings));
   tool(NODE, ["--experimental-sea-config", "settings.json"], { cwd: assets.root });
   return join(assets.root, settings.output);
+}
+
+/** A module of this folder with all that it imports. */
+async function scriptOf(module: string): Promise<string> {
+  const bundle = await rolldown({ input: join(import.meta.dirname, module), platform: "node", cwd: PROJECT });
+  const { output } = await bundle.generate({ format: "cjs", strict: true, comments: false });
+  return output[0].code;
 }

@@ -6,6 +6,7 @@ export type { Leader } from "./running-member.js";
 export type {
   AutopilotOptions,
   AutopilotPart,
+  BackupOptions,
   ClientLimits,
   ClientTls,
   MemberService,

@@ -22,6 +22,7 @@ export async function startLocalMember(options: ServerOptions, host: Host): Prom
     signal: host.signal,
     awaitsPromotion: true,
     loadDoctor: async () => (await import("../tools/doctor/for-autopilot.js")).autopilotDoctor,
+    openBackup: async (...given) => (await import("../tools/backup/thread/index.js")).ThreadBackup.open(...given),
     onWaiting: (view) => warnOnce(describeWait(name, view)),
     onAutopilotWait: (reason) => warnOnce(`the member ${JSON.stringify(name)} waits: ${reason}`),
     onMember: followLeaders(host),

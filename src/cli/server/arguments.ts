@@ -80,6 +80,7 @@ export function parseArguments(args: readonly string[]): CommandLine {
     if (value === "" && flagDescription(name).kind === "urls" && given.has(name)) continue;
     // Feature gates add up instead.
     if (flagDescription(name).kind === "gates") value = `${given.get(name) ?? ""},${value}`;
+    if (flagDescription(name).isRepeatable === true && given.has(name)) value = `${given.get(name)!},${value}`;
     given.set(name, checked(name, value, source));
   }
   return { given, asWritten, asked };
@@ -113,11 +114,12 @@ export function parseEnvironment(
     ),
   );
   for (const [variable, value = ""] of Object.entries(environment)) {
-    if (!/^(ETCD_|WALNUT_AUTOPILOT)/.test(variable) || OTHER_VARIABLES.has(variable)) continue;
+    if (!/^(ETCD_|WALNUT_AUTOPILOT|WALNUT_BACKUP)/.test(variable) || OTHER_VARIABLES.has(variable)) continue;
     const name = byVariable.get(variable);
     if (name === undefined || value === "") {
       const message = "unrecognized environment variable";
-      warnings.push({ message, fields: { "environment-variable": `${variable}=${value}` } });
+      const shown = variable.includes("_BACKUP") && value !== "" ? variable : `${variable}=${value}`; // it may be a private key
+      warnings.push({ message, fields: { "environment-variable": shown } });
       continue;
     }
     if (onCommandLine.has(name)) {

@@ -113,13 +113,14 @@ function isMapping(value: unknown): value is Mapping {
 
 /** Checks that a value has the type that etcd expects, and returns it as on the command line. */
 function textOf(name: FlagName, value: unknown, where: string): string {
-  const { kind, unit = "" } = flagDescription(name);
+  const { kind, unit = "", isRepeatable } = flagDescription(name);
   const reject = (what: string): never => {
-    const found = name === "discovery-password" ? "of another type" : shown(value);
+    const found = name === "discovery-password" || name.startsWith("backup-") ? "of another type" : shown(value);
     throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be ${what}`);
   };
   switch (kind) {
     case "list":
+      if (isRepeatable === true && typeof value === "string") return value;
       if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value.join(",");
       return reject("a list of strings, such as [a, b]");
     case "boolean":
@@ -143,6 +144,7 @@ function textOf(name: FlagName, value: unknown, where: string): string {
     }
     case "text":
       if (name === "emulate" && typeof value === "number") return String(value); // to YAML, 3.5 is a number
+      if (name === "backup-rehearsal-interval" && value === 0n) return "0";
       return typeof value === "string" ? value : reject("a string; put it in quotes");
     case "gates":
     case "origins":

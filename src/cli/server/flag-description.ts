@@ -26,6 +26,8 @@ export interface FlagDescription {
   readonly choices?: readonly string[];
   /** Whether several of the choices may be given, separated by commas. */
   readonly isSeveral?: true;
+  /** Whether the values of a repeated flag add up to one list. */
+  readonly isRepeatable?: true;
   /** The largest number, where it is not that of 64 bits. */
   readonly max?: number;
   /** Why another value than the default has no effect, and what to use instead. Undefined where no user can notice the difference. */

@@ -569,6 +569,46 @@ const AUTOPILOT = {
   },
 } as const satisfies Flags;
 
+const BACKUP = {
+  "backup-url": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Back the cluster up continuously to s3://bucket/prefix or file:///path: the same URL on all members, and one for each cluster. The variables of these flags begin with WALNUT_, such as WALNUT_BACKUP_URL.",
+  },
+  "backup-recipient": {
+    ...OWN,
+    kind: "list",
+    isRepeatable: true,
+    default: "",
+    help: "Public key of age for which the backup is encrypted; can be repeated. Without one, nothing is encrypted.",
+  },
+  "backup-identity-file": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of a file with the private keys, as age-keygen writes it. Only rehearsals and restores need it.",
+  },
+  "backup-retention": {
+    ...OWN,
+    kind: "text",
+    default: "7d",
+    help: "How far back each moment can be restored: a time such as 12h or 30d, or forever.",
+  },
+  "backup-rehearsal-interval": {
+    ...OWN,
+    kind: "text",
+    default: "24h",
+    help: "Time between two rehearsals of a restore, such as 6h or 7d; 0 disables them.",
+  },
+  "backup-scratch-dir": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of a folder with room for one copy of db, of which only a subfolder is used; the data directory if empty.",
+  },
+} as const satisfies Flags;
+
 const UNSAFE = {
   "force-new-cluster": {
     kind: "boolean",
@@ -587,6 +627,7 @@ export const SERVER_FLAGS = {
   ...MEMBER,
   ...CLUSTERING,
   ...AUTOPILOT,
+  ...BACKUP,
   ...DISCOVERY,
   ...SECURITY,
   ...AUTHENTICATION,
@@ -603,6 +644,7 @@ export const FLAG_GROUPS: Readonly<Record<string, Flags>> = {
   Member: MEMBER,
   Clustering: CLUSTERING,
   Autopilot: AUTOPILOT,
+  Backup: BACKUP,
   "Discovery service": DISCOVERY,
   Security: SECURITY,
   Authentication: AUTHENTICATION,

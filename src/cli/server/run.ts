@@ -100,6 +100,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         auth: settings.auth,
         http: settings.http,
         autopilot: settings.autopilot,
+        backup: settings.backup,
         log: { custom: log },
         processMetrics: true,
         extensiveMetrics: settings.extensiveMetrics,
@@ -113,7 +114,11 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
           else endAfterFailure(reporter, error);
         },
       },
-      { loadDoctor: async () => (await import("../../tools/doctor/for-autopilot.js")).autopilotDoctor },
+      {
+        loadDoctor: async () => (await import("../../tools/doctor/for-autopilot.js")).autopilotDoctor,
+        openBackup: async (...setup) =>
+          (await import("../../tools/backup/thread/index.js")).ThreadBackup.open(...setup),
+      },
     );
     walnut = await starting;
   } finally {

@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { formatDuration } from "../../base/go-duration.js";
 import type { ClientHttpOptions } from "../../server/api/client-port.js";
 import { parseInitialCluster, type ClusterPair } from "../../base/initial-cluster.js";
+import type { BackupOptions } from "../../server/backup/index.js";
 import type { CredentialsOptions } from "../../server/credentials/index.js";
 import type { AutopilotOptions } from "../../server/embed/options.js";
 import type { ClientLimits } from "../../server/embed/client-ports.js";
@@ -14,6 +15,7 @@ import { type TlsVersion, versionsProblem } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { ArgumentError, localPath, type GivenFlags } from "./arguments.js";
 import { autopilotOf } from "./autopilot-settings.js";
+import { backupOf } from "./backup-settings.js";
 import { autoCompactionOf } from "./compaction-settings.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import type { SrvDiscovery } from "./discover-srv.js";
@@ -44,6 +46,8 @@ export interface ServerSettings {
   readonly discoveryService: DiscoveryService | undefined;
   /** Undefined where it is off. */
   readonly autopilot: AutopilotOptions | undefined;
+  /** Undefined without a URL. */
+  readonly backup: BackupOptions | undefined;
   readonly slowCallMs: number;
   readonly extensiveMetrics: boolean;
   readonly http: ClientHttpOptions;
@@ -166,6 +170,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     discovery: srvDiscoveryOf(given),
     discoveryService,
     autopilot,
+    backup: backupOf(given),
     slowCallMs: duration("warning-unary-request-duration"),
     enablePprof: toggle("enable-pprof"),
     unsafeNoFsync: toggle("unsafe-no-fsync"),

@@ -3,7 +3,7 @@
  * compile.
  */
 import type { LogOptions, LogRotation } from "../../base/platform/node/index.js";
-import type { AutopilotOptions, ClientTls } from "../../server/embed/index.js";
+import type { AutopilotOptions, BackupOptions, ClientTls } from "../../server/embed/index.js";
 import type { MemberOptions } from "../../server/member/index.js";
 import type { ClusterOptions, WalnutOptions, WorkerOptions } from "./types.js";
 
@@ -126,7 +126,7 @@ const ROTATION: TableOf<LogRotation> = {
 /** The options, after their short forms have been expanded to objects. */
 interface Expanded extends Omit<
   WalnutOptions,
-  "log" | "worker" | "autopilot" | "member" | "platform" | "signal" | "client"
+  "log" | "worker" | "autopilot" | "backup" | "member" | "platform" | "signal" | "client"
 > {
   readonly platform: PassedOn;
   readonly signal: PassedOn;
@@ -134,6 +134,7 @@ interface Expanded extends Omit<
   readonly log: LogOptions & { readonly custom: PassedOn };
   readonly worker: WorkerOptions;
   readonly autopilot: Omit<AutopilotOptions, "parts"> & { readonly parts: readonly string[] };
+  readonly backup: BackupOptions;
   readonly member: Omit<MemberOptions, "advertiseClientUrls">;
 }
 
@@ -159,6 +160,14 @@ export const OPTIONS: TableOf<Expanded> = {
   http: { gateway: "boolean", cors: "list", hostWhitelist: "list" },
   member: MEMBER,
   autopilot: { parts: "list", leaderPriority: "number", membersFile: "string", rootPasswordFile: "string" },
+  backup: {
+    url: "string",
+    recipients: "list",
+    identityFile: "string",
+    retentionMs: "number",
+    rehearsalIntervalMs: "number",
+    scratchDir: "string",
+  },
   log: { level: "string", format: "string", outputs: "list", rotation: ROTATION, custom: "object" },
   unsafeNoFsync: "boolean",
   enablePprof: "boolean",

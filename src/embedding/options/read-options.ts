@@ -43,17 +43,25 @@ export function readOptions(given: WalnutOptions, warn: (text: string) => void):
   }
 }
 
-/** Replaces the short forms of `log`, `worker` and `autopilot` with objects. */
+/** Replaces the short forms of `log`, `worker`, `autopilot` and `backup` with objects. */
 function expanded(given: WalnutOptions, warnings: string[]): object {
   const inherited = Object.keys(OPTIONS).map((name) => [name, Reflect.get(given, name)]);
-  const { log, worker, autopilot } = given;
+  const { log, worker, autopilot, backup } = given;
   return {
     ...Object.fromEntries(inherited),
     ...given,
     log: expandedLog(log, warnings),
     worker: worker === true ? {} : worker === false ? undefined : worker,
     autopilot: expandedAutopilot(autopilot),
+    backup: expandedBackup(backup),
   };
+}
+
+function expandedBackup(backup: unknown): unknown {
+  if (backup === undefined || backup === null || backup === false) return undefined;
+  if (typeof backup === "string" || backup instanceof URL) return { url: String(backup) };
+  if (typeof backup !== "object") reject(`the option "backup" must be a URL or an object, found ${kindOf(backup)}`);
+  return "url" in backup && backup.url instanceof URL ? { ...backup, url: backup.url.href } : backup;
 }
 
 function expandedAutopilot(autopilot: unknown): unknown {

@@ -1,7 +1,7 @@
 /** The options of `Walnut.start`, in all the forms that programs may write. */
 import type { LogLevel } from "../../base/platform/log.js";
 import type { EtcdOptions } from "../../client/index.js";
-import type { AutopilotOptions, AutopilotPart, ServerOptions } from "../../server/embed/index.js";
+import type { AutopilotOptions, AutopilotPart, BackupOptions, ServerOptions } from "../../server/embed/index.js";
 import type { MemberOptions } from "../../server/member/index.js";
 
 /** One URL, several with commas between them, or a list. */
@@ -33,7 +33,7 @@ export interface WorkerOptions {
   readonly blockedMsMax?: number;
 }
 
-type OtherForms = "dataDir" | "member" | "autopilot" | "log" | `${string}Urls`;
+type OtherForms = "dataDir" | "member" | "autopilot" | "backup" | "log" | `${string}Urls`;
 
 /** The options of a member in this process. Only `dataDir` is required. */
 export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterOptions {
@@ -53,6 +53,8 @@ export interface WalnutOptions extends Omit<ServerOptions, OtherForms>, ClusterO
   readonly member?: Omit<NonNullable<ServerOptions["member"]>, keyof ClusterOptions> & ClusterOptions;
   /** Lets the cluster look after itself: `true` for all parts, a list of parts, or options. Off by default. */
   readonly autopilot?: boolean | readonly AutopilotPart[] | AutopilotOptions;
+  /** Backs the cluster up continuously: the URL alone, or options. Off by default. */
+  readonly backup?: string | URL | (Omit<BackupOptions, "url"> & { readonly url: string | URL }) | undefined;
   /** `"silent"` (the default), the lowest level to write to standard error, the format and outputs of the log, or a custom logger. */
   readonly log?: LogLevel | NonNullable<ServerOptions["log"]>;
   /**

@@ -1,12 +1,12 @@
 /** The program of a member's thread: starts the member, reports to the program's thread, and stops when it is told to. */
 import { parentPort, workerData } from "node:worker_threads";
 import { NodeClock } from "../../base/platform/node/clock.js";
+import { forwardedLog } from "../../base/platform/node/forwarded-log.js";
+import { packError } from "../../base/sent-errors.js";
 import type { ServerOptions } from "../../server/embed/index.js";
 import { startLocalMember } from "../local-member.js";
-import { forwardedLog } from "./forwarded-log.js";
 import { LeaseCover } from "./lease-cover.js";
 import type { Assignment, LeaseOrder, Report } from "./messages.js";
-import { packError } from "./sent-errors.js";
 
 /** Time for the last work, such as the compression of a rotated log. Modules that `NODE_OPTIONS` loads into every thread may never let it end. */
 const EXIT_MS = 2_000;

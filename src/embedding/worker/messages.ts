@@ -1,10 +1,10 @@
 /** What the program's thread and the member's thread tell each other. */
 import type { MessagePort } from "node:worker_threads";
-import type { LogFields, LogLevel } from "../../base/platform/log.js";
+import type { LogLine } from "../../base/platform/node/forwarded-log.js";
+import type { SentError } from "../../base/sent-errors.js";
 import type { ServerOptions } from "../../server/embed/index.js";
 import type { BootProgress } from "../../server/member/index.js";
 import type { Leader, MemberFacts } from "../running-member.js";
-import type { SentError } from "./sent-errors.js";
 
 /** What a thread is started with. */
 export interface Assignment {
@@ -26,7 +26,7 @@ export type Report =
   | { readonly kind: "member-id"; readonly id: bigint }
   | { readonly kind: "leader"; readonly leader: Leader | undefined }
   | { readonly kind: "warning"; readonly text: string }
-  | { readonly kind: "log"; readonly level: LogLevel; readonly message: string; readonly fields: LogFields }
+  | LogLine
   | { readonly kind: "failure"; readonly error: SentError }
   | { readonly kind: "ended"; readonly error: SentError | undefined };
 

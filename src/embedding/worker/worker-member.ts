@@ -5,16 +5,20 @@
  */
 import { MessageChannel, Worker } from "node:worker_threads";
 import { describeError, unreachable } from "../../base/errors.js";
+import { DiskError } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
+import { unpackError } from "../../base/sent-errors.js";
 import type { ServerOptions } from "../../server/embed/index.js";
-import { MemberError } from "../../server/member/errors.js";
+import { MemberError, RequestError } from "../../server/member/errors.js";
 import { reject } from "../options/read-values.js";
 import type { WorkerOptions } from "../options/types.js";
 import type { Host, MemberFacts, RunningMember } from "../running-member.js";
 import type { Assignment, Order, Report } from "./messages.js";
-import { unpackError } from "./sent-errors.js";
 import { THREAD_CODE } from "./thread-code.js";
 import { WorkerDeputy } from "./worker-deputy.js";
+
+/** The classes that the program's thread has without loading the server. */
+const ERRORS = { MemberError, RequestError, DiskError, TypeError, RangeError };
 
 export class WorkerMember {
   readonly #options: ServerOptions;
@@ -94,10 +98,10 @@ export class WorkerMember {
         return customLogOf(this.#options)![report.level](report.message, report.fields);
       case "failure":
         if (this.#state === "running") this.#state = "failed";
-        return this.#options.onFailure?.(unpackError(report.error));
+        return this.#options.onFailure?.(unpackError(report.error, ERRORS));
       case "ended":
         this.#state = "ended";
-        this.#error = report.error && unpackError(report.error);
+        this.#error = report.error && unpackError(report.error, ERRORS);
         return;
       default:
         unreachable(report, "the report of a member's thread");

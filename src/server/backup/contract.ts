@@ -126,3 +126,24 @@ export interface BackupService {
   /** Cancels all work. */
   close(): Promise<void>;
 }
+
+/** Where a member is backed up to, and how (docs/backup.md). */
+export interface BackupOptions {
+  /** `s3://bucket/prefix` or `file:///path`: the same on all members, and one for each cluster. */
+  readonly url: string;
+  /** Public keys of age, `age1…`. Without one, nothing is encrypted. */
+  readonly recipients?: readonly string[] | undefined;
+  /** Path of a file with the private keys. Only rehearsals and restores need it. */
+  readonly identityFile?: string | undefined;
+  /** How far back each moment can be restored, in milliseconds, or `Infinity`; 7 days by default. */
+  readonly retentionMs?: number | undefined;
+  /** Milliseconds between two rehearsals, or 0 for none; 24 hours by default. */
+  readonly rehearsalIntervalMs?: number | undefined;
+  /** A folder with room for one copy of `db`, of which only a subfolder is used; the data directory by default. */
+  readonly scratchDir?: string | undefined;
+}
+
+/** The options, and the member that they are for. Its paths are absolute. */
+export interface BackupSetup extends BackupOptions {
+  readonly member: { readonly name: string; readonly dataDir: string; readonly walDir: string | undefined };
+}

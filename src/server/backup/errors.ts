@@ -11,6 +11,7 @@ import { CodedError } from "../../base/errors.js";
  * - `BACKUP_OTHER_CLUSTER` the backup belongs to another cluster, or to another history of this one
  * - `BACKUP_SOURCE_FAILED` the member's log or snapshot cannot be read, or there is no room for a copy
  * - `BACKUP_DIFFERS` a rehearsal gave other keys than the member has
+ * - `BACKUP_THREAD_ENDED` the thread of a member's backup has failed or hangs
  * - `BACKUP_STOPPED` the work was canceled
  */
 export type BackupErrorCode =
@@ -23,6 +24,7 @@ export type BackupErrorCode =
   | "BACKUP_OTHER_CLUSTER"
   | "BACKUP_SOURCE_FAILED"
   | "BACKUP_DIFFERS"
+  | "BACKUP_THREAD_ENDED"
   | "BACKUP_STOPPED";
 
 /** An error of a backup, with a stable `code`. */

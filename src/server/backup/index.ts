@@ -2,3 +2,4 @@
 export type * from "./contract.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export { sourceOfMember } from "./member-source.js";
+export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";

@@ -88,7 +88,7 @@ export class JournalPage {
 }
 
 /** The check of `MemberList`. */
-async function isUser({ access }: Member, request: HttpRequest): Promise<boolean> {
+export async function isUser({ access }: Member, request: HttpRequest): Promise<boolean> {
   const token = request.header("authorization");
   const { signal, security } = request;
   try {

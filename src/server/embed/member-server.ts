@@ -1,12 +1,13 @@
 /** A member with its ports, in this thread: what the command runs, and what `Walnut.start` runs for a program. */
-import type { Platform } from "../../base/platform/index.js";
 import { mustSupportDataDirectories } from "../../base/platform/node/systems.js";
+import { sourceOfMember } from "../backup/index.js";
 import type { Member } from "../member/index.js";
 import { autopilotSettingsOf } from "./autopilot-options.js";
+import { backupEndpoints, openBackup, showBackup } from "./backup.js";
 import type { BoundClientPorts } from "./client-ports.js";
 import { EmbeddedMember } from "./embedded-member.js";
 import type { AutopilotOptions, ServerOptions } from "./options.js";
-import { PilotedServer, type PilotControl } from "./piloted-server.js";
+import { PilotedServer, type PilotControl, type PilotedDependencies } from "./piloted-server.js";
 import { stopServing } from "./stop-serving.js";
 import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
 
@@ -17,6 +18,8 @@ interface Started {
   parts(): Member;
   stop(): Promise<void>;
 }
+
+type StartDependencies = Omit<PilotedDependencies, "onFailure">;
 
 /** A running member with its ports. */
 export class MemberServer {
@@ -61,7 +64,7 @@ export class MemberServer {
   }
 }
 
-function start(options: ServerOptions, control: PilotControl): Promise<Started> {
+async function start(options: ServerOptions, control: PilotControl): Promise<Started> {
   if (options.platform === undefined) mustSupportDataDirectories(options.dataDir);
   const platform = options.platform ?? platformOf(options.log, options.unsafeNoFsync ?? false);
   if (options.unsafeNoFsync === true) {
@@ -70,22 +73,31 @@ function start(options: ServerOptions, control: PilotControl): Promise<Started> 
     });
   }
   const { autopilot } = options;
-  return autopilot === undefined
-    ? startOnce(options, platform, control)
-    : startPiloted(autopilot, options, platform, control);
+  const backup = await openBackup(options, platform, control.openBackup);
+  try {
+    const started = await (autopilot === undefined
+      ? startOnce(options, { platform, control, backup })
+      : startPiloted(autopilot, options, { platform, control, backup }));
+    return { ...started, stop: () => started.stop().finally(() => backup?.close()) };
+  } catch (error) {
+    await backup?.close();
+    throw error;
+  }
 }
 
-async function startOnce(options: ServerOptions, platform: Platform, control: PilotControl): Promise<Started> {
+async function startOnce(options: ServerOptions, { platform, control, backup }: StartDependencies): Promise<Started> {
   const surroundings = await Surroundings.open(options, platform);
   try {
     const member = await surroundings.startMember(platform, {}, undefined, control);
-    const ports = surroundings.serve(member);
+    showBackup(backup, surroundings.metrics, platform.clock);
+    const ports = surroundings.serve(member, undefined, backupEndpoints(backup, member, platform.clock));
+    backup?.follow(sourceOfMember(member, surroundings.memberOptions()));
     control.onMember?.(member);
     return {
       member: new EmbeddedMember(member),
       urls: surroundings.ports,
       parts: () => member,
-      stop: () => stopServing(member, ports),
+      stop: () => stopServing(member, ports).finally(() => backup?.unfollow()),
     };
   } catch (error) {
     await surroundings.close();
@@ -96,8 +108,7 @@ async function startOnce(options: ServerOptions, platform: Platform, control: Pi
 async function startPiloted(
   autopilot: AutopilotOptions,
   options: ServerOptions,
-  platform: Platform,
-  control: PilotControl,
+  { platform, control, backup }: StartDependencies,
 ): Promise<Started> {
   const settings = autopilotSettingsOf(autopilot, options);
   const surroundings = await Surroundings.open(options, platform);
@@ -111,7 +122,12 @@ async function startPiloted(
     control.onMember?.(member);
   };
   const { onFailure } = options;
-  const server = new PilotedServer(settings, surroundings, { platform, control: { ...control, onMember }, onFailure });
+  const server = new PilotedServer(settings, surroundings, {
+    platform,
+    control: { ...control, onMember },
+    backup,
+    onFailure,
+  });
   await server.start();
   return { member: embedded!, urls: surroundings.ports, parts: () => newest!, stop: () => server.stop() };
 }

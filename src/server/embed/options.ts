@@ -1,6 +1,7 @@
 /** The options of a member in this process. */
 import type { ClientHttpOptions } from "../api/index.js";
 import type { AutopilotPart } from "../autopilot/index.js";
+import type { BackupOptions } from "../backup/index.js";
 import type { CredentialsOptions } from "../credentials/index.js";
 import type { Log, Platform } from "../../base/platform/index.js";
 import type { NodePlatformOptions } from "../../base/platform/node/index.js";
@@ -53,6 +54,8 @@ export interface ServerOptions {
   readonly member?: Partial<Omit<MemberOptions, "dataDir" | "advertiseClientUrls">>;
   /** Turns autopilot on. */
   readonly autopilot?: AutopilotOptions | undefined;
+  /** Backs the cluster up continuously to a URL. */
+  readonly backup?: BackupOptions | undefined;
   /** `"silent"` (the default), the format and outputs of the log, or a custom logger. */
   readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log };
   /** Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's `--unsafe-no-fsync`). For tests. */

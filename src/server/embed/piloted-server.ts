@@ -8,8 +8,10 @@ import type { Platform, Timer } from "../../base/platform/index.js";
 import { serverVersionOf } from "../../base/versions/index.js";
 import type { SharedPort } from "../../net/grpc/index.js";
 import { Autopilot, Journal, type AutopilotSettings, type LoadDoctor, type Ports } from "../autopilot/index.js";
+import type { BackupService } from "../backup/index.js";
 import type { Member, MemberHooks, MemberOptions } from "../member/index.js";
 import { WAITING_ELECTIONS, type StartControl } from "../member/member.js";
+import { backupEndpoints, showBackup, type OpenBackup } from "./backup.js";
 import { JournalPage } from "./journal-page.js";
 import { GRACE_MS, stopServing } from "./stop-serving.js";
 import type { Surroundings } from "./surroundings.js";
@@ -24,11 +26,14 @@ export interface PilotControl extends StartControl {
   readonly awaitsPromotion?: boolean;
   /** Needed for the part `repair`. */
   readonly loadDoctor?: LoadDoctor;
+  /** Needed for the option `backup`. */
+  readonly openBackup?: OpenBackup;
 }
 
 export interface PilotedDependencies {
   readonly platform: Platform;
   readonly control: PilotControl;
+  readonly backup: BackupService | undefined;
   readonly onFailure: ((error: unknown) => void) | undefined;
 }
 
@@ -54,6 +59,7 @@ export class PilotedServer {
       platform,
       journal: this.#journal,
       loadDoctor: dependencies.control.loadDoctor,
+      backup: dependencies.backup,
       reopen: () => this.#reopen(),
       onFailure: (error) => void this.#fail(error),
     });
@@ -99,15 +105,18 @@ export class PilotedServer {
   #portsOfRun(): Ports {
     const surroundings = this.#surroundings;
     const { metrics } = surroundings;
+    const { backup, platform } = this.#d;
     const { onMember } = this.#d.control;
     let served: readonly SharedPort[] = [];
     metrics.beforeScrape(() => this.#journal.writeTo(metrics));
+    showBackup(backup, metrics, platform.clock);
     this.#beginStandIn();
     return {
       transport: surroundings.peers,
       startMember: (options, hooks) => this.#startMember(options, hooks),
       serve: (member) => {
-        served = surroundings.serve(member, undefined, this.#page.endpoints(member));
+        const pages = new Map([...this.#page.endpoints(member), ...backupEndpoints(backup, member, platform.clock)]);
+        served = surroundings.serve(member, undefined, pages);
         void this.#endStandIn();
         onMember?.(member);
       },

@@ -6,6 +6,7 @@ import { urlAsPathFault } from "../../base/url-as-path.js";
 import { profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../api/index.js";
 import type { Credentials } from "../auth/index.js";
 import { AUTOPILOT_METRICS } from "../autopilot/index.js";
+import { BACKUP_METRICS } from "../backup/index.js";
 import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../credentials/index.js";
 import type { HandlerTable, HttpHandler, SharedPort } from "../../net/grpc/index.js";
 import { PEER_METRICS } from "../peer/index.js";
@@ -93,7 +94,12 @@ export class Surroundings {
       features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },
       processFigures: options.processMetrics ?? false,
       extensive: options.extensiveMetrics ?? false,
-      figures: { ...METRICS, ...PEER_METRICS, ...(options.autopilot && AUTOPILOT_METRICS) },
+      figures: {
+        ...METRICS,
+        ...PEER_METRICS,
+        ...(options.autopilot && AUTOPILOT_METRICS),
+        ...(options.backup && BACKUP_METRICS),
+      },
       replaces: former?.metrics,
     });
     const credentials = await credentialsOf(options, platform);

@@ -9,6 +9,8 @@ import { createRequire } from "node:module";
 export interface EmbeddedFiles {
   read(path: string): Buffer;
   loadNative(packageName: string): unknown;
+  /** A script that provides them to a worker thread. */
+  threadPrelude(): string;
 }
 
 /** The property of the global object that holds them: the launcher is no part of the bundle, so the two share no module. */
@@ -29,4 +31,9 @@ export function readOwnFile(path: string): Buffer {
 /** @throws the loader's error when the package is missing or cannot be loaded */
 export function loadNativePackage(name: string): unknown {
   return embedded()?.loadNative(name) ?? createRequire(import.meta.url)(name);
+}
+
+/** The code of a worker thread, with what it needs to find these files. */
+export function withOwnFiles(threadCode: string): string {
+  return (embedded()?.threadPrelude() ?? "") + threadCode;
 }

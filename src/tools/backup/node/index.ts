@@ -7,6 +7,7 @@ import { openCodec } from "./codec/codec.js";
 import { FolderStore } from "./folder/folder-store.js";
 import { parseBackupUrl, type BackupLocation } from "./url.js";
 
+export { scratchFolder } from "./scratch-folder.js";
 export { isBackupUrl, parseBackupUrl, type BackupLocation } from "./url.js";
 
 /** Where a backup is, and its keys. */

@@ -1,8 +1,14 @@
-/** The log of a member's thread, whose lines go to the custom logger of the program. */
-import type { Log, LogFields, LogLevel } from "../../base/platform/log.js";
-import type { Report } from "./messages.js";
+/** The log of a worker thread, whose lines go to the log of the thread that has started it. */
+import type { Log, LogFields, LogLevel } from "../log.js";
 
-export function forwardedLog(report: (line: Report) => void, always: LogFields = {}): Log {
+export interface LogLine {
+  readonly kind: "log";
+  readonly level: LogLevel;
+  readonly message: string;
+  readonly fields: LogFields;
+}
+
+export function forwardedLog(report: (line: LogLine) => void, always: LogFields = {}): Log {
   const at = (level: LogLevel) => (message: string, fields?: LogFields) => {
     const entries = Object.entries({ ...always, ...fields }).map(([name, value]) => [name, sendable(value)] as const);
     report({ kind: "log", level, message, fields: Object.fromEntries(entries) });

@@ -1,7 +1,5 @@
 /** Errors between threads. Node's own copy keeps neither their class nor their code. */
-import { CodedError } from "../../base/errors.js";
-import { DiskError } from "../../base/platform/disk.js";
-import { MemberError, RequestError } from "../../server/member/errors.js";
+import { CodedError } from "./errors.js";
 
 export interface SentError {
   readonly name: string;
@@ -12,14 +10,8 @@ export interface SentError {
   readonly cause: SentError | undefined;
 }
 
-/** The classes that the program's thread has without loading the server. */
-const CLASSES: Readonly<Record<string, { readonly prototype: Error }>> = {
-  MemberError,
-  RequestError,
-  DiskError,
-  TypeError,
-  RangeError,
-};
+/** By name. Another error with a code becomes a `CodedError`. */
+export type ErrorClasses = Readonly<Record<string, { readonly prototype: Error }>>;
 
 export function packError(thrown: unknown): SentError {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
@@ -36,9 +28,9 @@ export function packError(thrown: unknown): SentError {
   };
 }
 
-export function unpackError({ name, message, stack, properties, cause }: SentError): Error {
-  const error = new Error(message, cause === undefined ? {} : { cause: unpackError(cause) });
-  const { prototype } = CLASSES[name] ?? ("detail" in properties ? CodedError : Error);
+export function unpackError({ name, message, stack, properties, cause }: SentError, classes: ErrorClasses): Error {
+  const error = new Error(message, cause === undefined ? {} : { cause: unpackError(cause, classes) });
+  const { prototype } = classes[name] ?? ("detail" in properties ? CodedError : Error);
   Object.setPrototypeOf(error, prototype);
   return Object.assign(error, properties, { name, stack });
 }

@@ -1,0 +1,28 @@
+/** Gives the bundle the files inside the executable. Each thread does that for itself. */
+import { relative } from "node:path";
+import { getRawAsset } from "node:sea";
+import { EMBEDDED_FILES, type EmbeddedFiles } from "../../src/base/platform/node/own-files.js";
+import { NATIVE_INDEX, THREAD_PRELUDE } from "./assets.js";
+import { loadLibrary } from "./native-library.js";
+
+/** The folder of the bundle in stack traces. It does not exist. */
+export const FOLDER = "/walnut";
+
+export const asset = (name: string): Buffer => Buffer.from(getRawAsset(name) as ArrayBuffer);
+
+const libraries = new Map<string, unknown>();
+
+const files: EmbeddedFiles = {
+  read: (path) => asset(relative(FOLDER, path)),
+  loadNative(name) {
+    const file = (JSON.parse(asset(NATIVE_INDEX).toString()) as Record<string, string>)[name];
+    if (file === undefined) throw new Error(`the executable does not contain ${name}`);
+    if (!libraries.has(name)) libraries.set(name, loadLibrary(file, asset(file)));
+    return libraries.get(name);
+  },
+  threadPrelude: () => `(() => {\n${asset(THREAD_PRELUDE).toString()}\n})();\n`,
+};
+
+export function provideFiles(): void {
+  Reflect.set(globalThis, EMBEDDED_FILES, files);
+}

@@ -1,0 +1,42 @@
+/** Interprets the flags of the backup. Its own code checks the URL, the keys and the folder. */
+import { resolve } from "node:path";
+import { parseTime } from "../../base/go-duration.js";
+import type { BackupOptions } from "../../server/backup/index.js";
+import { ArgumentError, type GivenFlags } from "./arguments.js";
+import { flagDescription, type FlagName } from "./flags.js";
+
+/** Undefined without a URL. @throws ArgumentError */
+export function backupOf(given: GivenFlags): BackupOptions | undefined {
+  const isSet = (name: FlagName): boolean => (given.get(name) ?? "") !== "";
+  if (!isSet("backup-url")) {
+    const needless = [...given.keys()].find((name) => name.startsWith("backup-") && isSet(name));
+    return needless && reject(`--${needless} needs --backup-url: add it, or remove this flag`);
+  }
+  const path = (name: FlagName): string | undefined => (isSet(name) ? resolve(given.get(name)!) : undefined);
+  const time = (name: FlagName, special: string, valueOfSpecial: number): number => {
+    const text = given.get(name) || flagDescription(name).default;
+    const ms = text === special ? valueOfSpecial : parseTime(text);
+    if (ms === undefined || (ms === Infinity && text !== special))
+      reject(`--${name}: "${text}" is neither a time such as 12h or 7d, nor ${special}`);
+    return ms;
+  };
+  const recipients = given
+    .get("backup-recipient")
+    ?.split(",")
+    .map((text) => text.trim());
+  // A variable of the shell that is not set must not turn encryption off.
+  if (recipients?.includes("") === true)
+    reject("--backup-recipient is empty: give a public key, age1…, or remove the flag for a backup without encryption");
+  return {
+    url: given.get("backup-url")!,
+    recipients,
+    identityFile: path("backup-identity-file"),
+    retentionMs: time("backup-retention", "forever", Infinity),
+    rehearsalIntervalMs: time("backup-rehearsal-interval", "0", 0),
+    scratchDir: path("backup-scratch-dir"),
+  };
+}
+
+function reject(detail: string): never {
+  throw new ArgumentError("FLAG_INVALID", detail);
+}

@@ -1,0 +1,139 @@
+/**
+ * A disk that leaves libuv's pool to the member, whose log needs it for each sync. The pool belongs to the process, and may have only four threads.
+ *
+ * Invariant: at most two calls are in the pool, one for the member's log and one for all other paths. So a scratch disk that hangs takes one
+ * thread, and does not hold up the uploads of the log either.
+ */
+import type { Disk, DiskEntry, DiskFile, DiskSpace, LockKind, OpenMode } from "../../../base/platform/index.js";
+
+/** Runs calls one after the other. */
+class Queue {
+  #last: Promise<unknown> = Promise.resolve();
+
+  run<Result>(call: () => Promise<Result>): Promise<Result> {
+    const result = this.#last.then(call);
+    this.#last = result.catch(() => undefined); // its caller gets the error
+    return result;
+  }
+}
+
+export class QueuedDisk implements Disk {
+  readonly #disk: Disk & Required<Pick<Disk, "space">>;
+  readonly #walDir: string;
+  readonly #ofLog = new Queue();
+  readonly #ofOthers = new Queue();
+
+  constructor(disk: Disk & Required<Pick<Disk, "space">>, walDir: string) {
+    this.#disk = disk;
+    this.#walDir = walDir;
+  }
+
+  async open(path: string, mode: OpenMode): Promise<DiskFile> {
+    const queue = this.#queueOf(path);
+    return new QueuedFile(await queue.run(() => this.#disk.open(path, mode)), queue);
+  }
+
+  list(path: string): Promise<DiskEntry[]> {
+    return this.#queueOf(path).run(() => this.#disk.list(path));
+  }
+
+  stat(path: string): ReturnType<Disk["stat"]> {
+    return this.#queueOf(path).run(() => this.#disk.stat(path));
+  }
+
+  space(path: string): Promise<DiskSpace> {
+    return this.#ofOthers.run(() => this.#disk.space(path));
+  }
+
+  makeFolder(path: string): Promise<boolean> {
+    return this.#ofOthers.run(() => this.#disk.makeFolder(path));
+  }
+
+  rename(from: string, to: string): Promise<void> {
+    return this.#ofOthers.run(() => this.#disk.rename(from, to));
+  }
+
+  removeFile(path: string): Promise<void> {
+    return this.#ofOthers.run(() => this.#disk.removeFile(path));
+  }
+
+  removeTree(path: string): Promise<void> {
+    return this.#ofOthers.run(() => this.#disk.removeTree(path));
+  }
+
+  syncFolder(path: string): Promise<void> {
+    return this.#ofOthers.run(() => this.#disk.syncFolder(path));
+  }
+
+  #queueOf(path: string): Queue {
+    return `${path}/`.startsWith(`${this.#walDir}/`) ? this.#ofLog : this.#ofOthers;
+  }
+}
+
+class QueuedFile implements DiskFile {
+  readonly path: string;
+  readonly #file: DiskFile;
+  readonly #queue: Queue;
+
+  constructor(file: DiskFile, queue: Queue) {
+    this.path = file.path;
+    this.#file = file;
+    this.#queue = queue;
+  }
+
+  size(): Promise<number> {
+    return this.#queue.run(() => this.#file.size());
+  }
+
+  read(into: Uint8Array, offset: number): Promise<number> {
+    return this.#queue.run(() => this.#file.read(into, offset));
+  }
+
+  readNow(into: Uint8Array, offset: number): number {
+    return this.#file.readNow(into, offset);
+  }
+
+  write(chunks: readonly Uint8Array[], offset: number): Promise<void> {
+    return this.#queue.run(() => this.#file.write(chunks, offset));
+  }
+
+  writeDurably(chunks: readonly Uint8Array[], offset: number): Promise<void> {
+    return this.#queue.run(() => this.#file.writeDurably(chunks, offset));
+  }
+
+  writeDurablyNow(): boolean {
+    return false;
+  }
+
+  datasync(): Promise<void> {
+    return this.#queue.run(() => this.#file.datasync());
+  }
+
+  sync(): Promise<void> {
+    return this.#queue.run(() => this.#file.sync());
+  }
+
+  truncate(size: number): Promise<void> {
+    return this.#queue.run(() => this.#file.truncate(size));
+  }
+
+  allocate(size: number): Promise<boolean> {
+    return this.#queue.run(async () => (await this.#file.allocate?.(size)) ?? false);
+  }
+
+  endOfData(from: number): number | undefined {
+    return this.#file.endOfData?.(from);
+  }
+
+  tryLock(kind: LockKind): boolean {
+    return this.#file.tryLock(kind);
+  }
+
+  unlock(): void {
+    this.#file.unlock();
+  }
+
+  close(): Promise<void> {
+    return this.#queue.run(() => this.#file.close());
+  }
+}

@@ -2,9 +2,9 @@
 import { BackupError } from "../../server/backup/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import { mustHaveTimeline } from "./reading/timeline.js";
-import { maybeNewest } from "./writing/attach-facts.js";
+import { maybeNewest } from "./writing/attach/attach-facts.js";
 import { CheckedStore } from "./writing/checked-store.js";
-import { seal } from "./writing/succession.js";
+import { seal } from "./writing/attach/succession.js";
 
 /** A cluster that runs adds a frame each second, and may be quicker several times. */
 const ATTEMPTS_MAX = 20;
@@ -24,7 +24,7 @@ export async function handOver(
   await mustHaveTimeline(d);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const newest = await maybeNewest(d);
-    if (newest !== undefined && (await seal(d, newest, clusterId)))
+    if (newest !== undefined && (await seal(d, newest, { clusterId, cause: "hand-over" })))
       return { timeline: newest.timeline.number, clusterId: newest.timeline.record.clusterId };
   }
   throw new BackupError("BACKUP_OTHER_CLUSTER", `a cluster keeps writing to ${d.store.url}: stop it, and try again`);

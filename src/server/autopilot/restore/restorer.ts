@@ -110,9 +110,10 @@ export class Restorer {
       const found = await this.#run.race(this.#backup.find());
       if (found.kind === "empty") return found;
       const last = this.#still;
+      const isOwnMove = this.#prepared?.isClaimed === true;
       const still = isSame(last?.end, found.end)
         ? { ...last!, since: Math.min(last!.since, clock.now()) }
-        : { end: found.end, since: clock.now(), moves: last === undefined ? 0 : last.moves + 1 };
+        : { end: found.end, since: clock.now(), moves: last === undefined ? 0 : last.moves + (isOwnMove ? 0 : 1) };
       this.#still = still;
       return { ...found, stillMs: Math.max(0, began - still.since), moves: still.moves };
     } catch (error) {

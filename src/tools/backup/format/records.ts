@@ -53,6 +53,8 @@ export interface FrameHeader {
   readonly plainBytes: number;
   /** Set in a seal, which ends the timeline: the ID of the cluster that may begin the next one. */
   readonly successor?: string | undefined;
+  /** Set in a seal: why the next timeline begins. */
+  readonly cause?: TimelineRecord["cause"] | undefined;
 }
 
 export interface Manifest {
@@ -150,6 +152,7 @@ export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
   isEncrypted: isBoolean,
   plainBytes: isCount,
   successor: optional(isId),
+  cause: optional(oneOf(CAUSES)),
 });
 
 export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {

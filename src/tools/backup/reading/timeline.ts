@@ -39,6 +39,7 @@ export interface Head {
   readonly position: Position;
   /** Set if the timeline is sealed. */
   readonly successor: string | undefined;
+  readonly cause?: TimelineRecord["cause"] | undefined;
 }
 
 /** Where reading begins: no frame before `sequence` has an entry after `index`. A `SnapshotName` is one. */
@@ -131,8 +132,8 @@ export class Timeline {
   /** @throws BackupError */
   async head({ sequence }: Pick<BackupEnd, "sequence">): Promise<Head> {
     if (sequence === 0) return { sequence, position: this.record.start, successor: undefined };
-    const { position, successor } = (await this.frame(sequence)).header;
-    return { sequence, position, successor };
+    const { position, successor, cause } = (await this.frame(sequence)).header;
+    return { sequence, position, successor, cause };
   }
 
   /** A frame that was not merged and removed yet. @throws BackupError */

@@ -16,6 +16,8 @@ export class Tasks {
   readonly #log: Log;
   readonly #retries: Record<BackupTask, Retry>;
   readonly #running = new Map<BackupTask, Promise<void>>();
+  /** Those that were given up while they ran. Nothing would end the problem of their failure. */
+  readonly #givenUp = new Set<BackupTask>();
   readonly #problems = new Map<BackupTask, Problem & { readonly loggedAt: number }>();
 
   constructor({ clock, log }: { readonly clock: Clock; readonly log: Log }, uploadMs: number) {
@@ -38,9 +40,10 @@ export class Tasks {
   /** Does nothing while the task runs or pauses. @param work returns `unfinished` if an earlier problem still stands */
   begin(task: BackupTask, work: () => Promise<"unfinished" | void>): void {
     if (this.#running.has(task) || !this.#retries[task].isDue(this.#clock.now())) return;
+    this.#givenUp.delete(task);
     const running = work().then(
       (result) => (result === "unfinished" ? undefined : this.#onSuccess(task)),
-      (error: unknown) => this.#onFailure(task, error),
+      (error: unknown) => (this.#givenUp.has(task) ? undefined : this.#onFailure(task, error)),
     );
     this.#running.set(
       task,
@@ -60,6 +63,7 @@ export class Tasks {
 
   /** The task is no longer this member's. */
   forget(task: BackupTask): void {
+    if (this.#running.has(task)) this.#givenUp.add(task);
     this.#problems.delete(task);
     this.#retries[task].succeeded();
   }

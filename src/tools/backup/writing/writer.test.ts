@@ -84,6 +84,13 @@ test("entries that the member has deleted before they were uploaded begin a new 
   await f.write(1);
   await f.put(400);
   await f.pass(40);
+  // The first copy is outdated by the time it can be uploaded, and the timeline is interrupted after the seal.
+  f.store.fault = (operation) => (operation === "write" ? "fail" : undefined);
+  await f.write(6);
+  await f.put(400);
+  await f.pass(40);
+  f.store.fault = (operation, key) => (operation === "create" && key.startsWith("timelines/") ? "fail" : undefined);
+  await f.write(6);
   f.store.fault = () => undefined;
   await f.write(8);
   assert.deepEqual([f.backup.state.timeline, f.backup.state.gaps], [2, 1]);
@@ -91,28 +98,33 @@ test("entries that the member has deleted before they were uploaded begin a new 
   await f.stop();
 });
 
-test("any one request that fails, or whose response is lost, leaves no gap", async () => {
-  const timing = { ...QUICK_UPKEEP, snapshotMsMax: 8000, keepMs: 9000 };
-  const run = async (at: number, fault: "fail" | "lose"): Promise<number> => {
-    let count = 0;
-    const prepareStore = (store: MemoryStore): void => {
-      store.fault = (operation) => (operation !== "list" && operation !== "read" && ++count === at ? fault : undefined);
+for (const fault of ["fail", "lose"] as const) {
+  test(`the first write of each kind of object ${fault}s: no gap and no problem is left, and no snapshot is written twice`, async () => {
+    const f = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMax: 8000, rehearsalMs: 10_000 } });
+    const kinds = new Set<string>();
+    f.store.fault = (operation, key) => {
+      const kind = `${operation} ${key.replace(/\/[^.]*/, "")}`;
+      return operation === "list" || operation === "read" || kinds.size === kinds.add(kind).size ? undefined : fault;
     };
-    const f = await BackupFixture.start({ timing, prepareStore });
-    await f.write(30);
-    await f.pass(1);
+    await f.write(19);
+    await f.pass(9);
     await f.assertComplete();
-    const oldest = Number(
-      /\/(\d+)-[^/]*\.json$/.exec(f.store.keys("snapshots/").find((key) => key.endsWith(".json"))!)![1],
-    );
-    for (const index of [oldest + 1, oldest + 6]) assert.equal((await f.restore(index)).index, index, `request ${at}`);
-    assert.equal(f.backup.state.gaps, 0);
+    assert.deepEqual([f.backup.state.gaps, f.problems(), kinds.has("write rehearsals.json")], [0, [], true]);
+    const uploads = f.store.requests.filter((request) => /^write .*\.db\.gz$/.test(request));
+    assert.deepEqual(uploads, [...new Set(uploads)]);
+    assert.deepEqual(await f.running.disk.list("/data/scratch"), []);
     await f.stop();
-    return count;
-  };
-  const total = await run(0, "fail");
-  assert.ok(total > 50);
-  for (let at = 1; at <= total; at += at < 8 ? 1 : 5) await run(at, at % 2 === 0 ? "fail" : "lose");
+  });
+}
+
+test("a rehearsal whose outcome cannot be saved has not failed", async () => {
+  const f = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMin: 2000, rehearsalMs: 1e9 } });
+  f.store.fault = (operation, key) => (operation === "write" && key.startsWith("rehearsals/") ? "fail" : undefined);
+  await f.write(3);
+  f.store.fault = () => undefined;
+  await f.pass(20);
+  assert.deepEqual([f.problems(), f.store.keys("rehearsals/").length], [[], 1]);
+  await f.stop();
 });
 
 test("small objects are merged, and what no kept moment needs is removed", async () => {
@@ -168,6 +180,43 @@ test("after a hand-over the first cluster is rejected, and the second begins a t
   await second.write(8);
   await second.assertComplete();
   assert.deepEqual([second.backup.state.timeline, second.problems()], [2, []]);
+  await Promise.all([first.stop(), second.stop()]);
+});
+
+test("a seal that is written so late that its number was free again does not count", async () => {
+  const f = await BackupFixture.start();
+  await f.write(2);
+  const store = new MemoryStore(f.store.objects);
+  const create = store.create.bind(store);
+  let isLate = true;
+  store.create = async (key, bytes) => {
+    if (key.startsWith("log/") && isLate) {
+      isLate = false;
+      await f.write(3);
+      store.objects.delete(key); // as after a merge
+    }
+    return create(key, bytes);
+  };
+  await handOver(dependenciesOf(f.running, store), "ab");
+  await f.write(2);
+  assert.deepEqual(f.problems(), ["BACKUP_OTHER_CLUSTER"]);
+  await f.stop();
+});
+
+test("upkeep changes nothing in another backup that has taken the place of its own", async () => {
+  const timing = { ...QUICK_UPKEEP, snapshotMsMax: 4000, keepMs: 9000 };
+  const [first, second] = [
+    await BackupFixture.start({ timing }),
+    await BackupFixture.start({ member: otherCluster, seed: 2 }),
+  ];
+  await first.write(1);
+  await second.write(2);
+  first.store.objects.clear();
+  for (const [key, bytes] of second.store.objects) first.store.objects.set(key, bytes);
+  first.running.clock.jumpWall(2 * 24 * 3600 * 1000); // the other's snapshot would count as abandoned
+  first.store.fault = (operation) => (operation === "write" ? "fail" : undefined);
+  await first.pass(12);
+  assert.deepEqual([first.problems(), first.store.objects], [["BACKUP_OTHER_CLUSTER"], second.store.objects]);
   await Promise.all([first.stop(), second.stop()]);
 });
 

@@ -1,12 +1,16 @@
-/** Backs up one run of one member: watches its status, and uploads its log while it is on duty. */
+/**
+ * Backs up one run of one member: watches its status, and uploads its log while it is on duty.
+ *
+ * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and `keeper/` is what only the leader does besides.
+ */
 import { describeError } from "../../../base/errors.js";
 import { BackupError, type BackupSource, type BackupState, type SourceStatus } from "../../../server/backup/index.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
-import { Arrivals } from "./arrivals.js";
-import { Attacher, type Attached } from "./attacher.js";
-import type { Chain } from "./chain.js";
-import { Keeper, type ChainHolder } from "./keeper.js";
+import { Arrivals } from "./log/arrivals.js";
+import { Attacher, type Attached } from "./attach/attacher.js";
+import type { Chain } from "./log/chain.js";
+import { Keeper, type ChainHolder } from "./keeper/keeper.js";
 import type { BackupOptions } from "./options.js";
 import type { Scratch } from "./scratch.js";
 import type { Tasks } from "./tasks.js";
@@ -118,8 +122,7 @@ export class Writer implements ChainHolder {
     } catch (error) {
       log.warn("the last entries were not uploaded before the stop", { error: describeError(error) });
     }
-    await this.#detach();
-    await this.#attacher.dropCopy();
+    await this.#release();
   }
 
   async #run(): Promise<void> {
@@ -160,7 +163,7 @@ export class Writer implements ChainHolder {
     const { chain } = this;
     if (this.#isStopping) return;
     if (status.duty === "none" || (status.duty === "stand-in" && !this.#d.isConditional())) {
-      if (chain !== undefined) tasks.begin("log", () => this.#detach());
+      if (chain !== undefined || this.#attacher.hasCopy) tasks.begin("log", () => this.#release());
       return;
     }
     if (chain === undefined || this.#mustAttach) {
@@ -245,6 +248,11 @@ export class Writer implements ChainHolder {
       `the member has applied entry ${head.position.index + 1}, but it cannot be read from ${source.walDir}: ` +
         "check that this is the member's log, and run `walnut doctor` on it",
     );
+  }
+
+  async #release(): Promise<void> {
+    await this.#detach();
+    await this.#attacher.dropCopy();
   }
 
   async #detach(): Promise<void> {

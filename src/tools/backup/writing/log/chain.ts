@@ -5,19 +5,19 @@
  * The number of a frame that was merged and removed is free again. So a writer looks at the listing unless it has written lately, and upkeep
  * removes a frame only long after it has seen a later one.
  */
-import type { Entry } from "../../../base/proto/raft.js";
-import type { SourceStatus } from "../../../server/backup/index.js";
-import type { BackupDependencies } from "../dependencies.js";
-import { encodeEntries, maybeMarkOf } from "../format/entries.js";
-import { encodeFrame, PAYLOAD_BYTES_MAX } from "../format/frame.js";
-import { logKey } from "../format/keys.js";
-import type { Position } from "../format/records.js";
-import { joinParts } from "../reading/objects.js";
-import type { Head, Timeline } from "../reading/timeline.js";
+import type { Entry } from "../../../../base/proto/raft.js";
+import type { SourceStatus } from "../../../../server/backup/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { encodeEntries, maybeMarkOf } from "../../format/entries.js";
+import { encodeFrame, PAYLOAD_BYTES_MAX } from "../../format/frame.js";
+import { logKey } from "../../format/keys.js";
+import type { Position } from "../../format/records.js";
+import { joinParts } from "../../reading/objects.js";
+import type { Head, Timeline } from "../../reading/timeline.js";
 import type { Arrivals } from "./arrivals.js";
 import type { CommittedLog } from "./committed-log.js";
-import type { BackupTiming } from "./options.js";
-import type { Place } from "./snapshots.js";
+import type { BackupTiming } from "../options.js";
+import type { Place } from "../snapshots.js";
 
 /** `uploaded` has the size of the object. `none`: the log shows no new entry. `lost`: the chain cannot be used any more. */
 export type Appended = { readonly kind: "uploaded"; readonly bytes: number } | { readonly kind: "none" | "lost" };

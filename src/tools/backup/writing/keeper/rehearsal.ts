@@ -1,11 +1,11 @@
 /** Restores the backup into a scratch file, and compares the hash of its keys with the member's. Without an identity it checks the checksums. */
-import { BackupError, type BackupSource, type KeysHash, type Rehearsal } from "../../../server/backup/index.js";
-import type { StateMachine } from "../../replay/state-machine.js";
-import type { BackupDependencies } from "../dependencies.js";
-import { checkSnapshot } from "../reading/download.js";
-import { rebuild } from "../reading/rebuild.js";
-import type { Timeline } from "../reading/timeline.js";
-import type { Pace } from "./work.js";
+import { BackupError, type BackupSource, type KeysHash, type Rehearsal } from "../../../../server/backup/index.js";
+import type { StateMachine } from "../../../replay/state-machine.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { checkSnapshot } from "../../reading/download.js";
+import { rebuild } from "../../reading/rebuild.js";
+import type { Timeline } from "../../reading/timeline.js";
+import type { Pace } from "../work.js";
 
 export interface RehearsalOptions {
   readonly source: BackupSource;

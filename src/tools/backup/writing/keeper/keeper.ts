@@ -1,26 +1,26 @@
 /** What only the leader does for the timeline that it writes: snapshots, upkeep and rehearsals. */
-import { formatDuration } from "../../../base/go-duration.js";
+import { formatDuration } from "../../../../base/go-duration.js";
 import {
   BackupError,
   isUnreadable,
   type BackupSource,
   type Rehearsal,
   type SourceStatus,
-} from "../../../server/backup/index.js";
-import type { BackupDependencies } from "../dependencies.js";
-import { rehearsalKey, timelineKey } from "../format/keys.js";
-import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../format/records.js";
-import { maybeRecord } from "../reading/objects.js";
-import type { Timeline } from "../reading/timeline.js";
-import type { Chain } from "./chain.js";
+} from "../../../../server/backup/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { rehearsalKey, timelineKey } from "../../format/keys.js";
+import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../format/records.js";
+import { maybeRecord } from "../../reading/objects.js";
+import { Timeline } from "../../reading/timeline.js";
+import type { Chain } from "../log/chain.js";
 import { isRehearsalDue, isSnapshotDue, type LastSnapshot } from "./decide-due.js";
-import type { BackupOptions } from "./options.js";
+import type { BackupOptions } from "../options.js";
 import { rehearse } from "./rehearsal.js";
-import type { Scratch } from "./scratch.js";
-import { commitSnapshot, copySource, uploadSnapshot, type DatabaseCopy, type Place } from "./snapshots.js";
-import type { Tasks } from "./tasks.js";
+import type { Scratch } from "../scratch.js";
+import { SnapshotTaker } from "./snapshot-taker.js";
+import type { Tasks } from "../tasks.js";
 import { Upkeep } from "./upkeep.js";
-import { Work } from "./work.js";
+import { Work } from "../work.js";
 
 /** The writer of the log. */
 export interface ChainHolder {
@@ -39,8 +39,6 @@ export interface KeeperDependencies extends BackupDependencies {
   readonly holder: ChainHolder;
 }
 
-type PlacedCopy = DatabaseCopy & { readonly place: Place };
-
 export class Keeper {
   readonly timeline: Timeline;
   /** Undefined before it was read; `null` if there is none that can be relied on. */
@@ -49,10 +47,11 @@ export class Keeper {
   readonly #d: KeeperDependencies;
   readonly #work: Work;
   readonly #upkeep: Upkeep;
+  readonly #taker: SnapshotTaker;
   /** The last pass, on the monotonic clock, and the head then. */
   #pass = { at: -Infinity, sweptAt: -Infinity, sequence: 0, hasMore: true };
-  /** A copy whose upload has failed. */
-  #copy: PlacedCopy | undefined;
+  /** A rehearsal that the store does not know of yet. */
+  #unsaved: Rehearsal | undefined;
   #failedRehearsals = 0;
 
   constructor(d: KeeperDependencies, timeline: Timeline) {
@@ -60,38 +59,42 @@ export class Keeper {
     this.timeline = timeline;
     this.#work = new Work(d.clock, d.options.bytesPerSecondMax);
     this.#upkeep = new Upkeep(d, d.options);
+    const untilDurable = (index: number): Promise<Chain> => this.#untilDurable(index);
+    this.#taker = new SnapshotTaker({ ...d, work: this.#work, untilDurable }, timeline.record);
   }
 
   /** Begins what is due. */
   onTick(status: SourceStatus, { head }: Chain): void {
     const { clock, options, tasks } = this.#d;
     const sincePass = clock.now() - this.#pass.at;
-    const hasWork = this.#pass.hasMore || head.sequence !== this.#pass.sequence;
+    const hasWork = this.#pass.hasMore || head.sequence !== this.#pass.sequence || this.#unsaved !== undefined;
     if (sincePass >= (hasWork ? options.upkeepMs : options.snapshotMsMax))
       tasks.begin("upkeep", () => this.#keepUp(head.sequence));
     // They share the room for one copy of `db`.
     if (this.snapshot === undefined || tasks.isRunning("snapshot") || tasks.isRunning("rehearsal")) return;
     const now = clock.wallNow();
-    if (isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options)) {
-      tasks.begin("snapshot", () => this.#takeSnapshot(status));
-    } else if (isRehearsalDue(this.rehearsal, this.#failedRehearsals, this.timeline.record.start.at, now, options)) {
+    if (this.#taker.isUnfinished || isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options))
+      return tasks.begin("snapshot", () => this.#takeSnapshot(status));
+    tasks.forget("snapshot"); // that of an earlier leader may have arrived since a failure
+    if (isRehearsalDue(this.rehearsal, this.#failedRehearsals, this.timeline.record.start.at, now, options))
       tasks.begin("rehearsal", () => this.#rehearse(status));
-    }
   }
 
   /** Cancels its tasks. */
   end(): void {
-    const { tasks, scratch } = this.#d;
+    const { tasks } = this.#d;
     this.#work.cancel();
     for (const task of ["snapshot", "upkeep", "rehearsal"] as const) tasks.forget(task);
-    if (this.#copy !== undefined) void scratch.remove(this.#copy.path);
+    void this.#taker.dropCopy();
   }
 
   async #keepUp(sequence: number): Promise<void> {
     const { clock, options, holder, log } = this.#d;
-    if (!(await this.#checkRecord()) || (await this.timeline.end()).sequence < sequence) holder.attachAgain();
+    if (!(await this.#checkRecord())) return holder.attachAgain(); // the objects are not this cluster's to change
+    if ((await this.timeline.end()).sequence < sequence) holder.attachAgain();
     else if (sequence === this.#pass.sequence && this.snapshot !== undefined) holder.attachAgain(); // an idle writer would not notice a seal
     await this.#readLast();
+    await this.#saveRehearsal();
     const { hasMore, damage } = await this.#upkeep.run(this.timeline, this.#work.pace);
     for (const { sequence: at, error } of damage) {
       log.warn("an object of the backup cannot be merged", { error: error.message });
@@ -105,17 +108,22 @@ export class Keeper {
     this.#pass = { at: clock.now(), sweptAt, sequence, hasMore };
   }
 
-  /** Writes the timeline's record again if it was lost. Returns false if it is that of another backup. */
+  /** Writes the timeline's record again if it was lost. Returns false if the store has another backup or a later timeline in its place. */
   async #checkRecord(): Promise<boolean> {
     const { store, log } = this.#d;
     const { record } = this.timeline;
     const key = timelineKey(record.number);
-    const found = await maybeRecord(store, key, decodeTimelineRecord).catch(undefinedIfUnreadable);
-    if (found !== undefined) return found.id === record.id;
+    const found = await maybeRecord(store, key, decodeTimelineRecord).catch((error: unknown) => {
+      if (isUnreadable(error)) return "damaged" as const;
+      throw error;
+    });
+    if (typeof found === "object") return found.id === record.id;
+    if ((await Timeline.numbers(this.#d)).some((number) => number > record.number)) return false;
     log.warn("the record of the backup's timeline is missing or damaged, and is written again", {
       timeline: record.number,
     });
     const bytes = encodeRecord(record);
+    if (found === undefined) return store.create(key, bytes);
     await store.write(key, [bytes], bytes.length);
     return true;
   }
@@ -134,42 +142,10 @@ export class Keeper {
     this.snapshot = name && manifest?.isEncrypted === codec.encrypts ? { ...name, logBytes: manifest.logBytes } : null;
   }
 
-  async #takeSnapshot(status: SourceStatus): Promise<void> {
-    const d = this.#d;
-    const began = d.clock.now();
-    const copy = await this.#freshCopy(status);
-    const uploaded = await uploadSnapshot(d, this.timeline.record, copy, copy.place, this.#work.pace);
-    // The log vouches for the snapshot: it could not have been written by another cluster with this ID.
-    await this.#untilDurable(copy.index);
-    await commitSnapshot(d, uploaded);
-    this.snapshot = { ...uploaded.name, logBytes: copy.place.logBytes };
-    this.#copy = undefined;
-    await d.scratch.remove(copy.path);
-    d.holder.onSnapshotUploaded(uploaded.manifest.bytes);
-    const { index, revision } = copy;
-    d.log.info("uploaded a snapshot", {
-      index,
-      revision,
-      bytes: uploaded.manifest.bytes,
-      took: formatDuration(d.clock.now() - began),
-    });
-  }
-
-  async #freshCopy({ databaseBytes }: SourceStatus): Promise<PlacedCopy> {
-    const { clock, options, scratch, source } = this.#d;
-    if (this.#copy !== undefined && clock.wallNow() - this.#copy.at < options.snapshotMsMin) return this.#copy;
-    if (this.#copy !== undefined) await scratch.remove(this.#copy.path);
-    this.#copy = undefined;
-    const path = await scratch.pathFor(databaseBytes);
-    try {
-      const copy = await copySource(this.#d, source, path, this.#work.pace);
-      const place = await (await this.#untilDurable(0)).placeAfter(copy.index);
-      this.#work.check();
-      return (this.#copy = { ...copy, place });
-    } catch (error) {
-      await scratch.remove(path);
-      throw error;
-    }
+  async #takeSnapshot({ databaseBytes }: SourceStatus): Promise<void> {
+    const { name, manifest } = await this.#taker.take(databaseBytes);
+    this.snapshot = { ...name, logBytes: manifest.logBytes };
+    this.#d.holder.onSnapshotUploaded(manifest.bytes);
   }
 
   async #rehearse({ databaseBytes }: SourceStatus): Promise<void> {
@@ -200,11 +176,21 @@ export class Keeper {
     }
   }
 
+  /** Upkeep saves it if that fails, and reports why. */
   async #noteRehearsal(result: Omit<Rehearsal, "at">): Promise<void> {
-    const { clock, store } = this.#d;
-    this.rehearsal = { ...result, at: Math.floor(clock.wallNow()) };
-    const bytes = encodeRecord(this.rehearsal);
-    await store.write(rehearsalKey(this.timeline.number), [bytes], bytes.length);
+    this.#work.check();
+    this.#unsaved = this.rehearsal = { ...result, at: Math.floor(this.#d.clock.wallNow()) };
+    await this.#saveRehearsal().catch((error: unknown) => {
+      if (!(error instanceof BackupError)) throw error;
+    });
+  }
+
+  async #saveRehearsal(): Promise<void> {
+    const rehearsal = this.#unsaved;
+    if (rehearsal === undefined) return;
+    const bytes = encodeRecord(rehearsal);
+    await this.#d.store.write(rehearsalKey(this.timeline.number), [bytes], bytes.length);
+    if (this.#unsaved === rehearsal) this.#unsaved = undefined;
   }
 
   async #untilDurable(index: number): Promise<Chain> {

@@ -1,16 +1,16 @@
 /** Gathers the facts for `decideAttach`. */
-import { joinPath, type Disk } from "../../../base/platform/index.js";
-import type { Entry } from "../../../base/proto/raft.js";
-import { mebibytes } from "../../../base/units.js";
+import { joinPath, type Disk } from "../../../../base/platform/index.js";
+import type { Entry } from "../../../../base/proto/raft.js";
+import { mebibytes } from "../../../../base/units.js";
 import {
   BackupError,
   isUnreadable,
   type BackupEnd,
   type BackupSource,
   type SourceStatus,
-} from "../../../server/backup/index.js";
-import type { BackupDependencies } from "../dependencies.js";
-import { maybeMarkOf } from "../format/entries.js";
+} from "../../../../server/backup/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { maybeMarkOf } from "../../format/entries.js";
 import {
   decodeSuccession,
   RECORD_BYTES_MAX,
@@ -18,9 +18,9 @@ import {
   type Mark,
   type Position,
   type Succession,
-} from "../format/records.js";
-import { headOrFault, Timeline, type Head } from "../reading/timeline.js";
-import { CommittedLog, type Applied } from "./committed-log.js";
+} from "../../format/records.js";
+import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
+import { CommittedLog, type Applied } from "../log/committed-log.js";
 import type { Comparison } from "./decide-attach.js";
 
 /** Entries before a snapshot that are searched for a request. */
@@ -55,7 +55,7 @@ export async function compareLog(
   disk: Disk,
   walDir: string,
   status: Applied,
-  { index, mark }: Position,
+  { index, mark }: Pick<Position, "index" | "mark">,
 ): Promise<Compared> {
   if (mark !== undefined && mark.index <= status.appliedIndex) {
     const log = new CommittedLog(disk, walDir, mark.index);

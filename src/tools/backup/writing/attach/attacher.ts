@@ -1,17 +1,17 @@
 /** Finds or begins the timeline that a member writes: carries out `decideAttach`. */
-import { BackupError, type BackupSource, type SourceStatus } from "../../../server/backup/index.js";
-import type { BackupDependencies } from "../dependencies.js";
-import type { TimelineRecord } from "../format/records.js";
-import { Timeline } from "../reading/timeline.js";
+import { BackupError, type BackupSource, type SourceStatus } from "../../../../server/backup/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import type { TimelineRecord } from "../../format/records.js";
+import { Timeline } from "../../reading/timeline.js";
 import { compareLog, maybeMarkAt, maybeNewest, maybeSuccession, type Compared, type Newest } from "./attach-facts.js";
-import { Chain } from "./chain.js";
-import { CommittedLog } from "./committed-log.js";
+import { Chain } from "../log/chain.js";
+import { CommittedLog } from "../log/committed-log.js";
 import { decideAttach, type Comparison } from "./decide-attach.js";
-import type { BackupOptions } from "./options.js";
-import type { Scratch } from "./scratch.js";
-import { commitSnapshot, copySource, FIRST_PLACE, uploadSnapshot, type DatabaseCopy } from "./snapshots.js";
+import type { BackupOptions } from "../options.js";
+import type { Scratch } from "../scratch.js";
+import { commitSnapshot, copySource, FIRST_PLACE, uploadSnapshot, type DatabaseCopy } from "../snapshots.js";
 import { commitTimeline, nextRecord } from "./succession.js";
-import type { Work } from "./work.js";
+import type { Work } from "../work.js";
 
 /** Intervals between uploads after which a leader has applied all that others could upload. */
 const BEHIND_INTERVALS_MAX = 5;
@@ -42,6 +42,10 @@ export class Attacher {
     this.#d = d;
   }
 
+  get hasCopy(): boolean {
+    return this.#copy !== undefined;
+  }
+
   /**
    * @param statusNow is asked after the store, so that the member has had time to apply what is there
    * @returns undefined if the member must wait
@@ -53,9 +57,8 @@ export class Attacher {
     const newest = await maybeNewest(d);
     const succession = await maybeSuccession(d, d.source);
     const status = await statusNow();
-    const isOwn = newest?.timeline.record.clusterId === status.clusterId && newest.head?.successor === undefined;
-    const compared =
-      isOwn && newest.head ? await compareLog(d.disk, d.source.walDir, status, newest.head.position) : undefined;
+    const ownHead = newest?.timeline.record.clusterId === status.clusterId ? newest.head : undefined;
+    const compared = ownHead && (await compareLog(d.disk, d.source.walDir, status, ownHead.position));
     const decision = decideAttach({
       url: d.store.url,
       status,
@@ -118,11 +121,21 @@ export class Attacher {
     };
   }
 
-  async #freshCopy({ databaseBytes }: SourceStatus): Promise<DatabaseCopy> {
-    const { clock, options, scratch, source, work } = this.#d;
-    if (this.#copy !== undefined && clock.wallNow() - this.#copy.at < options.snapshotMsMin) return this.#copy;
+  /** The log must still continue it. It is then also later than the end of a timeline that the log no longer continues. */
+  async #isUsable({ at, index }: DatabaseCopy, status: SourceStatus): Promise<boolean> {
+    const { clock, options, disk, source } = this.#d;
+    if (Math.abs(clock.wallNow() - at) >= options.snapshotMsMin) return false;
+    const { comparison, log } = await compareLog(disk, source.walDir, status, { index });
+    await log?.close();
+    return comparison === "continues";
+  }
+
+  async #freshCopy(status: SourceStatus): Promise<DatabaseCopy> {
+    const { scratch, source, work } = this.#d;
+    const kept = this.#copy;
+    if (kept !== undefined && (await this.#isUsable(kept, status))) return kept;
     await this.dropCopy();
-    const path = await scratch.pathFor(databaseBytes);
+    const path = await scratch.pathFor(status.databaseBytes);
     try {
       return (this.#copy = await copySource(this.#d, source, path, work.pace));
     } catch (error) {

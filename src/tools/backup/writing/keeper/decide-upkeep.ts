@@ -1,7 +1,7 @@
 /** Decides which objects of a timeline are merged, and which are removed. */
-import { ownerOf, type MergedName, type SnapshotName } from "../format/keys.js";
-import type { StoredObject } from "../object-store.js";
-import type { BackupTiming } from "./options.js";
+import { ownerOf, type MergedName, type SnapshotName } from "../../format/keys.js";
+import type { StoredObject } from "../../object-store.js";
+import type { BackupTiming } from "../options.js";
 
 /** An upload that was not committed after this time never will be. */
 export const ABANDONED_MS = 24 * 3600 * 1000;

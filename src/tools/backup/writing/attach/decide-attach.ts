@@ -2,10 +2,10 @@
  * Decides whether a member may write to a backup. Two clusters never write one timeline, and a cluster takes a backup over only from one that
  * it was restored from, or when a person has said so.
  */
-import { shellWord } from "../../../base/shell-word.js";
-import type { BackupEnd, SourceStatus } from "../../../server/backup/index.js";
-import type { Succession, TimelineRecord } from "../format/records.js";
-import type { Head } from "../reading/timeline.js";
+import { shellWord } from "../../../../base/shell-word.js";
+import type { BackupEnd, SourceStatus } from "../../../../server/backup/index.js";
+import type { Succession, TimelineRecord } from "../../format/records.js";
+import type { Head } from "../../reading/timeline.js";
 
 /**
  * What the member's log says of the backup's head.
@@ -23,7 +23,7 @@ export interface AttachFacts {
   /** The newest timeline. Without a head if that cannot be read. */
   readonly newest:
     { readonly record: TimelineRecord; readonly end: BackupEnd; readonly head: Head | undefined } | undefined;
-  /** Set for an open timeline with the member's cluster ID and a head. */
+  /** Set for a timeline with the member's cluster ID and a head. */
   readonly comparison: Comparison | undefined;
   readonly succession: Succession | undefined;
   /** Whether the member has been behind for so long that it would have applied the head, if that were an entry of its cluster. */
@@ -46,10 +46,13 @@ function decideAsLeader(facts: AttachFacts): Attachment {
   const { status, newest, comparison, succession } = facts;
   if (newest === undefined) return { kind: "begin", cause: "first" };
   const { record, end, head } = newest;
-  if (head?.successor === status.clusterId) return { kind: "begin", cause: "hand-over" };
+  // After a gap the cluster seals its timeline for itself, which must not let in another one with its ID.
+  const sealedFor = head?.successor === status.clusterId ? (head.cause ?? "hand-over") : undefined;
+  if (sealedFor === "hand-over" || sealedFor === "restore") return { kind: "begin", cause: sealedFor };
   const isHeir = succession?.clusterId === status.clusterId && succession.timelineId === end.timelineId;
   if (isHeir && succession.sequence === end.sequence) return { kind: "begin", cause: "restore" };
-  if (head?.successor !== undefined) return reject(facts, `was handed over to cluster ${head.successor}`);
+  if (head?.successor !== undefined && sealedFor === undefined)
+    return reject(facts, `was handed over to cluster ${head.successor}`);
   if (record.clusterId !== status.clusterId) {
     return reject(
       facts,
@@ -60,8 +63,8 @@ function decideAsLeader(facts: AttachFacts): Attachment {
   const twin = "belongs to a cluster with the same ID and another history";
   if (comparison === "differs")
     return reject(facts, `${twin}: their logs differ at entry ${head.position.mark?.index}`);
-  if (comparison === "missing") return { kind: "begin", cause: "gap" };
-  if (comparison === "continues") return { kind: "continue" };
+  if (comparison === "missing") return { kind: "begin", cause: sealedFor ?? "gap" };
+  if (comparison === "continues") return sealedFor ? { kind: "begin", cause: sealedFor } : { kind: "continue" };
   return facts.isLongBehind && status.duty === "leader"
     ? reject(facts, `${twin}: it has later entries than this one`)
     : { kind: "wait" };

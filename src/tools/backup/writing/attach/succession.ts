@@ -7,13 +7,13 @@
  *
  * After a crash between two steps, the previous timeline is still the newest one, and whole.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.js";
-import { hexOfBytes } from "../../../base/text.js";
-import type { BackupDependencies } from "../dependencies.js";
-import { encodeFrame } from "../format/frame.js";
-import { logKey, timelineKey } from "../format/keys.js";
-import { encodeRecord, FORMAT, type TimelineRecord } from "../format/records.js";
-import { headOrFault, Timeline } from "../reading/timeline.js";
+import { EMPTY_BYTES } from "../../../../base/bytes.js";
+import { hexOfBytes } from "../../../../base/text.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { encodeFrame } from "../../format/frame.js";
+import { logKey, timelineKey } from "../../format/keys.js";
+import { encodeRecord, FORMAT, type TimelineRecord } from "../../format/records.js";
+import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
 import type { Newest } from "./attach-facts.js";
 
 const ID_BYTES = 16;
@@ -38,26 +38,28 @@ export async function commitTimeline(
   previous: Newest | undefined,
   record: TimelineRecord,
 ): Promise<boolean> {
-  if (previous !== undefined && !(await seal(d, previous, record.clusterId))) return false;
+  if (previous !== undefined && !(await seal(d, previous, record))) return false;
   if (await d.store.create(timelineKey(record.number), encodeRecord(record))) return true;
   return (await Timeline.open(d, record.number)).record.id === record.id;
 }
 
-/** Ends a timeline, so that only `successor` may begin the next one. It can be repeated. Returns false if the timeline has grown. */
+/** Ends a timeline, so that only this cluster may begin the next one. It can be repeated. Returns false if the timeline has grown. */
 export async function seal(
   d: BackupDependencies,
   { timeline, end, head }: Newest,
-  successor: string,
+  { clusterId: successor, cause }: Pick<TimelineRecord, "clusterId" | "cause">,
 ): Promise<boolean> {
+  const isSeal = (found: Head): boolean => found.successor === successor && found.cause === cause;
   // A frame that was merged and removed could be written again, so its absence proves nothing.
   const { sequence: last } = await timeline.end();
   const sequence = end.sequence + 1;
-  if (last === end.sequence && head?.successor === successor) return true;
+  if (last === end.sequence && head !== undefined && isSeal(head)) return true;
   if (last > sequence) return false;
   const position = head?.position ?? timeline.record.start;
-  const header = { timelineId: end.timelineId, sequence, first: position.index + 1, position, successor };
+  const header = { timelineId: end.timelineId, sequence, first: position.index + 1, position, successor, cause };
   const frame = encodeFrame({ ...header, arrivals: [], isEncrypted: false, plainBytes: 0 }, EMPTY_BYTES, d.sha256());
-  if (last < sequence && (await d.store.create(logKey(timeline.number, sequence), frame))) return true;
+  if (last < sequence && (await d.store.create(logKey(timeline.number, sequence), frame)))
+    return (await timeline.end()).sequence === sequence; // the request may have taken so long that the number had become free again
   const found = await headOrFault(timeline, { ...end, sequence });
-  return "successor" in found && found.successor === successor;
+  return "successor" in found && isSeal(found);
 }

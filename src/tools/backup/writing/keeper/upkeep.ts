@@ -1,12 +1,19 @@
 /** Merges small objects and removes old ones. It needs no key, and may be interrupted anywhere or run by two writers at once. */
-import { isUnreadable, type BackupError } from "../../../server/backup/index.js";
-import type { BackupDependencies } from "../dependencies.js";
-import { DATA_FOLDERS, folderOf, maybeSnapshotName, maybeTimelineOf, mergedKey, timelineKey } from "../format/keys.js";
-import { inOrder, listNamed } from "../reading/objects.js";
-import { Timeline, type StoredFrame } from "../reading/timeline.js";
+import { isUnreadable, type BackupError } from "../../../../server/backup/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import {
+  DATA_FOLDERS,
+  folderOf,
+  maybeSnapshotName,
+  maybeTimelineOf,
+  mergedKey,
+  timelineKey,
+} from "../../format/keys.js";
+import { inOrder, listNamed } from "../../reading/objects.js";
+import { Timeline, type StoredFrame } from "../../reading/timeline.js";
 import { ABANDONED_MS, decideUpkeep } from "./decide-upkeep.js";
-import type { BackupTiming } from "./options.js";
-import type { Pace } from "./work.js";
+import type { BackupTiming } from "../options.js";
+import type { Pace } from "../work.js";
 
 const READS_IN_FLIGHT_MAX = 4;
 /** Keys that are removed at a time. */
@@ -31,7 +38,7 @@ export class Upkeep {
 
   constructor(d: BackupDependencies, timing: BackupTiming) {
     this.#d = d;
-    // Writers rely on frames staying for an interval (`chain.ts`).
+    // Writers rely on frames staying for an interval (`log/chain.ts`).
     this.#timing = {
       ...timing,
       keepMs: timing.keepMs === undefined ? undefined : Math.max(timing.keepMs, timing.upkeepMs),

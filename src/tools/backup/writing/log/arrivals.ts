@@ -1,5 +1,5 @@
 /** When the member applied its entries, to within the time between two looks at it. Entries have no date of their own. */
-import type { ArrivalRange } from "../format/records.js";
+import type { ArrivalRange } from "../../format/records.js";
 
 /** With more, neighbours are joined: a long outage makes times less exact, and takes no more memory. */
 const RANGES_MAX = 4096;

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TimelineRecord } from "../../format/records.js";
+import type { Head } from "../../reading/timeline.js";
+import { decideAttach, type AttachFacts } from "./decide-attach.js";
+
+const start = { index: 5, at: 0, voters: [], logBytes: 0 };
+const END = { timelineId: "t", sequence: 7 };
+
+function timeline(clusterId: string, head: Partial<Head> | "damaged" = {}): Pick<AttachFacts, "newest"> {
+  const record: TimelineRecord = { format: 1, number: 1, id: "t", clusterId, cause: "first", start };
+  const open = { sequence: 7, position: { ...start, mark: { index: 4, request: "1" } }, successor: undefined };
+  return { newest: { record, end: END, head: head === "damaged" ? undefined : { ...open, ...head } } };
+}
+
+const [own, other] = [timeline("a"), timeline("b")];
+const sealedForGap = timeline("a", { successor: "a", cause: "gap" });
+const standIn = { status: { clusterId: "a", duty: "stand-in" } } as const;
+const heir = { succession: { ...END, clusterId: "a" } };
+
+const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegExp][] = [
+  ["no backup", {}, "begin first"],
+  ["no backup, for a follower", standIn, "wait"],
+  ["its log continues the head", { ...own, comparison: "continues" }, "continue"],
+  ["a follower's log continues the head", { ...own, ...standIn, comparison: "continues" }, "continue"],
+  ["its log has lost the next entry", { ...own, comparison: "missing" }, "begin gap"],
+  ["a follower's log has lost it", { ...own, ...standIn, comparison: "missing" }, "wait"],
+  ["it is behind", { ...own, comparison: "behind" }, "wait"],
+  ["it stays behind", { ...own, comparison: "behind", isLongBehind: true }, /it has later entries/],
+  ["a follower stays behind", { ...own, ...standIn, comparison: "behind", isLongBehind: true }, "wait"],
+  ["the logs differ", { ...own, comparison: "differs" }, /their logs differ at entry 4/],
+  ["its head is damaged", timeline("a", "damaged"), "begin damage"],
+  ["another cluster's backup", other, /belongs to cluster b, so .* --cluster-id a/],
+  ["another cluster's head is damaged", timeline("b", "damaged"), /belongs to cluster b/],
+  ["it was restored from this end", { ...other, ...heir }, "begin restore"],
+  ["from an earlier end", { ...other, succession: { ...heir.succession, sequence: 6 } }, /has written to it since/],
+  ["from another timeline", { ...other, succession: { ...heir.succession, timelineId: "u" } }, /cluster b, so/],
+  ["the note is another cluster's", { ...other, succession: { ...END, clusterId: "c" } }, /cluster b, so/],
+  ["handed over to it", timeline("b", { successor: "a", cause: "hand-over" }), "begin hand-over"],
+  ["its restore ended after the seal", timeline("b", { successor: "a", cause: "restore" }), "begin restore"],
+  ["handed over to another", { ...timeline("a", { successor: "b" }), comparison: "continues" }, /over to cluster b/],
+  [
+    "handed over to another history of its ID",
+    { ...timeline("a", { successor: "a", cause: "hand-over" }), comparison: "differs" },
+    "begin hand-over",
+  ],
+  ["it has sealed for a gap", { ...sealedForGap, comparison: "missing" }, "begin gap"],
+  ["an earlier leader has sealed for a gap", { ...sealedForGap, comparison: "continues" }, "begin gap"],
+  ["a cluster with its ID has sealed for a gap", { ...sealedForGap, comparison: "differs" }, /their logs differ/],
+  ["it is behind a seal for a gap", { ...sealedForGap, comparison: "behind" }, "wait"],
+];
+
+for (const [title, facts, outcome] of CASES) {
+  test(`${title}: ${typeof outcome === "string" ? outcome : "reject"}`, () => {
+    const decided = decideAttach({
+      url: "s3://bucket/prefix",
+      status: { clusterId: "a", duty: "leader" },
+      newest: undefined,
+      comparison: undefined,
+      succession: undefined,
+      isLongBehind: false,
+      ...facts,
+    });
+    if (typeof outcome === "string") assert.equal(Object.values(decided).join(" "), outcome);
+    else assert.match(decided.kind === "reject" ? decided.reason : decided.kind, outcome);
+  });
+}

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after } from "node:test";
+import { TestAuthority } from "../../../src/net/tls/testing/authority.js";
 import { create, fails } from "./conformance.js";
 import { mockStore, refusal, startMock, WRITTEN, xml, type Script } from "./mock-s3.js";
 
@@ -147,4 +151,20 @@ test("requests are signed with the store's time if this machine's is wrong", asy
   }));
   for (const key of ["1", "2"]) await create(store, key);
   assert.equal(requests.length, 3);
+});
+
+test("a store's certificate is checked, with the authorities of AWS_CA_BUNDLE", async (t) => {
+  const authority = TestAuthority.for(t);
+  const { certificate, key } = authority.issue();
+  const server = createServer({ cert: readFileSync(certificate.path), key: readFileSync(key.path) }, (_, response) => {
+    response.writeHead(200, WRITTEN.headers).end();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const env = { AWS_ENDPOINT_URL: `https://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  await fails(create((await mockStore(t, () => undefined, { env })).store, "1"), "BACKUP_UNREACHABLE", /AWS_CA_BUNDLE/);
+  const trusting = await mockStore(t, () => undefined, {
+    env: { ...env, AWS_CA_BUNDLE: authority.trustedAuthority.path },
+  });
+  assert.equal(await create(trusting.store, "1"), true);
 });

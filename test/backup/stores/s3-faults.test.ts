@@ -173,6 +173,15 @@ test("keys that DeleteObjects could not remove are tried singly, as are all wher
   );
 });
 
+test("a request removes at most 1,000 keys", async (t) => {
+  const { store, requests } = await mockStore(t, () => xml("DeleteResult", ""));
+  await store.remove(Array.from({ length: 1002 }, (_, index) => String(index)));
+  assert.deepEqual(
+    requests.map(({ body }) => String(body).split("<Key>").length - 1),
+    [1000, 2],
+  );
+});
+
 test("parts have at least 5 MiB, and 10,000 of them hold twice the estimate", () => {
   for (const bytes of [0, mebibytes(1), gibibytes(39), gibibytes(40), gibibytes(2000)])
     assert.ok(

@@ -7,6 +7,9 @@ import { S3Proxy } from "../../support/s3-proxy.js";
 import { Seaweedfs, skipWithoutSeaweedfs } from "../../support/seaweedfs.js";
 import { contentOf, create, fails, keysIn, noise, operationsOf, testConformance, textOf } from "./conformance.js";
 
+/** So that most listings have several pages. */
+const PAGE_KEYS_MAX = 3;
+
 const skip = skipWithoutSeaweedfs();
 let server: Seaweedfs | undefined;
 before(async () => void (server = skip === false ? await Seaweedfs.start() : undefined));
@@ -14,7 +17,7 @@ after(() => server?.stop());
 
 function open(t: TestContext, name: string, env = server!.env, bucket: string = server!.bucket): S3Store {
   useS3Environment(env);
-  const store = new S3Store({ url: `s3://${bucket}/${name}`, bucket, prefix: `${name}/` }, 60_000);
+  const store = new S3Store({ url: `s3://${bucket}/${name}`, bucket, prefix: `${name}/` }, 60_000, PAGE_KEYS_MAX);
   t.after(() => store.close());
   return store;
 }
@@ -35,19 +38,20 @@ test("wrong credentials and a missing bucket are not an empty backup", { skip },
   for (const operation of operationsOf(noBucket)) await fails(operation(), "BACKUP_DENIED", /s3:\/\/no-such-bucket\/x/);
 });
 
-test("1,001 objects are listed in two pages, and removed with two requests", { skip }, async (t) => {
-  const keys = Array.from({ length: 1001 }, (_, index) => `a/${String(index).padStart(4, "0")}`);
-  const writer = open(t, "many");
-  for (let at = 0; at < keys.length; at += 20)
-    await Promise.all(keys.slice(at, at + 20).map((key) => writer.write(key, [], 0)));
-  const { store, proxy } = await behindProxy(t, "many");
-  for await (const _ of store.list("a/")) break;
-  assert.deepEqual(proxy.counts, { ListObjectsV2: 1 });
-  assert.deepEqual(await keysIn(store, "a/"), keys);
-  await store.remove([...keys, "a/missing"]);
-  assert.deepEqual(proxy.counts, { ListObjectsV2: 3, DeleteObjects: 2 });
-  assert.deepEqual(await keysIn(store, "a/"), []);
-});
+test(
+  "pages are requested as they are needed, and several objects are removed with one request",
+  { skip },
+  async (t) => {
+    const keys = ["a/1", "a/2", "a/3", "a/4"];
+    for (const key of keys) await create(open(t, "pages"), key);
+    const { store, proxy } = await behindProxy(t, "pages");
+    for await (const _ of store.list("a/")) break;
+    assert.deepEqual(proxy.counts, { ListObjectsV2: 1 });
+    assert.deepEqual(await keysIn(store, "a/"), keys);
+    await store.remove(keys);
+    assert.deepEqual(proxy.counts, { ListObjectsV2: 3, DeleteObjects: 1 });
+  },
+);
 
 test("a create whose response is lost finds its own object", { skip }, async (t) => {
   const { store, proxy } = await behindProxy(t, "lost");
@@ -67,12 +71,19 @@ test("a read goes on where its connection broke, unless the object has been repl
   await fails(store.write("a/2", parts, bytes.length), "BACKUP_UNREACHABLE", /cannot read .*after \d+ bytes/);
 });
 
-test("an upload whose part fails is aborted, and nothing appears", { skip }, async (t) => {
+test("an upload whose part fails is aborted, at once or when it is old", { skip }, async (t) => {
   const { store, proxy } = await behindProxy(t, "aborted");
   proxy.set(({ query }) =>
-    query.get("partNumber") === "2" ? { kind: "failing", status: 403, code: "AccessDenied" } : undefined,
+    query.has("uploadId") ? { kind: "failing", status: 403, code: "AccessDenied" } : undefined,
   );
-  await fails(store.write("a/1", [Buffer.alloc(mebibytes(8) + 1)], 0), "BACKUP_DENIED", /s3:PutObject/);
+  await fails(store.write("a/1", [Buffer.alloc(mebibytes(8))], 0), "BACKUP_DENIED", /s3:PutObject/);
   assert.equal(proxy.counts.AbortMultipartUpload, 1);
   assert.deepEqual(await keysIn(store, "a/"), []);
+
+  proxy.set(undefined);
+  await store.removeUnfinished(Date.now() - 3_600_000);
+  assert.equal(proxy.counts.AbortMultipartUpload, 1);
+  const listedAt = Date.now();
+  for (const _ of [1, 2]) await store.removeUnfinished(listedAt + 1);
+  assert.equal(proxy.counts.AbortMultipartUpload, 2);
 });

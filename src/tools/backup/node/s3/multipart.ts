@@ -6,7 +6,9 @@ import {
   ListMultipartUploadsCommand,
   UploadPartCommand,
   type CompletedPart,
+  type MultipartUpload,
 } from "./sdk.js";
+import { wallNow } from "../../../../base/platform/node/real-time.js";
 import { mebibytes } from "../../../../base/units.js";
 import type { Connection } from "./connection.js";
 import { isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.js";
@@ -60,16 +62,16 @@ export async function uploadInParts(
       part.catch(() => {}); // it is awaited later
       sent.push(part);
     }
-    const MultipartUpload = { Parts: await Promise.all(sent) };
+    const list = { Parts: await Promise.all(sent) };
     const done = await connection.request(
       purpose,
-      (client) => client.send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload })),
+      (client) => client.send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: list })),
       PART_ATTEMPTS,
     );
     // The status 200 is sent before the work is done.
     if (done.ETag === undefined) throw odd("the response does not confirm the upload");
   } catch (error) {
-    // A part that arrives after the abort would be kept. If the abort fails, `abortUploads` does it later.
+    // A part that arrives after the abort would be kept. If the abort fails, `Uploads` does it later.
     await Promise.allSettled(sent);
     await connection
       .request(purpose, (client) => client.send(new AbortMultipartUploadCommand(upload)), 1)
@@ -78,35 +80,59 @@ export async function uploadInParts(
   }
 }
 
-/** Aborts the uploads below a prefix that began before a time. One whose time the store does not give may still be running. */
-export async function abortUploads(
-  connection: Connection,
-  action: string,
-  { Bucket, Prefix }: { readonly Bucket: string; readonly Prefix: string },
-  before: number,
-): Promise<void> {
-  const listing = { action, permission: "s3:ListBucketMultipartUploads" };
-  const aborting = { action, permission: "s3:AbortMultipartUpload" };
-  const seen = new Set<string>();
-  let markers = {};
-  try {
-    while (!seen.has(JSON.stringify(markers))) {
-      seen.add(JSON.stringify(markers));
-      const page = await connection.request(listing, (client) =>
-        client.send(new ListMultipartUploadsCommand({ Bucket, Prefix, ...markers })),
-      );
-      for (const { Key, UploadId, Initiated } of page.Uploads ?? []) {
-        if (Key?.startsWith(Prefix) !== true || Initiated === undefined || Initiated.getTime() >= before) continue;
-        await connection
-          .request(aborting, (client) => client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId })))
-          .catch((error: unknown) => {
-            if (!(error instanceof S3Error && error.failure.code === "NoSuchUpload")) throw error;
-          });
+/** The unfinished uploads below a prefix. */
+export class Uploads {
+  readonly #connection: Connection;
+  readonly #action: string;
+  readonly #place: { readonly Bucket: string; readonly Prefix: string };
+  /** When each upload was first listed, by its ID: SeaweedFS does not say when one began. */
+  #firstSeen = new Map<string, number>();
+
+  constructor(connection: Connection, url: string, Bucket: string, Prefix: string) {
+    this.#connection = connection;
+    this.#action = `remove the unfinished uploads of ${url}`;
+    this.#place = { Bucket, Prefix };
+  }
+
+  /** @param before milliseconds since 1970 */
+  async abortOlder(before: number): Promise<void> {
+    const seen = new Map<string, number>();
+    try {
+      for await (const { Key, UploadId, Initiated } of this.#list()) {
+        if (UploadId === undefined || Key?.startsWith(this.#place.Prefix) !== true) continue;
+        const began = Initiated?.getTime() ?? this.#firstSeen.get(UploadId) ?? wallNow();
+        if (began < before) await this.#abort(Key, UploadId);
+        else seen.set(UploadId, began);
       }
+      this.#firstSeen = seen;
+    } catch (error) {
+      if (!(error instanceof S3Error && isUnsupported(error.failure))) throw error;
+    }
+  }
+
+  async *#list(): AsyncIterable<MultipartUpload> {
+    const purpose = { action: this.#action, permission: "s3:ListBucketMultipartUploads" };
+    const used = new Set<string>();
+    let markers = {};
+    while (!used.has(JSON.stringify(markers))) {
+      used.add(JSON.stringify(markers));
+      const page = await this.#connection.request(purpose, (client) =>
+        client.send(new ListMultipartUploadsCommand({ ...this.#place, ...markers })),
+      );
+      yield* page.Uploads ?? [];
       if (page.IsTruncated !== true) return;
       markers = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
     }
-  } catch (error) {
-    if (!(error instanceof S3Error && isUnsupported(error.failure))) throw error;
+  }
+
+  async #abort(Key: string, UploadId: string): Promise<void> {
+    const purpose = { action: this.#action, permission: "s3:AbortMultipartUpload" };
+    try {
+      await this.#connection.request(purpose, (client) =>
+        client.send(new AbortMultipartUploadCommand({ Bucket: this.#place.Bucket, Key, UploadId })),
+      );
+    } catch (error) {
+      if (!(error instanceof S3Error && error.failure.code === "NoSuchUpload")) throw error;
+    }
   }
 }

@@ -13,18 +13,20 @@ import type { ObjectStore, StoredObject } from "../../object-store.js";
 import { blocksOf, compareKeys, printable, STALL_MS, type Parts } from "../stores.js";
 import { Connection } from "./connection.js";
 import { isPassing, isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.js";
-import { abortUploads, partBytesFor, uploadInParts } from "./multipart.js";
+import { partBytesFor, uploadInParts, Uploads } from "./multipart.js";
 
-/** S3's limit for DeleteObjects. */
-const REMOVED_KEYS_MAX = 1000;
-/** For a store without that operation. */
+/** S3's limit for a page of a listing, and for DeleteObjects. */
+const KEYS_MAX = 1000;
+/** For a store without DeleteObjects. */
 const REMOVALS_IN_FLIGHT = 8;
 
 export class S3Store implements ObjectStore {
   readonly url: string;
   readonly #bucket: string;
   readonly #prefix: string;
+  readonly #pageKeysMax: number;
   readonly #connection: Connection;
+  readonly #uploads: Uploads;
   /** Whether the store accepts If-None-Match. Once it has, no error makes this store write without it. */
   #acceptsCondition: boolean | undefined;
   #removesMany = true;
@@ -33,18 +35,28 @@ export class S3Store implements ObjectStore {
   constructor(
     location: { readonly url: string; readonly bucket: string; readonly prefix: string },
     stallMs = STALL_MS,
+    pageKeysMax = KEYS_MAX,
   ) {
+    this.#pageKeysMax = pageKeysMax;
     this.url = location.url;
     this.#bucket = location.bucket;
     this.#prefix = location.prefix;
     this.#connection = new Connection(location.url, stallMs);
+    this.#uploads = new Uploads(this.#connection, location.url, location.bucket, location.prefix);
   }
 
   async *list(folder: string, after?: string): AsyncIterable<StoredObject> {
     const purpose = this.#purpose("list", folder, "s3:ListBucket");
-    const all = { Bucket: this.#bucket, Prefix: this.#prefix + folder, EncodingType: "url" } as const;
+    const all = {
+      Bucket: this.#bucket,
+      Prefix: this.#prefix + folder,
+      MaxKeys: this.#pageKeysMax,
+      EncodingType: "url",
+    } as const;
     const tokens = new Set<string>();
-    let from: object = after === undefined || after === "" ? {} : { StartAfter: this.#prefix + after };
+    // With a start outside the folder, SeaweedFS lists other folders, too.
+    let from: object =
+      after?.startsWith(folder) === true && after !== folder ? { StartAfter: this.#prefix + after } : {};
     for (;;) {
       const page = await this.#connection.request(purpose, (client) =>
         client.send(new ListObjectsV2Command({ ...all, ...from })),
@@ -108,15 +120,14 @@ export class S3Store implements ObjectStore {
   }
 
   async remove(keys: readonly string[]): Promise<void> {
-    for (let at = 0; at < keys.length; at += REMOVED_KEYS_MAX) {
-      const rest = await this.#removeMany(keys.slice(at, at + REMOVED_KEYS_MAX));
+    for (let at = 0; at < keys.length; at += KEYS_MAX) {
+      const rest = await this.#removeMany(keys.slice(at, at + KEYS_MAX));
       while (rest.length > 0) await Promise.all(rest.splice(0, REMOVALS_IN_FLIGHT).map((key) => this.#removeOne(key)));
     }
   }
 
   removeUnfinished(before: number): Promise<void> {
-    const action = `remove the unfinished uploads of ${this.url}`;
-    return abortUploads(this.#connection, action, { Bucket: this.#bucket, Prefix: this.#prefix }, before);
+    return this.#uploads.abortOlder(before);
   }
 
   close(): void {

@@ -14,5 +14,6 @@ export {
   type CompletedPart,
   type GetObjectCommandOutput,
   type ListObjectsV2CommandOutput,
+  type MultipartUpload,
   type S3ClientConfig,
 } from "@aws-sdk/client-s3";

@@ -15,6 +15,8 @@ const NO_CODES = [
   /^ETCD(CTL)?_/, // names of environment variables
   /^WALNUT_/,
   /^UV_/,
+  /^AWS_/,
+  /^(Z_BUF_ERROR|WHEN_REQUIRED)$/, // of zlib and the AWS SDK
   /^ERR_/,
   /^CLUSTER_(STATE|TOKEN)$/,
 ];

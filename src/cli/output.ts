@@ -5,6 +5,7 @@
  * standard error. A server continues in either case.
  */
 import { fstatSync, writeSync } from "node:fs";
+import { removeTemporaryFolders } from "./temporary-folders.js";
 
 const STDOUT = 1;
 
@@ -65,6 +66,7 @@ function failed({ code, message }: NodeJS.ErrnoException): void {
 /** Node ignores SIGPIPE. Adding and removing a listener restores the default action. Windows has no such signal. */
 function endByBrokenPipe(): never {
   if (process.platform === "win32") process.exit(1);
+  removeTemporaryFolders();
   const listener = (): void => undefined;
   process.on("SIGPIPE", listener);
   process.off("SIGPIPE", listener);

@@ -19,7 +19,9 @@ import { CommandRunner } from "../support/command-runner.js";
 const URL = "s3://bucket/etcd";
 /** A socket in the working directory, which is empty. */
 const NO_SERVER = "unix://none:0";
-const REFUSAL = /s3:\/\/bucket\/etcd\S* is a URL, not a path: /;
+/** For arguments: as a source, `URL` is a backup. */
+const OTHER_URL = "gs://bucket/etcd";
+const REFUSAL = /(s3|gs):\/\/bucket\/etcd\S* is a URL, not a path: /;
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-url-"));
 const runner = new CommandRunner(folder);
@@ -57,7 +59,8 @@ function* commandsOf(parent: Command, path = ""): Generator<[name: string, comma
 /** A command line for each path of a command, with the URL in its place. */
 function linesOf(name: string, command: Command): string[][] {
   const words = `${name} ${WORDS[name] ?? "PATH"}`.split(" ");
-  const withUrlAt = (at: number): string[] => words.map((word, i) => (i === at ? URL : word));
+  const withUrlAt = (at: number): string[] =>
+    words.with(at, words[at - 1]!.startsWith("--") && words[at - 1] !== "--data-dir" ? URL : OTHER_URL);
   const flags = command.options
     .filter(({ flags: usage, long }) => /<(dir|file|folder|path)/.test(usage) && !words.includes(long!))
     .map(({ long }) => long!);

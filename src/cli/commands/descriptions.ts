@@ -211,7 +211,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   snapshot: ["Save, restore or describe snapshots"],
   "snapshot save": ["Save a snapshot of a member's database to a file", "walnut snapshot save backup.db"],
   "snapshot restore": [
-    "Create the data directory of a new member from a snapshot",
+    "Create the data directory of a new member from a snapshot or a backup",
     "walnut snapshot restore backup.db --data-dir=restored.etcd",
   ],
   "snapshot status": [

@@ -1,8 +1,10 @@
-/** The flags of `snapshot restore`: etcdutl's, with its defaults. */
+/** The flags of `snapshot restore`: etcdutl's, with its defaults, and those for a backup. */
 import type { Command } from "commander";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { parsePoint, POINT_HELP, type Point } from "./point.js";
 
 /** The values of the flags. */
-export interface RestoreFlags {
+export interface RestoreFlags extends BackupFlags {
   readonly dataDir?: string;
   readonly walDir?: string;
   readonly name: string;
@@ -12,15 +14,16 @@ export interface RestoreFlags {
   readonly skipHashCheck?: boolean;
   readonly bumpRevision: string;
   readonly markCompacted?: boolean;
+  readonly to?: Point | "end";
 }
 
 const PEER_URL_DEFAULT = "http://localhost:2380";
 
 /** Adds the flags. */
 export function addRestoreFlags(command: Command): Command {
-  return command
+  command
     .argument("[arguments...]")
-    .usage("<filename> --data-dir {output dir} [options]")
+    .usage("<filename or backup URL> --data-dir {output dir} [options]")
     .option("--data-dir <dir>", "path of the data directory to create")
     .option("--wal-dir <dir>", "path of a separate directory for the write-ahead log")
     .option("--name <name>", "name of the member", "default")
@@ -32,7 +35,15 @@ export function addRestoreFlags(command: Command): Command {
     .option("--initial-cluster-token <token>", "token of the new cluster", "etcd-cluster")
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL_DEFAULT)
     .option("--skip-hash-check", "do not verify the hash; needed for a file that was copied from a data directory")
-    .option("--bump-revision <count>", "increase the revision by this number", "0")
+    .option(
+      "--bump-revision <count>",
+      "increase the revision by this number; for a backup, by at least 1000000000",
+      "0",
+    )
     .option("--mark-compacted", "mark the history up to the new revision as compacted; needed with --bump-revision")
-    .option("--initial-memory-map-size <bytes>", "accepted and ignored: files are not mapped into memory");
+    .option("--initial-memory-map-size <bytes>", "accepted and ignored: files are not mapped into memory")
+    .option("--to <point>", `for a backup, an earlier state: ${POINT_HELP}`, (text) =>
+      text === "end" ? text : parsePoint(text),
+    );
+  return addBackupFlags(command);
 }

@@ -1,6 +1,7 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import { isBackupUrl } from "../../tools/backup/node/url.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";
@@ -27,29 +28,39 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   if (snapshot === undefined || args.length !== 1) {
     throw new CommandFailure(ExitCode.badArguments, "snapshot restore requires exactly one argument");
   }
-  if (bumpRevision > 0 !== (flags.markCompacted === true)) {
+  const isBackup = isBackupUrl(snapshot);
+  if (!isBackup && (flags.to ?? flags.timeline) !== undefined) {
+    throw new CommandFailure(
+      ExitCode.badArguments,
+      "--to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first",
+    );
+  }
+  if (!isBackup && bumpRevision > 0 !== (flags.markCompacted === true)) {
     throw new CommandFailure(ExitCode.badArguments, "--mark-compacted required if --revision-bump > 0");
   }
   const dataDir = resolve(localPath("--data-dir", flags.dataDir || `${flags.name}.etcd`));
   const walDir = flags.walDir ? resolve(localPath("--wal-dir", flags.walDir)) : undefined;
+  const options = {
+    dataDir,
+    walDir,
+    name: flags.name,
+    initialCluster: flags.initialCluster,
+    initialClusterToken: flags.initialClusterToken,
+    initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls.split(","),
+    skipHashCheck: flags.skipHashCheck === true,
+    bumpRevision,
+    emulate: emulatedVersion(globals.emulateFlag, io.env),
+  };
+  if (flags.backupIdentityFile) localPath("--backup-identity-file", flags.backupIdentityFile);
+  if (isBackup) {
+    const { restoreFromUrl } = await import("./backup/restore.js");
+    for (const line of await withPlainErrors(restoreFromUrl(snapshot, options, flags))) io.err(`walnut: ${line}\n`);
+    return;
+  }
   const platform = nodePlatform({ log: { level: "warn" } });
   const file = await withPlainErrors(findSnapshotFile(platform.disk, snapshot));
   const { memberId, clusterId } = await withPlainErrors(
-    restoreSnapshot(
-      { ...platform, sha256: () => createHash("sha256") },
-      {
-        snapshot: file,
-        dataDir,
-        walDir,
-        name: flags.name,
-        initialCluster: flags.initialCluster,
-        initialClusterToken: flags.initialClusterToken,
-        initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls.split(","),
-        skipHashCheck: flags.skipHashCheck === true,
-        bumpRevision,
-        emulate: emulatedVersion(globals.emulateFlag, io.env),
-      },
-    ),
+    restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot: file }),
   );
   io.err(
     `walnut: ${dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ` +

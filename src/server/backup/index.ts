@@ -3,3 +3,4 @@ export type * from "./contract.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export { sourceOfMember } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
+export { restoreCommand } from "./restore-command.js";

@@ -4,6 +4,7 @@ import { formatDuration } from "../../base/go-duration.js";
 import { hexOfBytes, hexText } from "../../base/text.js";
 import {
   BackupError,
+  type BackupEnd,
   type BackupFinding,
   type BackupService,
   type BackupSource,
@@ -14,6 +15,7 @@ import { layoutOf } from "../../storage/data-directory/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
+import { Catalog } from "./reading/catalog.js";
 import { restoreBackup } from "./restore.js";
 import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
 import { CheckedStore } from "./writing/checked-store.js";
@@ -47,7 +49,7 @@ export class Backup implements BackupService {
   readonly #work: Work;
   readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
   #writer: Writer | undefined;
-  #prepared: { readonly previous: Newest; readonly record: TimelineRecord } | undefined;
+  #prepared: { readonly previous: Newest | undefined; readonly record: TimelineRecord } | undefined;
 
   /** Checks the store in the background, so that each member reports wrong settings at its start, and not when it first leads. */
   constructor(d: BackupDependencies, options: BackupOptions) {
@@ -98,11 +100,10 @@ export class Backup implements BackupService {
   }
 
   async find(): Promise<BackupFinding> {
-    const newest = await maybeNewest(this.#d);
-    if (newest === undefined) return { kind: "empty" };
-    // Without a head the restore fails, and says how far it would reach.
-    const { index, voters } = newest.head?.position ?? newest.timeline.record.start;
-    return { kind: "backup", end: newest.end, index, voters };
+    const catalog = await Catalog.maybeOpen(this.#d);
+    if (catalog === undefined) return { kind: "empty" };
+    const { index, voters } = await catalog.lastPosition();
+    return { kind: "backup", end: catalog.end, index, voters };
   }
 
   async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {
@@ -110,20 +111,19 @@ export class Backup implements BackupService {
     const began = d.clock.now();
     const { end, name, peerUrls, dataDir } = order;
     this.#prepared = undefined;
-    const previous = await maybeNewest(d);
-    if (previous?.end.timelineId !== end.timelineId || previous.end.sequence !== end.sequence)
+    const [previous, catalog] = [await maybeNewest(d), await Catalog.maybeOpen(d)];
+    const isSame = (other: BackupEnd): boolean =>
+      other.timelineId === end.timelineId && other.sequence === end.sequence;
+    if (catalog === undefined || !isSame(catalog.end) || !isSame(previous?.end ?? end))
       throw new BackupError("BACKUP_OTHER_CLUSTER", `the backup at ${this.url} has changed since it was looked at`);
-    const { clusterId, index, revision, skipped } = await restoreBackup(d, {
+    const { clusterId, index, revision, warnings } = await restoreBackup(d, catalog, {
       ...order,
-      newest: previous.timeline,
       initialCluster: peerUrls.map((url) => `${name}=${url}`).join(","),
       initialAdvertisePeerUrls: peerUrls,
       initialClusterToken: hexOfBytes(d.random.bytes(8)),
-      scratch: `${dataDir}.db`,
       onProgress: this.#progressLog(),
     });
-    for (const { message } of skipped)
-      d.log.warn("restoring from an older snapshot, with the same result", { error: message });
+    for (const warning of warnings) d.log.warn("a part of the backup cannot be used", { warning });
     d.log.info("uploading the restored database, with which the next timeline begins", { index, revision });
     const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
     const start = { index: copy.index, at: copy.at, voters: [peerUrls], logBytes: 0 };

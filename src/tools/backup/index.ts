@@ -4,7 +4,15 @@ export type { Codec } from "./codec.js";
 export type { BackupDependencies } from "./dependencies.js";
 export { handOver } from "./hand-over.js";
 export type { ObjectStore, StoredObject } from "./object-store.js";
-export { rebuild, type RebuildOptions, type RebuildProgress, type Rebuilt } from "./reading/rebuild.js";
+export { Catalog } from "./reading/catalog.js";
+export {
+  rebuild,
+  type BackupPoint,
+  type RebuildOptions,
+  type RebuildProgress,
+  type Rebuilt,
+} from "./reading/rebuild.js";
 export { mustHaveTimeline, Timeline } from "./reading/timeline.js";
 export { restoreBackup, type BackupRestored, type BackupRestoreOptions } from "./restore.js";
 export { DEFAULT_TIMING, type BackupOptions, type BackupTiming } from "./writing/options.js";
+export { timeText } from "./reading/advice.js";

@@ -2,7 +2,15 @@
 export { newCluster, type ClusterOptions, type NewCluster } from "./cluster.js";
 export { RestoreError, type RestoreErrorCode } from "./errors.js";
 export { migrateStorage, type MigrateOptions, type Migration } from "./migrate.js";
-export { restoreSnapshot, type Restored, type RestoreDependencies, type RestoreOptions } from "./restore.js";
+export {
+  checkRestore,
+  makeTemporaryFolder,
+  restoreSnapshot,
+  UNFINISHED,
+  type Restored,
+  type RestoreDependencies,
+  type RestoreOptions,
+} from "./restore.js";
 export type { Digest } from "./snapshot-file.js";
 export { snapshotHashKv, snapshotStatus, type SnapshotStatus } from "./status.js";
 export { hasV2Content } from "./v2-content.js";

@@ -73,15 +73,11 @@ export interface Restored {
 
 const TERM = 1;
 /** Suffix of the temporary folder for a data directory or a WAL directory. */
-const UNFINISHED = ".restoring";
+export const UNFINISHED = ".restoring";
 
 /** @throws RestoreError, or the error of the failed module: no files are left then */
 export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOptions): Promise<Restored> {
-  const cluster = newCluster(
-    options,
-    await resolvePeerUrls({ ...d, network: d.network ?? {} }, urlsToResolve(options)),
-  );
-  await checkTargetsUnused(d.disk, options);
+  const cluster = await checkRestore(d, options);
   const made: string[] = [];
   try {
     const dataDir = await makeTemporaryFolder(d.disk, options.dataDir, made);
@@ -105,7 +101,19 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
   return { memberId: cluster.self.id, clusterId: cluster.clusterId };
 }
 
-async function checkTargetsUnused(disk: Disk, { dataDir, walDir }: RestoreOptions): Promise<void> {
+type Targets = Pick<RestoreOptions, "dataDir" | "walDir">;
+
+/** Checks what can be checked without the snapshot. @throws RestoreError */
+export async function checkRestore(d: RestoreDependencies, options: ClusterOptions & Targets): Promise<NewCluster> {
+  const cluster = newCluster(
+    options,
+    await resolvePeerUrls({ ...d, network: d.network ?? {} }, urlsToResolve(options)),
+  );
+  await checkTargetsUnused(d.disk, options);
+  return cluster;
+}
+
+async function checkTargetsUnused(disk: Disk, { dataDir, walDir }: Targets): Promise<void> {
   const found = await disk.stat(dataDir);
   const isEmpty = found === undefined || (found.kind === "folder" && (await disk.list(dataDir)).length === 0);
   if (!isEmpty) throw new RestoreError("RESTORE_OCCUPIED", `data-dir "${dataDir}" not empty or could not be read`);
@@ -114,8 +122,8 @@ async function checkTargetsUnused(disk: Disk, { dataDir, walDir }: RestoreOption
   }
 }
 
-/** Creates the temporary folder for `final`, and its parent folders. */
-async function makeTemporaryFolder(disk: Disk, final: string, made: string[]): Promise<string> {
+/** Creates the temporary folder for `final`, and its parent folders. @param made gets its path @throws RestoreError if it exists */
+export async function makeTemporaryFolder(disk: Disk, final: string, made: string[]): Promise<string> {
   const unfinished = `${final}${UNFINISHED}`;
   await makeFolders(disk, parentPath(final));
   if (!(await disk.makeFolder(unfinished))) {

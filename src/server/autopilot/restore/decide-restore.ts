@@ -2,8 +2,7 @@
  * Decides what a member does about the backup once all listed members have answered that they are empty. A restore takes the backup away from
  * the cluster that wrote it, so that cluster must be known to be gone.
  */
-import { shellWord } from "../../../base/shell-word.js";
-import type { BackupFinding } from "../../backup/index.js";
+import { restoreCommand, type BackupFinding } from "../../backup/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { Place } from "../survey.js";
 
@@ -42,7 +41,8 @@ export function decideRestore(facts: RestoreFacts): RestoreDecision {
     return askFor(
       "other-cluster",
       `the backup at ${url} is that of a cluster with other members (${view.voters.map((urls) => urls.join(",")).join(" ")}), which may still ` +
-        `run. Give this cluster a URL of its own. If that one is gone, run \`walnut snapshot restore ${shellWord(url)}\` for one member`,
+        `run. Give this cluster a URL of its own. If that one is gone, stop one member, and run ` +
+        `${restoreCommand(url, "", "alone")}. Start it as before, and the others join it`,
     );
   }
   const [first] = places;

@@ -10,7 +10,7 @@
  * | 32    | SHA-256 of all that                       |
  */
 import { concatBytes, equalBytes, readUint32BE, writeUint32BE } from "../../../base/bytes.js";
-import { bytesFromLatin1 } from "../../../base/text.js";
+import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { BackupError } from "../../../server/backup/index.js";
 import type { Digest } from "../../restore/index.js";
@@ -30,7 +30,8 @@ export interface Frame {
 }
 
 export function encodeFrame(header: FrameHeader, payload: Uint8Array, digest: Digest): Uint8Array {
-  const json = encodeRecord(header);
+  const { timelineId, sequence, ...rest } = header;
+  const json = encodeRecord({ timelineId, sequence, ...rest }); // the order that `splitFramesFrom` looks for
   const prefix = new Uint8Array(PREFIX_BYTES);
   prefix.set(MAGIC);
   writeUint32BE(prefix, 4, json.length);
@@ -57,6 +58,30 @@ export async function* splitFrames(parts: AsyncIterable<Uint8Array>, sha256: () 
     [held, heldBytes] = [[rest], rest.length];
   }
   if (heldBytes > 0) throw damaged(`it is truncated: ${heldBytes} bytes of a frame are there, of at least ${wanted}`);
+}
+
+/** The same from one frame on. It is found by the beginning of its header, so that damage in earlier frames does not matter. */
+export function splitFramesFrom(
+  parts: AsyncIterable<Uint8Array>,
+  sha256: () => Digest,
+  { timelineId, sequence }: Pick<FrameHeader, "timelineId" | "sequence">,
+): AsyncGenerator<Frame> {
+  const wanted = `${JSON.stringify({ timelineId, sequence }).slice(0, -1)},`;
+  async function* rest(): AsyncGenerator<Uint8Array> {
+    let before: Uint8Array | undefined = new Uint8Array(0);
+    for await (const part of parts) {
+      if (before === undefined) {
+        yield part;
+        continue;
+      }
+      const bytes: Uint8Array = concatBytes([before, part]);
+      const at = latin1FromBytes(bytes).indexOf(wanted, PREFIX_BYTES);
+      before = at < 0 ? bytes.subarray(-(PREFIX_BYTES + wanted.length)) : undefined;
+      if (at >= 0) yield bytes.subarray(at - PREFIX_BYTES);
+    }
+    if (before !== undefined) throw damaged(`it lacks frame ${sequence}`);
+  }
+  return splitFrames(rest(), sha256);
 }
 
 function frameBytes(prefix: Uint8Array): number {

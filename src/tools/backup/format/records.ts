@@ -5,6 +5,10 @@ import { BackupError, type Rehearsal } from "../../../server/backup/index.js";
 
 export const FORMAT = 1;
 export const RECORD_BYTES_MAX = mebibytes(1);
+/** The end of the year 9999, so that each time can be printed. */
+export const TIME_MAX = 253_402_300_799_999;
+/** The `clusterId` of a timeline whose record and manifests are all lost. */
+export const UNKNOWN_CLUSTER = "unknown";
 
 /** An entry and the ID of its request, in hexadecimal. Two clusters with the same flags have the same ID, but not the same requests. */
 export interface Mark {
@@ -58,7 +62,8 @@ export interface FrameHeader {
 }
 
 export interface Manifest {
-  readonly timelineId: string;
+  /** A copy, which stands in for a record that is lost. */
+  readonly timeline: TimelineRecord;
   readonly index: number;
   readonly isEncrypted: boolean;
   /** Size and SHA-256 of the object as it is stored. */
@@ -72,8 +77,7 @@ export interface Manifest {
 type Check = (value: unknown) => boolean;
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-/** Up to the year 9999, so that it can be printed. */
-const isTime: Check = (value) => isCount(value) && (value as number) < 253_402_300_800_000;
+const isTime: Check = (value) => isCount(value) && (value as number) <= TIME_MAX;
 const isBoolean: Check = (value) => typeof value === "boolean";
 const matching =
   (pattern: RegExp): Check =>
@@ -134,14 +138,16 @@ function maybeJson(bytes: Uint8Array): unknown {
 
 export const encodeRecord = (record: object): Uint8Array => utf8FromText(`${JSON.stringify(record)}\n`);
 
-export const decodeTimelineRecord = decoder<TimelineRecord>("the record of a timeline", {
+const TIMELINE_FIELDS = {
   format: oneOf([FORMAT]),
   number: isCount,
   id: isTimelineId,
   clusterId: isId,
   cause: oneOf(CAUSES),
   start: isPosition,
-});
+};
+
+export const decodeTimelineRecord = decoder<TimelineRecord>("the record of a timeline", TIMELINE_FIELDS);
 
 export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
   timelineId: isTimelineId,
@@ -156,7 +162,7 @@ export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
 });
 
 export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
-  timelineId: isTimelineId,
+  timeline: objectOf(TIMELINE_FIELDS),
   index: isCount,
   isEncrypted: isBoolean,
   bytes: isCount,

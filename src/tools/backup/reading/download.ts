@@ -37,6 +37,18 @@ export async function downloadSnapshot(
   });
 }
 
+/** Reads a snapshot as `downloadSnapshot` does, and keeps nothing. @throws BackupError */
+export async function unpackSnapshot(
+  d: BackupDependencies,
+  timeline: Timeline,
+  name: SnapshotName,
+  onBytes?: OnBytes,
+): Promise<void> {
+  await withStored(d, timeline, name, onBytes, (parts, { isEncrypted, plainBytes }) =>
+    writeParts({ write: () => Promise.resolve() }, d.codec.unpack(parts, isEncrypted), plainBytes),
+  );
+}
+
 /** Compares the object with its manifest, which needs no key. @throws BackupError */
 export async function checkSnapshot(
   d: BackupDependencies,
@@ -83,7 +95,11 @@ async function withStored(
   }
 }
 
-async function writeParts(file: DiskFile, parts: AsyncIterable<Uint8Array>, totalBytes: number): Promise<void> {
+async function writeParts(
+  file: Pick<DiskFile, "write">,
+  parts: AsyncIterable<Uint8Array>,
+  totalBytes: number,
+): Promise<void> {
   let gathered: Uint8Array[] = [];
   let [written, bytes] = [0, 0];
   for await (const part of parts) {

@@ -6,7 +6,7 @@ import { RECORD_BYTES_MAX, type Decoder } from "../format/records.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 
 /** Puts the object's URL before the clause of an error that says what is wrong with it. Other errors are returned as they are. */
-export function withUrl(store: ObjectStore, key: string, error: unknown): unknown {
+export function withUrl<Thrown>(store: ObjectStore, key: string, error: Thrown): Thrown | BackupError {
   if (!isUnreadable(error)) return error;
   return new BackupError(error.code, `${store.url}/${key} cannot be used: ${error.detail}`, { cause: error });
 }

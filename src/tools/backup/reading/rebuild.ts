@@ -1,15 +1,19 @@
 /** Makes the database at an entry of a timeline: the snapshot before it, and the entries since, applied with the code that the server runs. */
-import { shellWord } from "../../../base/shell-word.js";
-import { utcText } from "../../../base/utc-time.js";
 import { BackupError, isUnreadable, type BackupEnd } from "../../../server/backup/index.js";
+import { BoltError } from "../../../storage/bolt/index.js";
 import { readDatabasePoint } from "../../../storage/data-directory/index.js";
 import { StateMachine } from "../../replay/state-machine.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { damaged, DIGEST_BYTES } from "../format/frame.js";
-import { folderOf, logKey, manifestKey, type SnapshotName } from "../format/keys.js";
+import { folderOf, manifestKey, maybeSnapshotName, ownerOf, type SnapshotName } from "../format/keys.js";
+import type { FrameHeader } from "../format/records.js";
+import { KEY_ADVICE, newestPointAdvice, timeText, verifyAdvice } from "./advice.js";
 import { downloadSnapshot } from "./download.js";
-import { missing, withUrl } from "./objects.js";
+import { listNamed, missing, withUrl } from "./objects.js";
 import type { Timeline } from "./timeline.js";
+
+/** The state after an entry, after the entry that made a revision, or at a time in milliseconds since 1970. */
+export type BackupPoint = { readonly index: number } | { readonly revision: number } | { readonly time: number };
 
 /** `snapshot` counts bytes, `log` frames. */
 export interface RebuildProgress {
@@ -26,12 +30,16 @@ export interface RebuildOptions {
   readonly end: BackupEnd;
   /** The last entry to apply; by default that of `end`. */
   readonly index?: number | undefined;
+  /** Instead of `index`. The work also ends with the timeline, if that does not reach the point. */
+  readonly point?: BackupPoint | undefined;
+  /** The end of the error if no snapshot can be used. */
+  readonly adviceWithoutSnapshot?: () => Promise<string>;
   /** Called before the first entry and after each; true ends the work there. */
   readonly isDone?: (machine: StateMachine) => boolean;
   /** Called at the end, before the database is closed. */
   readonly onEnd?: (machine: StateMachine) => Promise<void>;
   /** It may wait; what it throws ends the work. */
-  readonly onProgress?: (progress: RebuildProgress) => void | Promise<void>;
+  readonly onProgress?: ((progress: RebuildProgress) => void | Promise<void>) | undefined;
 }
 
 export interface Rebuilt {
@@ -45,63 +53,105 @@ export interface Rebuilt {
 }
 
 /** @throws BackupError; for damage, it names the newest point that can be restored. DiskError */
-export async function rebuild(d: BackupDependencies, timeline: Timeline, options: RebuildOptions): Promise<Rebuilt> {
-  const { snapshot, skipped } = await downloadBase(d, timeline, options);
+export async function rebuild(d: BackupDependencies, timeline: Timeline, given: RebuildOptions): Promise<Rebuilt> {
+  const options = given.index === undefined ? given : { ...given, point: { index: given.index } };
+  const base = await downloadBase(d, timeline, options);
+  await dropDigest(d, options.database);
   const machine = await StateMachine.open(d, options.database);
-  const reached = { at: snapshot.at };
+  const reached = { at: base.snapshot.at };
   try {
-    await applyFrames(d, timeline, snapshot, machine, options, reached);
+    await applyFrames(timeline, base, machine, options, reached);
     await options.onEnd?.(machine);
+    const { snapshot, skipped } = base;
     return { index: machine.index, revision: machine.revision, at: reached.at, snapshot, skipped };
   } catch (error) {
-    if (isUnreadable(error))
-      error.addAdvice(newestPointAdvice(d.store.url, timeline.number, machine.index, reached.at));
+    if (!isUnreadable(error)) throw error;
+    if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);
+    const point = { index: machine.index, at: reached.at };
+    error.addAdvice(newestPointAdvice(d.store.url, timeline.number, point, options.point !== undefined));
     throw error;
   } finally {
     await machine.close();
   }
 }
 
-/** The sentence that ends the error for an object that cannot be used. */
-export function newestPointAdvice(url: string, timeline: number, index: number, at: number): string {
-  return (
-    `The newest state that can be restored is that after entry ${index} (${utcText(Math.floor(at / 1000))}Z): ` +
-    `\`walnut snapshot restore ${shellWord(url)} --timeline ${timeline} --to ${index}\`, with the member's flags`
-  );
+/** `newest` is the last snapshot before the point, usable or not. */
+export interface Base extends Pick<Rebuilt, "snapshot" | "skipped"> {
+  readonly newest: SnapshotName;
 }
 
-/** Downloads the newest snapshot that can be used, at or before the entry. */
+/** Downloads the newest snapshot that can be used, at or before the point. The file has its SHA-256. @throws BackupError, DiskError */
 export async function downloadBase(
   d: BackupDependencies,
   timeline: Timeline,
-  { database, index = Infinity, onProgress }: Pick<RebuildOptions, "database" | "index" | "onProgress">,
-): Promise<Pick<Rebuilt, "snapshot" | "skipped">> {
+  options: Pick<RebuildOptions, "database" | "point" | "onProgress" | "adviceWithoutSnapshot">,
+): Promise<Base> {
+  const { database, point, onProgress, adviceWithoutSnapshot } = options;
   const all = await timeline.snapshots();
+  const before = snapshotsBefore(all, point);
+  if (before.length === 0 && all.length > 0) throw tooEarly(d.store.url, timeline, all[0]!);
   const skipped: BackupError[] = [];
-  for (const snapshot of all.filter((each) => each.index <= index).reverse()) {
+  for (const snapshot of before.toReversed()) {
     try {
-      await downloadSnapshot(d, timeline, snapshot, database, (read) => onProgress?.({ phase: "snapshot", ...read }));
-      await dropDigest(d, database);
-      if ((await readDatabasePoint(d, database)).consistentIndex === snapshot.index) return { snapshot, skipped };
-      throw withUrl(d.store, manifestKey(timeline.number, snapshot), damaged("its snapshot ends with another entry"));
+      await fetchSnapshot(d, timeline, snapshot, database, onProgress);
+      return { snapshot, skipped, newest: before.at(-1)! };
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       skipped.push(error);
     }
   }
-  if (skipped.length === 0 && all.length > 0) {
-    const detail = `timeline ${timeline.number} of ${d.store.url} reaches back to entry ${all[0]!.index}, not to ${index}: choose a later point`;
-    throw new BackupError("BACKUP_NOT_FOUND", detail);
-  }
-  const error =
-    skipped[0] ??
-    new BackupError("BACKUP_DAMAGED", `${d.store.url}/${folderOf("snapshots", timeline.number)} has no snapshot`);
-  const others =
-    all.at(-1) !== undefined && all.at(-1)!.index > index ? "up to that entry" : `of timeline ${timeline.number}`;
-  error.addAdvice(
-    `No state ${others} can be restored; \`walnut archive verify ${shellWord(d.store.url)}\` shows what can`,
-  );
+  const error = skipped[0] ?? (await noSnapshot(d, timeline));
+  if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);
+  const isEarlier = before.length < all.length;
+  const states = isEarlier ? "up to that point" : `of timeline ${timeline.number}`;
+  const advice = isEarlier ? undefined : await adviceWithoutSnapshot?.();
+  error.addAdvice(advice ?? `No state ${states} can be restored; ${verifyAdvice(d.store.url)}`);
   throw error;
+}
+
+/** Downloads a snapshot, and checks that it is the database that its name says. @throws BackupError, DiskError */
+export async function fetchSnapshot(
+  d: BackupDependencies,
+  timeline: Timeline,
+  snapshot: SnapshotName,
+  path: string,
+  onProgress: RebuildOptions["onProgress"],
+): Promise<void> {
+  await downloadSnapshot(d, timeline, snapshot, path, (read) => onProgress?.({ phase: "snapshot", ...read }));
+  const found = await readDatabasePoint(d, path).catch((error: unknown) => {
+    if (!(error instanceof BoltError)) throw error;
+    return undefined;
+  });
+  if (found?.consistentIndex === snapshot.index) return;
+  const clause = found === undefined ? "its snapshot is no database" : "its snapshot ends with another entry";
+  throw withUrl(d.store, manifestKey(timeline.number, snapshot), damaged(clause));
+}
+
+/** Those from which a point can be reached. */
+export function snapshotsBefore(all: readonly SnapshotName[], point: BackupPoint | undefined): SnapshotName[] {
+  if (point === undefined) return [...all];
+  if ("index" in point) return all.filter(({ index }) => index <= point.index);
+  if ("time" in point) return all.filter(({ at }) => at <= point.time);
+  // One with that revision may have later entries, which changed no key.
+  return all.filter(({ revision }, nth) => revision < point.revision || (nth === 0 && revision === point.revision));
+}
+
+function tooEarly(url: string, timeline: Timeline, { index, revision, at }: SnapshotName): BackupError {
+  return new BackupError(
+    "BACKUP_NOT_FOUND",
+    `timeline ${timeline.number} of ${url} reaches back to entry ${index} (revision ${revision}, ${timeText(at)}): choose a later point`,
+  );
+}
+
+async function noSnapshot({ store }: BackupDependencies, timeline: Timeline): Promise<BackupError> {
+  const folder = folderOf("snapshots", timeline.number);
+  const all = await listNamed(store, folder, maybeSnapshotName);
+  const orphan = all.findLast(({ name }) => name.owner === ownerOf(timeline.record.id));
+  const { detail } =
+    orphan === undefined
+      ? damaged(`${store.url}/${folder} has no snapshot`)
+      : missing(store, manifestKey(timeline.number, orphan.name));
+  return damaged(timeline.fault === undefined ? detail : `${timeline.fault.detail}, and ${detail}`);
 }
 
 /** The file becomes a `db`, which a backend may extend. */
@@ -114,30 +164,34 @@ async function dropDigest({ disk }: BackupDependencies, path: string): Promise<v
   }
 }
 
+/** By when an entry of a frame had been applied. */
+export function timeOfEntry({ arrivals, position }: FrameHeader, index: number): number {
+  return arrivals.find(([last]) => last >= index)?.[1] ?? position.at;
+}
+
 async function applyFrames(
-  { store }: BackupDependencies,
   timeline: Timeline,
-  snapshot: SnapshotName,
+  { snapshot, newest }: Base,
   machine: StateMachine,
-  { end, index = Infinity, isDone, onProgress }: RebuildOptions,
+  { end, point, isDone, onProgress }: RebuildOptions,
   reached: { at: number },
 ): Promise<void> {
-  const mayStop = (): boolean => machine.index >= index || isDone?.(machine) === true;
+  const { index, revision, time } = { index: Infinity, revision: Infinity, time: Infinity, ...point };
+  const mayStop = (): boolean => machine.index >= index || machine.revision >= revision || isDone?.(machine) === true;
   if (mayStop()) return;
-  // A snapshot is committed after the frames before it, so the listing has lost its end.
-  if (snapshot.sequence > end.sequence + 1) throw missing(store, logKey(timeline.number, end.sequence + 1));
   for await (const frame of timeline.frames(snapshot, end)) {
-    const { sequence, position, arrivals } = frame.header;
+    const { header } = frame;
     for (const entry of await timeline.entries(frame)) {
       if (entry.index <= machine.index) continue;
+      const at = timeOfEntry(header, entry.index);
+      if (at > time) return;
       const applying = machine.apply(entry);
       if (applying !== undefined) await applying;
-      if (!mayStop()) continue;
-      reached.at = arrivals.find(([last]) => last >= entry.index)?.[1] ?? position.at;
-      return;
+      reached.at = at;
+      if (mayStop()) return;
     }
-    reached.at = position.at;
-    const [done, total] = [sequence + 1 - snapshot.sequence, end.sequence + 1 - snapshot.sequence];
+    const [done, total] = [header.sequence + 1 - snapshot.sequence, end.sequence + 1 - snapshot.sequence];
     await onProgress?.({ phase: "log", done, total, bytes: frame.bytes.length });
   }
+  await timeline.checkEnd(end, newest, machine.index);
 }

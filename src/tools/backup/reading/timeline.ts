@@ -6,30 +6,23 @@ import type { Entry } from "../../../base/proto/raft.js";
 import { BackupError, isUnreadable, type BackupEnd } from "../../../server/backup/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { decodeEntries } from "../format/entries.js";
-import { damaged, splitFrames, type Frame } from "../format/frame.js";
+import { damaged, splitFrames, splitFramesFrom, type Frame } from "../format/frame.js";
 import {
   folderOf,
   logKey,
   manifestKey,
   maybeMergedName,
   maybeSequenceOf,
-  maybeSnapshotName,
   maybeTimelineOf,
   ownerOf,
-  timelineKey,
   TIMELINES_FOLDER,
   type MergedName,
   type SnapshotName,
 } from "../format/keys.js";
-import {
-  decodeManifest,
-  decodeTimelineRecord,
-  type Manifest,
-  type Position,
-  type TimelineRecord,
-} from "../format/records.js";
+import { decodeManifest, type Manifest, type Position, type TimelineRecord } from "../format/records.js";
 import type { StoredObject } from "../object-store.js";
 import { inOrder, joinParts, listNamed, maybeRecord, missing, withUrl } from "./objects.js";
+import { findRecord, listManifests } from "./timeline-record.js";
 
 export type TimelineDependencies = Pick<BackupDependencies, "store" | "codec" | "sha256">;
 
@@ -57,11 +50,14 @@ const READS_IN_FLIGHT_MAX = 8;
 
 export class Timeline {
   readonly record: TimelineRecord;
+  /** Set if the stored record cannot be used. `record` is then a copy from a manifest, or what the frames show. */
+  readonly fault: BackupError | undefined;
   readonly #d: TimelineDependencies;
 
-  constructor(d: TimelineDependencies, record: TimelineRecord) {
+  constructor(d: TimelineDependencies, record: TimelineRecord, fault?: BackupError) {
     this.#d = d;
     this.record = record;
+    this.fault = fault;
   }
 
   /** The numbers of all timelines, ascending. */
@@ -69,24 +65,22 @@ export class Timeline {
     return (await listNamed(store, TIMELINES_FOLDER, maybeTimelineOf)).map(({ name }) => name);
   }
 
-  /** @throws BackupError */
+  /** For a timeline that is known to exist. @throws BackupError, but not for damage */
   static async open(d: TimelineDependencies, number: number): Promise<Timeline> {
-    const key = timelineKey(number);
-    const record = await maybeRecord(d.store, key, decodeTimelineRecord);
-    if (record === undefined) throw missing(d.store, key);
-    if (record.number !== number) throw withUrl(d.store, key, damaged(`it is the record of timeline ${record.number}`));
-    return new Timeline(d, record);
+    const { record, fault } = await findRecord(d, number);
+    return new Timeline(d, record, fault);
   }
 
-  /** Undefined only if there is no backup at all. @throws BackupError, also for objects of a timeline whose record is missing */
+  /** Undefined only if there is no backup at all. @throws BackupError, but not for damage */
   static async maybeNewest(d: TimelineDependencies): Promise<Timeline | undefined> {
     const newest = (await Timeline.numbers(d)).at(-1);
     // A timeline has frames only after its record was written. Without this check, the loss of a record would make an older state the newest.
     const after = newest === undefined ? undefined : `${folderOf("log", newest)}~`;
+    let last = newest;
     for await (const { key } of d.store.list("log/", after)) {
-      if (maybeSequenceOf(key) !== undefined) return Timeline.open(d, maybeTimelineOf(key)!);
+      if (maybeSequenceOf(key) !== undefined) last = maybeTimelineOf(key);
     }
-    return newest === undefined ? undefined : Timeline.open(d, newest);
+    return last === undefined ? undefined : Timeline.open(d, last);
   }
 
   get number(): number {
@@ -95,11 +89,7 @@ export class Timeline {
 
   /** The complete snapshots, oldest first. */
   async snapshots(): Promise<SnapshotName[]> {
-    const all = await listNamed(this.#d.store, folderOf("snapshots", this.number), maybeSnapshotName);
-    return all
-      .map(({ name }) => name)
-      .filter(({ isManifest, owner }) => isManifest && owner === ownerOf(this.record.id))
-      .sort((a, b) => a.index - b.index || a.at - b.at);
+    return (await listManifests(this.#d, this.number)).filter(({ owner }) => owner === ownerOf(this.record.id));
   }
 
   /** @throws BackupError */
@@ -108,7 +98,7 @@ export class Timeline {
     const key = manifestKey(this.number, name);
     const manifest = await maybeRecord(store, key, decodeManifest);
     if (manifest === undefined) throw missing(store, key);
-    if (manifest.timelineId === this.record.id && manifest.index === name.index) return manifest;
+    if (manifest.timeline.id === this.record.id && manifest.index === name.index) return manifest;
     throw withUrl(store, key, damaged("it belongs to another snapshot"));
   }
 
@@ -127,6 +117,18 @@ export class Timeline {
     const afterMerged = (await this.merged()).reduce((last, { name }) => Math.max(last, name.last + 1), 0);
     const sequence = Math.max(afterMerged, (await this.unmerged(afterMerged)).at(-1)?.name ?? 0);
     return { timelineId: this.record.id, sequence };
+  }
+
+  /**
+   * A snapshot is committed after the frames before it. So if those up to `end` do not reach it, either they are lost or it is newer than `end`.
+   *
+   * @param index the last entry that was found
+   * @throws BackupError
+   */
+  async checkEnd(end: BackupEnd, snapshot: Cursor, index: number): Promise<void> {
+    if (snapshot.sequence <= end.sequence + 1 && snapshot.index <= index) return;
+    if ((await this.end()).sequence <= end.sequence)
+      throw missing(this.#d.store, logKey(this.number, end.sequence + 1));
   }
 
   /** @throws BackupError */
@@ -172,40 +174,65 @@ export class Timeline {
 
   async *#framesInSequence(first: number, last: number): AsyncGenerator<StoredFrame> {
     let next = first;
-    // A frame that is missing may have been merged since the listing, so it counts as missing only if a new listing does not help.
+    // A frame that is missing may have been merged since the listing, so it counts as missing only if a new listing does not help. One that is
+    // damaged may be in another object, too.
     for (let stuckAt = 0; next <= last; stuckAt = next) {
+      let fault: BackupError | undefined;
       for (const { key, name } of await this.merged()) {
         if (next < name.first || next > name.last) continue;
-        for await (const frame of this.#framesOf(key, name)) {
-          if (frame.header.sequence < next) continue;
-          yield frame;
-          if (++next > last) return;
+        try {
+          for await (const frame of this.framesOf(key, name, next)) {
+            yield frame;
+            fault = undefined;
+            if (++next > last) return;
+          }
+        } catch (error) {
+          if (!isUnreadable(error)) throw error;
+          if (next <= name.last) fault = error;
         }
       }
-      for await (const frame of inOrder(range(next, last), READS_IN_FLIGHT_MAX, (at) => this.#maybeFrame(at))) {
-        if (frame === undefined) break;
-        yield frame;
-        next++;
+      try {
+        for await (const frame of inOrder(range(next, last), READS_IN_FLIGHT_MAX, (at) => this.#maybeFrame(at))) {
+          if (frame === undefined) break;
+          yield frame;
+          next++;
+        }
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        fault = error;
       }
-      if (next === stuckAt) throw missing(this.#d.store, logKey(this.number, next));
+      if (next === stuckAt) throw fault ?? missing(this.#d.store, logKey(this.number, next));
     }
   }
 
   async #maybeFrame(sequence: number): Promise<StoredFrame | undefined> {
     let found: StoredFrame | undefined;
-    for await (const frame of this.#framesOf(logKey(this.number, sequence), { first: sequence, last: sequence }))
+    for await (const frame of this.framesOf(logKey(this.number, sequence), { first: sequence, last: sequence }))
       found = frame;
     return found;
   }
 
-  /** None if the object does not exist. */
-  async *#framesOf(key: string, { first, last }: Pick<MergedName, "first" | "last">): AsyncGenerator<StoredFrame> {
+  /**
+   * The frames of one object; none if it does not exist.
+   *
+   * @param from earlier frames are skipped, and may be damaged
+   * @throws BackupError, after all frames before the fault
+   */
+  async *framesOf(
+    key: string,
+    { first, last }: Pick<MergedName, "first" | "last">,
+    from = first,
+  ): AsyncGenerator<StoredFrame> {
     const { store, sha256 } = this.#d;
     const parts = await store.read(key);
     if (parts === undefined) return;
-    let next = first;
+    let next = from;
     try {
-      for await (const frame of splitFrames(parts, sha256)) {
+      const frames =
+        from === first
+          ? splitFrames(parts, sha256)
+          : splitFramesFrom(parts, sha256, { timelineId: this.record.id, sequence: from });
+      for await (const frame of frames) {
         const { timelineId, sequence } = frame.header;
         if (timelineId !== this.record.id) throw damaged("it belongs to another backup");
         if (sequence !== next || next++ > last) throw damaged(`it is out of order: it has frame ${sequence}`);
@@ -234,8 +261,9 @@ export function headOrFault(timeline: Timeline, end: BackupEnd): Promise<Head | 
 export async function mustHaveTimeline(d: TimelineDependencies): Promise<Timeline> {
   const timeline = await Timeline.maybeNewest(d);
   if (timeline !== undefined) return timeline;
-  throw new BackupError(
-    "BACKUP_NOT_FOUND",
-    `there is no backup at ${d.store.url}: name the URL of --backup-url or --to`,
-  );
+  throw noBackup(d.store.url);
+}
+
+export function noBackup(url: string): BackupError {
+  return new BackupError("BACKUP_NOT_FOUND", `there is no backup at ${url}: name the URL of --backup-url or --to`);
 }

@@ -76,11 +76,12 @@ export const FIRST_PLACE: Place = { sequence: 1, logBytes: 0 };
 
 export async function uploadSnapshot(
   { disk, store, codec, sha256 }: BackupDependencies,
-  { number: timeline, id: timelineId }: TimelineRecord,
+  record: TimelineRecord,
   { path, index, revision, at }: DatabaseCopy,
   place: Place,
   pace: Pace,
 ): Promise<UploadedSnapshot> {
+  const { number: timeline, id: timelineId } = record;
   const name = { index, revision, sequence: place.sequence, at, owner: ownerOf(timelineId) };
   const file = await disk.open(path, "read");
   try {
@@ -98,7 +99,7 @@ export async function uploadSnapshot(
     await store.write(snapshotKey(timeline, name, isEncrypted), stored(), plainBytes);
     const { logBytes } = place;
     const manifest = {
-      timelineId,
+      timeline: record,
       index,
       isEncrypted,
       bytes,

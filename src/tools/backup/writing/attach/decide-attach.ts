@@ -3,8 +3,8 @@
  * it was restored from, or when a person has said so.
  */
 import { shellWord } from "../../../../base/shell-word.js";
-import type { BackupEnd, SourceStatus } from "../../../../server/backup/index.js";
-import type { Succession, TimelineRecord } from "../../format/records.js";
+import { restoreCommand, type BackupEnd, type SourceStatus } from "../../../../server/backup/index.js";
+import { UNKNOWN_CLUSTER, type Succession, type TimelineRecord } from "../../format/records.js";
 import type { Head } from "../../reading/timeline.js";
 
 /**
@@ -53,6 +53,7 @@ function decideAsLeader(facts: AttachFacts): Attachment {
   if (isHeir && succession.sequence === end.sequence) return { kind: "begin", cause: "restore" };
   if (head?.successor !== undefined && sealedFor === undefined)
     return reject(facts, `was handed over to cluster ${head.successor}`);
+  if (record.clusterId === UNKNOWN_CLUSTER) return reject(facts, `has lost the record of timeline ${record.number}`);
   if (record.clusterId !== status.clusterId) {
     return reject(
       facts,
@@ -76,7 +77,7 @@ function reject({ url, status }: AttachFacts, clause: string): Attachment {
     kind: "reject",
     reason:
       `the backup at ${url} ${clause}, so this cluster (${status.clusterId}) is not backed up. Give it a URL of its own. ` +
-      `If it should have that backup's data, stop it and use \`walnut snapshot restore ${word}\`. ` +
+      `If it should have that backup's data, stop it, move its data directories aside, and for each member run ${restoreCommand(url)}. ` +
       `If it replaces that cluster as it is, run \`walnut archive hand-over ${word} --cluster-id ${status.clusterId}\``,
   };
 }

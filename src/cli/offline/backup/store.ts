@@ -1,0 +1,43 @@
+/** Opens a backup for a command. Loaded only when a URL is given. */
+import type { BackupDependencies, RebuildProgress } from "../../../tools/backup/index.js";
+import { openBackupDependencies } from "../../../tools/backup/node/index.js";
+import { cleanEnvironment } from "../../environment.js";
+import type { NodePlatform } from "../offline-command.js";
+import { openBar, type Bar } from "../progress-bar.js";
+import { IDENTITY_VARIABLE, type BackupFlags } from "./flags.js";
+
+/** @throws BackupError */
+export async function withStore<Value>(
+  platform: NodePlatform,
+  url: string,
+  flags: BackupFlags,
+  work: (d: NodePlatform & BackupDependencies) => Promise<Value>,
+): Promise<Value> {
+  const identityFile = (flags.backupIdentityFile ?? cleanEnvironment()[IDENTITY_VARIABLE]) || undefined;
+  const d = await openBackupDependencies({ url, identityFile }, platform);
+  try {
+    return await work({ ...d, ...platform });
+  } finally {
+    d.store.close();
+  }
+}
+
+const TITLES = { snapshot: "Fetching a snapshot", log: "Fetching the log" } as const;
+
+/** Shows a progress bar for each phase. */
+export async function withPhases<Value>(
+  work: (onProgress: (progress: RebuildProgress) => void) => Promise<Value>,
+): Promise<Value> {
+  let shown: { readonly phase: string; readonly bar: Bar | undefined } | undefined;
+  try {
+    return await work(({ phase, done, total }) => {
+      if (shown?.phase !== phase) {
+        shown?.bar?.close();
+        shown = { phase, bar: openBar(TITLES[phase]) };
+      }
+      shown.bar?.show(done, total);
+    });
+  } finally {
+    shown?.bar?.close();
+  }
+}

@@ -1,0 +1,62 @@
+/** Makes the database at a point that a person has named, in whichever timeline that is. */
+import { BackupError } from "../../../server/backup/index.js";
+import type { BackupDependencies } from "../dependencies.js";
+import { timeText } from "./advice.js";
+import type { Catalog } from "./catalog.js";
+import { rebuild, type BackupPoint, type RebuildOptions, type Rebuilt } from "./rebuild.js";
+
+export interface PointOptions extends Pick<RebuildOptions, "database" | "point" | "onProgress"> {
+  /** By default the newest one, or the one that was current at the time of `point`. */
+  readonly timeline?: number | undefined;
+}
+
+export interface RebuiltPoint extends Rebuilt {
+  readonly timeline: number;
+  /** Sentences about damage that has cost nothing, and about the point. */
+  readonly warnings: readonly string[];
+}
+
+/** @throws BackupError, `BACKUP_NOT_FOUND` if the timeline lacks the point; DiskError */
+export async function rebuildPoint(
+  d: BackupDependencies,
+  catalog: Catalog,
+  { timeline: asked, database, point, onProgress }: PointOptions,
+): Promise<RebuiltPoint> {
+  const { timeline, end, warnings } = await catalog.choose(asked, point);
+  return withOthersAdvice(catalog, timeline.number, async () => {
+    const adviceWithoutSnapshot = (): Promise<string> => catalog.adviceBefore(timeline.number);
+    const rebuilt = await rebuild(d, timeline, { database, end, point, onProgress, adviceWithoutSnapshot });
+    if (!isReached(point, rebuilt)) {
+      throw new BackupError(
+        "BACKUP_NOT_FOUND",
+        `timeline ${timeline.number} of ${d.store.url} ends with entry ${rebuilt.index} ` +
+          `(revision ${rebuilt.revision}, ${timeText(rebuilt.at)}): choose an earlier point`,
+      );
+    }
+    return { ...rebuilt, timeline: timeline.number, warnings: [...warnings, ...rebuilt.skipped.map(skippedWarning)] };
+  });
+}
+
+export const skippedWarning = ({ detail }: BackupError): string =>
+  `${detail}; using an older snapshot, with the same result`;
+
+/** Adds the other timelines to the error for a point that this one lacks. */
+export async function withOthersAdvice<Value>(
+  catalog: Catalog,
+  timeline: number,
+  work: () => Promise<Value>,
+): Promise<Value> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof BackupError) || error.code !== "BACKUP_NOT_FOUND") throw error;
+    const advice = await catalog.maybeOthersAdvice(timeline);
+    if (advice !== undefined) error.addAdvice(advice);
+    throw error;
+  }
+}
+
+function isReached(point: BackupPoint | undefined, { index, revision }: Rebuilt): boolean {
+  if (point === undefined || "time" in point) return true;
+  return "index" in point ? index >= point.index : revision >= point.revision;
+}

@@ -234,19 +234,18 @@ const codes = [...withDirectCalls(new Map(lazy))];
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);
+const inMemberThread = ([name, code]) => [
+  name,
+  code.replace("WALNUT_BACKUP_THREAD_CODE", 'codeOfThread("./backup-thread.cjs")'),
+];
 /** What the code of the bundle cannot contain while it is made. */
 const PLACEHOLDERS = {
   WALNUT_BUILD: JSON.stringify(build),
   WALNUT_OWN_CLIENT: 'require("./own-client.cjs")',
+  WALNUT_THREAD_CODE: threadCode(new Map(codes.map(inMemberThread)), "member-thread.cjs", OWN_PATH),
   WALNUT_BACKUP_THREAD_CODE: threadCode(new Map(codes), "backup-thread.cjs", OWN_PATH),
 };
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
-// A member's thread starts that of its backup.
-PLACEHOLDERS.WALNUT_THREAD_CODE = threadCode(
-  new Map(codes.map(([name, code]) => [name, filledIn(code)])),
-  "member-thread.cjs",
-  OWN_PATH,
-);
 const files = new Map([
   ...codes
     .filter(([name]) => !/^(member|backup)-thread\.cjs$/.test(name))

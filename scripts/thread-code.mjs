@@ -2,7 +2,8 @@
 // the bundler of a program copies like any other; a file beside the package would be left behind (docs/decisions/worker-thread.md).
 
 /**
- * Runs in the thread. The files get the names that they have in the package, for stack traces and `positions.json`.
+ * Runs in the thread. The files get the names that they have in the package, for stack traces and `positions.json`. They can call
+ * `codeOfThread` to start another of them as a thread, whose text would otherwise be in this one a second time.
  *
  * @param {Record<string, string>} files
  * @param {string} entry
@@ -11,15 +12,16 @@
 function load(files, entry, ownPath) {
   const { dirname, join } = require("node:path");
   const modules = new Map();
+  const codeOfThread = (name) => `(${load.toString()})(...${JSON.stringify([files, name, ownPath])})`;
   const requireOwn = (name) => {
     if (!name.startsWith("./")) return require(name);
     if (!modules.has(name)) {
       const module = { exports: {} };
       modules.set(name, module);
       const filename = join(dirname(ownPath), name);
-      const parameters = ["exports", "require", "module", "__filename"];
+      const parameters = ["exports", "require", "module", "__filename", "codeOfThread"];
       const run = require("node:vm").compileFunction(files[name], parameters, { filename });
-      run(module.exports, requireOwn, module, filename);
+      run(module.exports, requireOwn, module, filename, codeOfThread);
     }
     return modules.get(name).exports;
   };
@@ -37,7 +39,7 @@ export function threadCode(codes, entry, ownPath) {
   const add = (name) => {
     if (name in files) return;
     files[name] = codes.get(name.slice("./".length));
-    for (const [, other] of files[name].matchAll(/\brequire\("(\.\/[\w.-]+\.cjs)"\)/g)) add(other);
+    for (const [, other] of files[name].matchAll(/\b(?:require|codeOfThread)\("(\.\/[\w.-]+\.cjs)"\)/g)) add(other);
   };
   add(`./${entry}`);
   const call = `(${load.toString()})(${JSON.stringify(files)}, "./${entry}", `;

@@ -32,7 +32,8 @@ after(async () => {
 
 /** The words that a command needs. `PATH` is a path; its flags for paths are found in its help. */
 const WORDS: Readonly<Record<string, string>> = {
-  "archive run": "PATH --to PATH",
+  "archive run": "PATH --to folder",
+  "archive hand-over": "file:///none --cluster-id 1",
   "archive fetch": "PATH --restore-command false",
   "db salvage": "PATH --output PATH",
   diff: "PATH PATH",
@@ -93,8 +94,8 @@ test("each path of each command refuses a URL in one line, and nothing is create
 test("a URL of a server is no place to write to, and `archive` names the way to remote storage", async () => {
   const http = await runner.start(["archive", "fetch", "http://localhost/a", "--restore-command", "false"]).ended;
   assert.match(http.stderr, /is a URL, not a path/);
-  const { stderr } = await runner.start(["archive", "data", "--to", URL]).ended;
-  assert.match(stderr, /^error: --to: .*give a local folder, and an --archive-command/);
+  const { stderr } = await runner.start(["archive", "data", "--to", "gs://bucket/etcd"]).ended;
+  assert.match(stderr, /^error: --to: .*give s3:.*a local folder, and an --archive-command/);
   assert.deepEqual(readdirSync(folder), []);
 });
 

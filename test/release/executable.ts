@@ -37,7 +37,7 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["migrate --data-dir=default.etcd --target-version=3.5", /^/],
 ];
 /** These have tests of their own below. */
-const OTHERS = ["archive run", "archive fetch", "db salvage", "open"];
+const OTHERS = ["archive run", "archive hand-over", "archive fetch", "db salvage", "open"];
 
 function bareMachine(): Root {
   const root = new Root();
@@ -142,6 +142,16 @@ test("the executable on a machine without Node", async (t) => {
   await t.test("archive fetch", async () => {
     await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install /data/remote/%f %p"], AS_USER);
     assert.match(await walnut("archive verify fetched"), /snapshot/);
+  });
+
+  await t.test("a member's thread uploads a backup and rehearses its restore; archive hand-over", async () => {
+    mkdirSync(root.path("/data/bucket"));
+    chmodSync(root.path("/data/bucket"), 0o777);
+    const flags = ["--data-dir=backed-up.etcd", "--backup-url=file:///data/bucket", "--backup-rehearsal-interval=1s"];
+    const member = root.start([WALNUT, ...flags], AS_USER);
+    await member.prints('"outcome":"restored"');
+    await member.stop();
+    assert.match(await walnut("archive hand-over file:///data/bucket --cluster-id=c1"), /^Timeline 1 .* has ended/);
   });
 
   await t.test("where /tmp forbids programs, the error says what to do, and TMPDIR helps", async () => {

@@ -42,11 +42,11 @@ export class ArchiverProcess {
   }
 
   /** Waits until a metric has at least this value. @throws when the process has ended */
-  async reach(name: string, value: number): Promise<void> {
+  async reach(name: string, value: number, prefix = "walnut_archive_"): Promise<void> {
     for (;;) {
       if (this.#child.exitCode !== null) throw new Error(`the archiver has ended:\n${this.#log}`);
       const page = await metricsOf(this.#metrics).catch(() => undefined); // it does not listen yet
-      if ((page?.series.get(`walnut_archive_${name}`) ?? -1) >= value) return;
+      if ((page?.series.get(prefix + name) ?? -1) >= value) return;
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
   }

@@ -2,6 +2,7 @@
 import { escapeLine } from "../../base/control-characters.js";
 import { humanBytes } from "../../base/human-bytes.js";
 import {
+  backupOf,
   type ClusterFacts,
   type ClusterReport,
   type Finding,
@@ -32,7 +33,12 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: C
     const indexes = { commitIndex, appliedIndex, revision };
     return { ...member, answers: true, endpoint, version, isLeader, ...indexes, dbBytes, dbBytesInUse, quotaBytes };
   });
-  return { time: facts.time, cluster: facts.clusterId, verdict, members, checks, findings, autopilot: facts.autopilot };
+  const backup = facts.members.flatMap((member) => {
+    const page = backupOf(member);
+    return page === undefined ? [] : [{ memberId: member.id, ...page }];
+  });
+  const { time, clusterId: cluster, autopilot } = facts;
+  return { time, cluster, verdict, members, checks, findings, autopilot, backup };
 }
 
 /** The same for a person. */

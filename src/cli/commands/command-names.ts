@@ -18,7 +18,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
 
 /** Groups that work on the files of a member that is not running. */
 export const OFFLINE_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  archive: ["run", "verify", "fetch"],
+  archive: ["run", "hand-over", "verify", "fetch"],
   db: ["check", "stats", "salvage"],
   wal: ["verify", "dump", "repair"],
 };

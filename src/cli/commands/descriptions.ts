@@ -17,8 +17,13 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   archive: ["Archive the write-ahead log of a running server, for point-in-time recovery"],
   "archive run": [
     "Copy the log of a running server as it grows, and save regular snapshots",
+    "walnut archive run /var/lib/etcd --to s3://bucket/prod",
     "walnut archive run /var/lib/etcd --to /backup/etcd",
     "walnut archive run /var/lib/etcd --to /backup/etcd --archive-command 'rclone copyto %p remote:etcd/%f'",
+  ],
+  "archive hand-over": [
+    "Give the backup at a URL to a cluster that replaces the one that wrote it",
+    "walnut archive hand-over s3://bucket/prod --cluster-id cdf818194e3a8c32",
   ],
   "archive verify": [
     "Restore the newest state from an archive, and report what can be reached",

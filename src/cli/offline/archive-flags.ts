@@ -12,6 +12,10 @@ export interface ArchiveFlags extends Readonly<Record<string, unknown>> {
   readonly archiveTimeout: string;
   readonly listenMetricsUrl?: string;
   readonly endpoints?: string;
+  readonly backupRecipient?: readonly string[];
+  readonly backupIdentityFile?: string;
+  readonly backupRehearsalInterval: string;
+  readonly scratch?: string;
 }
 
 /** The values of the flags of `archive verify`. */

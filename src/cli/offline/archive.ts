@@ -1,20 +1,30 @@
-/** `walnut archive run|verify|fetch`: the arguments. The modules that do the work are loaded when a command runs. */
+/** `walnut archive run|hand-over|verify|fetch`: the arguments. The modules that do the work are loaded when a command runs. */
 import { type Command, InvalidArgumentError } from "commander";
+import { isBackupUrl } from "../../tools/backup/node/url.js";
 import { type ArchiveFlags, type FetchFlags, parseTime, type VerifyFlags } from "./archive-flags.js";
+import { addIdentityFlag } from "./backup/flags.js";
+import { addRecipients, parseClusterId, rejectOtherKind } from "./backup/writer-flags.js";
 import { addClientFlags } from "./client-flags.js";
 import { addCommand, type OfflineContext, parseIndex } from "./offline-command.js";
 import { rejectUrl } from "./path-flags.js";
 
-/** Adds `archive run`, which is also `archive` without a second word, `archive verify` and `archive fetch`. */
-export function registerArchive(program: Command, { exit }: OfflineContext): void {
+/** Adds `archive run`, which is also `archive` without a second word, and the other commands of the group. */
+export function registerArchive(program: Command, { platform, exit }: OfflineContext): void {
   const archive = addCommand(program, "archive");
   const folder = "the archive's folder";
   const run = addCommand(archive, "run", true)
     .argument("<data-dir>", "the data directory of a running etcd or Walnut, a part of it, or the folder of its log")
-    .requiredOption("--to <folder>", `${folder}; created if it does not exist`)
+    .requiredOption(
+      "--to <url|folder>",
+      "s3://bucket/prefix, file:///path, or a folder, which is created if it does not exist",
+    )
     .option("--endpoints <urls>", "comma-separated endpoints of the server (default 127.0.0.1:2379)")
-    .option("--snapshot-interval <time>", "time between two snapshots", checkTime, "1h")
-    .option("--copy-interval <time>", "time between two looks at the log", checkTime, "1s")
+    .option(
+      "--snapshot-interval <time>",
+      "time between two snapshots (default 24h for a URL, 1h for a folder)",
+      checkTime,
+    )
+    .option("--copy-interval <time>", "time between two looks at the log", checkInterval, "1s")
     .option("--keep <time>", "how far back each moment can be recovered, or forever", checkTime, "7d")
     .option("--max-read-rate <MB/s>", "limit for reading the log, and for snapshots", checkRate, "50")
     .option("--archive-command <command>", "carries each finished file away: %p is its path, %f its name")
@@ -25,11 +35,33 @@ export function registerArchive(program: Command, { exit }: OfflineContext): voi
       "1m",
     )
     .option("--listen-metrics-url <url>", "serves metrics on this address, such as http://127.0.0.1:9109")
-    .action(async (dataDir: string, flags: ArchiveFlags) => {
-      const { runArchiver } = await import("./run-archiver.js");
-      await runArchiver(dataDir, flags);
+    .option("--backup-recipient <key>", "for a URL: a public key of age to encrypt for; can be repeated", addRecipients)
+    .option(
+      "--backup-rehearsal-interval <time>",
+      "for a URL: time between two rehearsals; 0 disables them",
+      checkTimeout,
+      "24h",
+    )
+    .option(
+      "--scratch <folder>",
+      "for a URL: a folder with space for one database; by default the system's folder for temporary files",
+    )
+    .action(async (dataDir: string, given: ArchiveFlags, command: Command) => {
+      const isUrl = isBackupUrl(given.to);
+      if (!isUrl) rejectUrl(command, "--to", given.to);
+      rejectOtherKind(command, isUrl);
+      const flags = Object.assign({ snapshotInterval: isUrl ? "24h" : "1h" }, given);
+      if (isUrl) await (await import("./backup/archiver.js")).backUpServer(dataDir, flags);
+      else await (await import("./run-archiver.js")).runArchiver(dataDir, flags);
     });
-  addClientFlags(run);
+  addClientFlags(addIdentityFlag(run));
+  addCommand(archive, "hand-over")
+    .argument("<url>", "the URL of the backup")
+    .requiredOption("--cluster-id <id>", "the cluster that is backed up there from now on", parseClusterId)
+    .action(async (url: string, { clusterId }: { readonly clusterId: string }) => {
+      const { printHandOver } = await import("./backup/hand-over.js");
+      await printHandOver(platform, url, clusterId);
+    });
   addCommand(archive, "verify")
     .argument("<folder>", folder)
     .option(
@@ -56,6 +88,11 @@ export function registerArchive(program: Command, { exit }: OfflineContext): voi
 function checkTime(text: string): string {
   if (parseTime(text) === undefined) throw new InvalidArgumentError("It must be a time such as 30s, 1h or 7d.");
   return text;
+}
+
+function checkInterval(text: string): string {
+  if (text === "forever") throw new InvalidArgumentError("It must be a time such as 100ms or 1s.");
+  return checkTime(text);
 }
 
 function checkTimeout(text: string): string {

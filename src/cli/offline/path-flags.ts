@@ -7,7 +7,8 @@ const PATH_VALUE = /<(dir|file|folder|path)(\.\.\.)?>/;
 
 /** Ways out that are better than the general one, by command and flag. */
 const WAYS_OUT: Readonly<Record<string, string>> = {
-  "run --to": "give a local folder, and an --archive-command that copies each file (%p, named %f) to that place",
+  "run --to":
+    "give s3://bucket/prefix or file:///path; or a local folder, and an --archive-command that copies each file (%p, named %f) to that place",
   "fetch <folder>": "give a local folder; --restore-command says where the files come from",
 };
 

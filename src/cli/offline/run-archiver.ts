@@ -27,7 +27,7 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
   const archive = resolve(flags.to);
   const walFolder = (await logOf(platform.disk, await sourceAt(platform.disk, dataDir))).layout.walDir;
   const clients = await clientsOf(flags);
-  const endpoints = (flags.endpoints ?? cleanEnvironment()["ETCDCTL_ENDPOINTS"] ?? ENDPOINT).split(",");
+  const endpoints = endpointsOf(flags);
   const command = flags.archiveCommand === undefined ? undefined : new ShellCommand(flags.archiveCommand, archive);
   let metrics: Server | undefined;
   try {
@@ -64,16 +64,17 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
   }
 }
 
+export function endpointsOf({ endpoints }: ArchiveFlags): string[] {
+  return (endpoints ?? cleanEnvironment()["ETCDCTL_ENDPOINTS"] ?? ENDPOINT).split(",").map((text) => text.trim());
+}
+
 /** Takes status and snapshots from the first endpoint that responds. */
 class Endpoints implements SnapshotSource {
   readonly #servers: readonly { readonly endpoint: string; readonly client: Client }[];
   #chosen = 0;
 
   constructor(clients: Clients, endpoints: readonly string[]) {
-    this.#servers = endpoints.map((text) => {
-      const endpoint = text.trim();
-      return { endpoint, client: clients.open(endpoint) };
-    });
+    this.#servers = endpoints.map((endpoint) => ({ endpoint, client: clients.open(endpoint) }));
   }
 
   async status(): Promise<{ clusterId: string; appliedIndex: number }> {

@@ -69,6 +69,8 @@ export interface BackupState {
   readonly completeAt: number;
   readonly snapshotAt: number;
   readonly rehearsal: Rehearsal | undefined;
+  /** When the next one is due; 0 if there is none. */
+  readonly rehearsalDueAt: number;
   /** The tasks that failed at their last attempt. */
   readonly problems: readonly { readonly task: BackupTask; readonly code: string; readonly reason: string }[];
   /** Totals since the start of the process. */

@@ -89,6 +89,7 @@ function contentOf({ url, state }: BackupService, mayRead: boolean, now: number)
     snapshotAgeSeconds: age(state.snapshotAt),
     rehearsalAgeSeconds: age(rehearsal?.at ?? 0),
     rehearsalOutcome: rehearsal?.outcome,
+    rehearsalOverdueSeconds: age(state.rehearsalDueAt),
     problems: state.problems.map(({ task, code, reason }) => ({ task, code, reason: mayRead ? reason : undefined })),
   };
 }

@@ -1,6 +1,6 @@
 /** A member with its ports. */
 export type { AutopilotPart } from "../autopilot/index.js";
-export type { BackupOptions } from "../backup/index.js";
+export type { BackupOptions } from "../backup/contract.js";
 export type { ClientLimits } from "./client-ports.js";
 export type { PeerTimeouts } from "./peer-port.js";
 export type { ClientTls, PeerTls, PortTlsOptions } from "./tls.js";

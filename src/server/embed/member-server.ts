@@ -78,7 +78,7 @@ async function start(options: ServerOptions, control: PilotControl): Promise<Sta
     const started = await (autopilot === undefined
       ? startOnce(options, { platform, control, backup })
       : startPiloted(autopilot, options, { platform, control, backup }));
-    return { ...started, stop: () => started.stop().finally(() => backup?.close()) };
+    return { ...started, stop: () => inTurn(started.stop(), () => backup?.close()) };
   } catch (error) {
     await backup?.close();
     throw error;
@@ -97,7 +97,7 @@ async function startOnce(options: ServerOptions, { platform, control, backup }: 
       member: new EmbeddedMember(member),
       urls: surroundings.ports,
       parts: () => member,
-      stop: () => stopServing(member, ports).finally(() => backup?.unfollow()),
+      stop: () => inTurn(stopServing(member, ports), () => backup?.unfollow()),
     };
   } catch (error) {
     await surroundings.close();
@@ -130,4 +130,13 @@ async function startPiloted(
   });
   await server.start();
   return { member: embedded!, urls: surroundings.ports, parts: () => newest!, stop: () => server.stop() };
+}
+
+/** The second step is also taken if the first fails. */
+async function inTurn(first: Promise<void>, second: () => Promise<void> | undefined): Promise<void> {
+  try {
+    await first;
+  } finally {
+    await second();
+  }
 }

@@ -1,7 +1,7 @@
 /** The options of a member in this process. */
 import type { ClientHttpOptions } from "../api/index.js";
 import type { AutopilotPart } from "../autopilot/index.js";
-import type { BackupOptions } from "../backup/index.js";
+import type { BackupOptions } from "../backup/contract.js";
 import type { CredentialsOptions } from "../credentials/index.js";
 import type { Log, Platform } from "../../base/platform/index.js";
 import type { NodePlatformOptions } from "../../base/platform/node/index.js";

@@ -37,6 +37,7 @@ const OFF_DUTY = {
   completeAt: 0,
   snapshotAt: 0,
   rehearsal: undefined,
+  rehearsalDueAt: 0,
 } as const;
 
 export class Backup implements BackupService {

@@ -31,6 +31,7 @@ export const CHECK_NAMES = [
   "peer-certificates",
   "disks",
   "autopilot",
+  "backup",
 ] as const;
 
 export type CheckName = (typeof CHECK_NAMES)[number];
@@ -124,6 +125,33 @@ export interface MemberState {
   readonly connectedPeers: readonly string[];
   readonly disk: { readonly logSyncs: Histogram; readonly commits: Histogram } | Unknown;
   readonly hash: KeysHash | Unknown;
+  /** Null without `--backup-url`. */
+  readonly backup: BackupPage | null | Unknown;
+}
+
+/** What a member tells about its backup. Ages are null if it knows of no such event, as on a follower. */
+export interface BackupPage {
+  /** Null for a client that may not read the member list, as is a `reason`. */
+  readonly url: string | null;
+  /** `leader`, `stand-in` or `none`. */
+  readonly duty: string;
+  /** Null until the store has answered. */
+  readonly isConditional: boolean | null;
+  readonly timeline: number;
+  readonly lastIndex: number;
+  readonly lagSeconds: number;
+  readonly uploadAgeSeconds: number | null;
+  readonly snapshotAgeSeconds: number | null;
+  readonly rehearsalAgeSeconds: number | null;
+  /** `restored`, `checked` or `failed`. */
+  readonly rehearsalOutcome: string | null;
+  readonly rehearsalOverdueSeconds: number;
+  readonly problems: readonly { readonly task: string; readonly code: string; readonly reason: string | null }[];
+}
+
+/** Undefined if the member has no backup, or that is unknown. */
+export function backupOf({ state }: MemberFacts): BackupPage | undefined {
+  return isKnown(state) && state.backup !== null && isKnown(state.backup) ? state.backup : undefined;
 }
 
 /** An alarm of the cluster. */

@@ -4,6 +4,7 @@
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */
 import { checkAutopilot } from "./checks/autopilot.js";
+import { checkBackup } from "./checks/backup.js";
 import { checkCertificates, checkPeerCertificates } from "./checks/certificates.js";
 import { checkDisks } from "./checks/disks.js";
 import { checkHashes } from "./checks/hashes.js";
@@ -15,7 +16,7 @@ import { checkReclaimable, checkSize } from "./checks/space.js";
 import { checkVersions } from "./checks/versions.js";
 import { ClusterView } from "./cluster-view.js";
 import type { Connection } from "./command-lines.js";
-import { CHECK_NAMES, type CheckName, type ClusterFacts } from "./facts.js";
+import { backupOf, CHECK_NAMES, type CheckName, type ClusterFacts } from "./facts.js";
 import type { Finding, Outcome, Severity } from "./finding.js";
 
 const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
@@ -33,6 +34,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   "peer-certificates": checkPeerCertificates,
   disks: checkDisks,
   autopilot: checkAutopilot,
+  backup: checkBackup,
 };
 
 /** `incomplete`: no problem was found, but something could not be checked. */
@@ -63,7 +65,8 @@ const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly 
 export function judgeCluster(facts: ClusterFacts, connection: Connection): ClusterReport {
   const cluster = new ClusterView(facts, connection);
   const findings: Finding[] = [];
-  const applies = (check: CheckName): boolean => check !== "autopilot" || facts.autopilot.length > 0;
+  const applies = (check: CheckName): boolean =>
+    check === "backup" ? facts.members.some(backupOf) : check !== "autopilot" || facts.autopilot.length > 0;
   const checks = CHECK_NAMES.filter(applies).map((check): CheckResult => {
     if (facts.skipped.includes(check)) return { check, result: "skipped", seen: "", notChecked: [] };
     const { seen, findings: found = [], gaps = [] } = outcomeOf(check, cluster);

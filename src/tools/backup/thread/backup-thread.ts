@@ -50,7 +50,11 @@ export class BackupThread {
         resolve();
       });
     });
-    this.#worker.unref(); // the member decides how long the process lives
+  }
+
+  /** From now on the member decides how long the process lives. */
+  unref(): void {
+    this.#worker.unref();
   }
 
   follow(source: BackupSource): void {

@@ -17,6 +17,7 @@ const UNKNOWN: BackupState = {
   completeAt: 0,
   snapshotAt: 0,
   rehearsal: undefined,
+  rehearsalDueAt: 0,
   problems: [],
   uploadedBytes: { log: 0, snapshot: 0 },
   failures: { store: 0, log: 0, snapshot: 0, upkeep: 0, rehearsal: 0 },
@@ -43,7 +44,8 @@ export class ShownState {
   }
 
   onReport(state: BackupState): void {
-    this.#reported = state;
+    // A new thread does not know the duty at once.
+    this.#reported = this.isBehind && state.duty === "none" ? { ...state, duty: this.#reported.duty } : state;
     this.#problems.delete("log");
     if (this.#behind === undefined || state.duty === "none") return;
     this.#behind.first ??= state.completeAt;

@@ -3,7 +3,7 @@
  *
  * Invariant: a thread is started only when the last one has exited, so a disk that hangs never takes more of libuv's pool.
  */
-import { CodedError, describeError } from "../../../base/errors.js";
+import { describeError } from "../../../base/errors.js";
 import { formatDuration } from "../../../base/go-duration.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../../server/backup/errors.js";
@@ -59,6 +59,7 @@ export class ThreadBackup implements BackupService {
     try {
       backup.url = await backup.#thread.link.call("open", setup);
       backup.#phase = "running";
+      backup.#thread.unref();
       return backup;
     } catch (error) {
       await backup.close();
@@ -156,7 +157,7 @@ export class ThreadBackup implements BackupService {
     );
   }
 
-  #onFailure(error: CodedError<string>): void {
+  #onFailure(error: BackupError): void {
     const { clock, log } = this.#d;
     if (this.#phase === "closed") return;
     this.#phase = "failed";
@@ -166,11 +167,11 @@ export class ThreadBackup implements BackupService {
     this.#shown.onProblem({ task: "log", code: error.code, reason: error.detail });
     log.error("the backup's thread is started again", { error: error.message, after: formatDuration(pause) });
     if (isOutOfMemory(error.cause) && this.#source !== undefined) this.#giveUpRehearsals(error);
-    void this.#thread.exited.then(() => clock.after(pause, () => void this.#restart()));
+    void this.#restart(pause);
   }
 
   /** Nothing else needs much heap, and the next thread would begin with the same rehearsal. */
-  #giveUpRehearsals({ code, detail }: CodedError<string>): void {
+  #giveUpRehearsals({ code, detail }: BackupError): void {
     if (this.#setup.rehearsalIntervalMs === 0) return;
     this.#setup = { ...this.#setup, rehearsalIntervalMs: 0 };
     const reason = `${detail}, so there are no rehearsals until the member is restarted: run \`walnut archive verify\` instead`;
@@ -178,11 +179,14 @@ export class ThreadBackup implements BackupService {
     this.#d.log.error("the backup is no longer rehearsed", { reason });
   }
 
-  async #restart(): Promise<void> {
+  async #restart(pauseMs: number): Promise<void> {
+    await this.#thread.exited;
+    await new Promise<void>((resolve) => void this.#d.clock.after(pauseMs, resolve));
     if (this.#phase !== "failed") return;
     let thread: BackupThread | undefined;
     try {
       this.#thread = thread = this.#startThread();
+      thread.unref();
       this.#phase = "opening";
       await thread.link.call("open", this.#setup);
     } catch (cause) {

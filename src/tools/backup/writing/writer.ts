@@ -73,7 +73,7 @@ export class Writer implements ChainHolder {
 
   get state(): Pick<
     BackupState,
-    "duty" | "timeline" | "durableIndex" | "uploadedAt" | "completeAt" | "snapshotAt" | "rehearsal"
+    "duty" | "timeline" | "durableIndex" | "uploadedAt" | "completeAt" | "snapshotAt" | "rehearsal" | "rehearsalDueAt"
   > {
     const duty = this.#status?.duty ?? "none";
     const { timeline, index, at } = this.#durable;
@@ -87,6 +87,7 @@ export class Writer implements ChainHolder {
       completeAt,
       snapshotAt: snapshot?.at ?? 0,
       rehearsal,
+      rehearsalDueAt: this.#keeper?.rehearsalDueAt ?? 0,
     };
   }
 

@@ -15,6 +15,7 @@ import {
 } from "../../../client/index.js";
 import { isTransient } from "../../../client/errors.js";
 import { type Alarm, isKnown, type Journal, type KeysHash, type MemberState, type Unknown } from "../facts.js";
+import { parseBackupPage } from "./backup-page.js";
 import { parseJournal } from "./journal.js";
 import { Metrics } from "./metrics.js";
 import { type Sample, sampleOfMetrics, sampleOfStatus } from "./sample.js";
@@ -26,6 +27,7 @@ export interface Visit {
   readonly read: MemberState["read"];
   readonly list: { readonly clusterId: string; readonly members: readonly Member[] } | Unknown;
   readonly metrics: Metrics | Unknown;
+  readonly backup: MemberState["backup"];
 }
 
 /** Any key would do: the read counts it, and returns no value. */
@@ -54,9 +56,14 @@ export class EndpointProbe {
       list = { unknown: reasonOf(error) };
       if (unreachableIn(error) !== undefined) return list;
     }
-    const [read, sample, metrics] = await Promise.all([this.#read(), this.sample(), this.#metrics()]);
+    const [read, sample, metrics, backup] = await Promise.all([
+      this.#read(),
+      this.sample(),
+      this.#metrics(),
+      this.#backup(),
+    ]);
     if (!isKnown(sample)) return sample;
-    return { probe: this, sample, read, list, metrics };
+    return { probe: this, sample, read, list, metrics, backup };
   }
 
   /** Takes at most two timeouts. */
@@ -98,6 +105,14 @@ export class EndpointProbe {
 
   close(): void {
     this.#client.close();
+  }
+
+  async #backup(): Promise<MemberState["backup"]> {
+    const { token } = this.#options;
+    const page = await this.#page("/walnut/backup", "", token ? { authorization: token } : {});
+    if (!isKnown(page)) return page;
+    if (page.status === 200) return parseBackupPage(page.text);
+    return page.status === 404 ? null : { unknown: `/walnut/backup: HTTP status ${page.status}` };
   }
 
   async #read(): Promise<MemberState["read"]> {

@@ -161,6 +161,7 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     connectedPeers: page?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
     disk: logSyncs === undefined || commits === undefined ? missing : { logSyncs, commits },
     hash,
+    backup: first.backup,
   };
 }
 

@@ -19,7 +19,7 @@ function rowOf(row: unknown): JournalRow {
   return { at: textOf(at) ?? "", part: textOf(part) ?? "", name: textOf(name) ?? "", reason: textOf(reason) };
 }
 
-function parseJson(text: string): unknown {
+export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
@@ -27,6 +27,6 @@ function parseJson(text: string): unknown {
   }
 }
 
-const textOf = (value: unknown): string | null => (typeof value === "string" ? value : null);
-const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
+export const textOf = (value: unknown): string | null => (typeof value === "string" ? value : null);
+export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};

@@ -66,6 +66,7 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     connectedPeers: [],
     disk: { logSyncs: histogram(1000), commits: histogram(1000) },
     hash: { value: 7, revision: 400, compactRevision: 300 },
+    backup: null,
     ...changed,
   };
   return { ...listed, state, ...member };

@@ -38,11 +38,20 @@ export function isRehearsalDue(
   now: number,
   timing: BackupTiming,
 ): boolean {
+  const pause = rehearsalPause(last, failures, timing);
+  return pause !== undefined && ageOf(last?.at ?? beganAt, now) >= pause;
+}
+
+/** The time from the last rehearsal, or from the start of the timeline, to the next; undefined without rehearsals. */
+export function rehearsalPause(
+  last: Rehearsal | undefined,
+  failures: number,
+  timing: BackupTiming,
+): number | undefined {
   const { rehearsalMs, snapshotMsMin } = timing;
-  if (rehearsalMs === undefined) return false;
+  if (rehearsalMs === undefined) return undefined;
   const isProven = last !== undefined && last.outcome !== "failed";
-  const pause = isProven ? rehearsalMs : Math.min(rehearsalMs, snapshotMsMin * 2 ** Math.max(0, failures - 1));
-  return ageOf(last?.at ?? beganAt, now) >= pause;
+  return isProven ? rehearsalMs : Math.min(rehearsalMs, snapshotMsMin * 2 ** Math.max(0, failures - 1));
 }
 
 function ageOf(time: number, now: number): number {

@@ -13,7 +13,7 @@ import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../forma
 import { maybeRecord } from "../../reading/objects.js";
 import { Timeline } from "../../reading/timeline.js";
 import type { Chain } from "../log/chain.js";
-import { isRehearsalDue, isSnapshotDue, type LastSnapshot } from "./decide-due.js";
+import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
 import type { BackupOptions } from "../options.js";
 import { rehearse } from "./rehearsal.js";
 import type { Scratch } from "../scratch.js";
@@ -61,6 +61,13 @@ export class Keeper {
     this.#upkeep = new Upkeep(d, d.options);
     const untilDurable = (index: number): Promise<Chain> => this.#untilDurable(index);
     this.#taker = new SnapshotTaker({ ...d, work: this.#work, untilDurable }, timeline.record);
+  }
+
+  /** 0 without rehearsals, and before the last one was read. */
+  get rehearsalDueAt(): number {
+    const pause = rehearsalPause(this.rehearsal, this.#failedRehearsals, this.#d.options);
+    if (pause === undefined || this.snapshot === undefined) return 0;
+    return (this.rehearsal?.at ?? this.timeline.record.start.at) + pause;
   }
 
   /** Begins what is due. */

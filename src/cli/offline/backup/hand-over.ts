@@ -1,0 +1,19 @@
+/** `walnut archive hand-over`: gives a backup to another cluster. Loaded only for this command. */
+import { handOver } from "../../../tools/backup/index.js";
+import { openBackupDependencies } from "../../../tools/backup/node/index.js";
+import type { NodePlatform } from "../offline-command.js";
+import { print } from "../print.js";
+
+/** @param clusterId in hexadecimal @throws BackupError */
+export async function printHandOver(platform: NodePlatform, url: string, clusterId: string): Promise<void> {
+  const d = await openBackupDependencies({ url }, platform);
+  try {
+    const ended = await handOver(d, clusterId);
+    print(
+      `Timeline ${ended.timeline} of ${d.store.url}, from cluster ${ended.clusterId}, has ended. It can be restored until retention removes it.`,
+      `Cluster ${clusterId} begins the next one within a minute, if it runs with this URL. An archiver must be started again.`,
+    );
+  } finally {
+    d.store.close();
+  }
+}

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { BackupPage } from "../facts.js";
+import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
+import { sampleFacts } from "../testing/sample-facts.js";
+
+const PAGE: BackupPage = {
+  url: "s3://b/p",
+  duty: "none",
+  isConditional: true,
+  timeline: 1,
+  lastIndex: 5000,
+  lagSeconds: 0.4,
+  uploadAgeSeconds: 1.2,
+  snapshotAgeSeconds: 60,
+  rehearsalAgeSeconds: 7200,
+  rehearsalOutcome: "restored",
+  rehearsalOverdueSeconds: 0,
+  problems: [],
+};
+
+type Change = Partial<BackupPage> | null;
+
+function judge(...changes: readonly Change[]): ClusterReport {
+  const members = changes.map((change, i) => ({
+    backup: change && { ...PAGE, duty: i === 0 ? "leader" : "none", ...change },
+  }));
+  return judgeCluster(sampleFacts(members), { flags: {}, variables: [] });
+}
+
+const failing = (code: string, reason: string | null = "why"): Change => ({
+  problems: [{ task: "log", code, reason }],
+});
+
+test("the check shows the ages of the upload and the rehearsal, and is left out without a backup", () => {
+  const { verdict, checks } = judge({}, {}, {});
+  assert.deepEqual(
+    [verdict, checks.at(-1)?.seen],
+    ["healthy", "last upload 1s ago, last rehearsal 2h0m0s ago (restored)"],
+  );
+  assert.ok(judge(null, null, null).checks.every(({ check }) => check !== "backup"));
+  assert.equal(judge({ url: null }, {}, {}).verdict, "healthy");
+  assert.equal(judge({ duty: "none" }, {}, {}).verdict, "incomplete");
+});
+
+test("each fault of a backup is one finding, with a way out", () => {
+  const cases: [Change[], string, RegExp][] = [
+    [[{ lagSeconds: 11 }, {}, {}], "warning backup-lags a1", /snapshot save/],
+    [[{ lagSeconds: 301 }, {}, {}], "critical backup-lags a1", /snapshot save/],
+    [[failing("BACKUP_DENIED"), failing("BACKUP_DENIED"), {}], "warning backup-denied a1,a2", /credentials/],
+    [[failing("BACKUP_UNREACHABLE", null), {}, {}], "warning backup-unreachable a1", /in the log/],
+    [[failing("DISK_FULL"), {}, {}], "warning backup-disk-full a1", /Make room/],
+    [
+      [failing("BACKUP_OTHER_CLUSTER"), {}, {}],
+      "critical backup-other-cluster a1",
+      /hand-over s3:\/\/b\/p --cluster-id=c1/,
+    ],
+    [[{ rehearsalOutcome: "failed" }, {}, {}], "critical backup-rehearsal-failed a1", /archive verify s3:/],
+    [[{ rehearsalOverdueSeconds: 4000 }, {}, {}], "warning backup-rehearsal-overdue a1", /archive verify s3:/],
+    [[{}, { isConditional: false }, {}], "warning backup-unconditional a2", /If-None-Match/],
+    [[null, {}, {}], "critical backup-not-on-leader a1", /move-leader a2 --endpoints=http:\/\/m1:2379/],
+    [[{}, {}, null], "warning backup-not-on-member a3", /Restart m3/],
+    [[{}, {}, { url: "s3://b/q" }], "warning backup-urls-differ a1,a2,a3", /the same --backup-url/],
+  ];
+  for (const [changes, expected, wayOut] of cases) {
+    const { findings } = judge(...changes);
+    assert.deepEqual(
+      findings.map(({ severity, code, members }) => `${severity} ${code} ${members.join()}`),
+      [expected],
+    );
+    assert.match(JSON.stringify(findings[0]!.steps), wayOut);
+  }
+});

@@ -1,0 +1,29 @@
+/** Reads the page `/walnut/backup` (docs/backup.md). No I/O. */
+import type { BackupPage } from "../facts.js";
+import { fieldsOf, parseJson, textOf } from "./journal.js";
+
+/** Null for any other page, such as that of a proxy. */
+export function parseBackupPage(text: string): BackupPage | null {
+  const page = fieldsOf(parseJson(text));
+  const { duty, problems, isConditional } = page;
+  if (typeof duty !== "string" || !Array.isArray(problems)) return null;
+  const number = (name: string): number | null => (typeof page[name] === "number" ? page[name] : null);
+  return {
+    url: textOf(page["url"]),
+    duty,
+    isConditional: typeof isConditional === "boolean" ? isConditional : null,
+    timeline: number("timeline") ?? 0,
+    lastIndex: number("lastIndex") ?? 0,
+    lagSeconds: number("lagSeconds") ?? 0,
+    uploadAgeSeconds: number("uploadAgeSeconds"),
+    snapshotAgeSeconds: number("snapshotAgeSeconds"),
+    rehearsalAgeSeconds: number("rehearsalAgeSeconds"),
+    rehearsalOutcome: textOf(page["rehearsalOutcome"]),
+    rehearsalOverdueSeconds: number("rehearsalOverdueSeconds") ?? 0,
+    problems: problems.map(fieldsOf).map(({ task, code, reason }) => ({
+      task: textOf(task) ?? "",
+      code: textOf(code) ?? "",
+      reason: textOf(reason),
+    })),
+  };
+}

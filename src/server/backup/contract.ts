@@ -12,6 +12,13 @@
  */
 export type Duty = "leader" | "stand-in" | "none";
 
+/** The end of a log at some time: every entry after `lastIndex` lies behind this byte of this segment. */
+export interface LogEnd {
+  readonly sequence: number;
+  readonly offset: number;
+  readonly lastIndex: number;
+}
+
 export interface SourceStatus {
   /** In hexadecimal. */
   readonly clusterId: string;
@@ -19,6 +26,8 @@ export interface SourceStatus {
   readonly appliedIndex: number;
   /** The term of that entry, or a later one that the member has seen. It must not be read before `appliedIndex`. */
   readonly term: number;
+  /** Recent ones, oldest first. They spare a member that takes over the search through a whole segment. */
+  readonly logEnds?: readonly LogEnd[];
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
   /** Size of `db`. */

@@ -22,7 +22,7 @@ export const twoClusters: Scenario = async (site, options) => {
   await others.untilVoters([second]);
   await others.client(second).put(PutRequest.create({ key: Buffer.from("load/foreign") }));
   options.print(await until(() => second.log.find((line) => line.includes("BACKUP_OTHER_CLUSTER"))));
-  assert.equal(await backupMetric(second, "rejected"), 1);
+  await until(async () => (await backupMetric(second, "rejected")) === 1);
   const { stdout } = await others.doctor([second]);
   assert.match(stdout, /walnut archive hand-over/);
 

@@ -71,6 +71,12 @@ export class StoredFiles {
     }
   }
 
+  /** Where the next record goes, and the last entry before it. Undefined while a new segment is begun. */
+  logEnd(): { readonly sequence: number; readonly offset: number; readonly lastIndex: number } | undefined {
+    const { written, lastIndex } = this.#wal;
+    return written && { sequence: written.needed.at(-1)!.sequence, offset: written.offset, lastIndex };
+  }
+
   /** `db` with all entries that were applied, as a leader sends it. */
   async copyDatabase(room: Uint8Array): Promise<DatabaseStream> {
     const current = this.#current;

@@ -5,7 +5,7 @@ const MINUTE_MS = seconds(60);
 const DAY_MS = 24 * 60 * MINUTE_MS;
 
 export interface BackupTiming {
-  /** Least time between two frames. The member is asked for its status four times as often. */
+  /** Least time between two frames. The member is asked for its status eight times as often. */
   readonly uploadMs: number;
   /** A frame ends with the entry that brings it to this size. */
   readonly frameBytesMax: number;

@@ -17,7 +17,7 @@ import type { Tasks } from "./tasks.js";
 import { Work } from "./work.js";
 
 /** All in intervals between uploads. */
-const TICK = 1 / 4;
+const TICK = 1 / 8;
 const WAIT_MAX = 30;
 /** After this time, an entry that was applied must be in the files of the log. */
 const UNREADABLE_MAX = 10;

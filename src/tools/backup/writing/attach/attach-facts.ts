@@ -2,13 +2,7 @@
 import { joinPath, type Disk } from "../../../../base/platform/index.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
-import {
-  BackupError,
-  isUnreadable,
-  type BackupEnd,
-  type BackupSource,
-  type SourceStatus,
-} from "../../../../server/backup/index.js";
+import { BackupError, isUnreadable, type BackupEnd, type BackupSource } from "../../../../server/backup/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { maybeMarkOf } from "../../format/entries.js";
 import {
@@ -78,12 +72,12 @@ export async function compareLog(
 export async function maybeMarkAt(
   disk: Disk,
   walDir: string,
-  { term }: SourceStatus,
+  applied: Applied,
   index: number,
 ): Promise<Mark | undefined> {
   for (const first of [Math.max(1, index - MARK_ENTRIES_MAX), index]) {
     const log = new CommittedLog(disk, walDir, first);
-    const entries = await readAll(log, { appliedIndex: index, term }, first);
+    const entries = await readAll(log, { ...applied, appliedIndex: index }, first);
     await log.close();
     if (entries !== "missing") return maybeMarkOf(entries);
   }

@@ -80,8 +80,12 @@ export class Upkeep {
   async sweep(): Promise<void> {
     const { store, clock } = this.#d;
     const { keepMs } = this.#timing;
-    await store.removeUnfinished(clock.wallNow() - ABANDONED_MS);
-    if (keepMs === undefined) return;
+    if (keepMs !== undefined) await this.#removeOldTimelines(keepMs);
+    await store.removeUnfinished(clock.wallNow() - ABANDONED_MS); // last, because it needs a permission of its own
+  }
+
+  async #removeOldTimelines(keepMs: number): Promise<void> {
+    const { store, clock } = this.#d;
     const numbers = await Timeline.numbers(this.#d);
     // The record goes first, so that no timeline is listed with a part of its objects.
     while (

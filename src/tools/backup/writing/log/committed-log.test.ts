@@ -122,3 +122,18 @@ test("a folder without a log is an error", async () => {
   const log = new CommittedLog(new SimDisk(), "/data", 1);
   await assert.rejects(read(log, "1@1"), { code: "BACKUP_SOURCE_FAILED" });
 });
+
+test("reading begins at the newest known end of the log before the entry", async (t) => {
+  const { disk, wal, log } = await fixture(t, 5);
+  const logEnds = [];
+  for (const records of ["1-3@1", "4-6@1", "4-4@2", "5-6@2"]) {
+    await write(wal, records);
+    logEnds.push({ sequence: 0, offset: wal.written!.offset, lastIndex: wal.lastIndex });
+  }
+  // A search from the beginning would end here.
+  const file = await disk.open(`${FOLDER}/${(await listSegments(disk, FOLDER))[0]!.name}`, "write");
+  await file.write([new Uint8Array(16).fill(0xff)], logEnds[1]!.offset);
+  await file.close();
+  const entries = await log.read({ appliedIndex: 6, term: 2, logEnds }, 1000);
+  assert.equal(entries !== "missing" && entries.map(({ index, term }) => `${index}@${term}`).join(), "5@2,6@2");
+});

@@ -15,7 +15,7 @@ import { bytesOfEntry } from "../../format/entries.js";
 
 const WINDOW_BYTES = kibibytes(256);
 
-export type Applied = Pick<SourceStatus, "appliedIndex" | "term">;
+export type Applied = Pick<SourceStatus, "appliedIndex" | "term" | "logEnds">;
 
 export class CommittedLog implements RecordReceiver {
   readonly #disk: Disk;
@@ -48,7 +48,7 @@ export class CommittedLog implements RecordReceiver {
   async read(applied: Applied, bytesMax: number): Promise<Entry[] | "missing"> {
     try {
       if (this.#open !== undefined && !(await this.#open.reader.isUnchanged(this.#open.file))) await this.close();
-      if (this.#open === undefined && !(await this.#begin())) return "missing";
+      if (this.#open === undefined && !(await this.#begin(applied))) return "missing";
       while (!this.#isCut && !this.#hasEnough(applied, bytesMax) && (await this.#readMore()));
     } catch (error) {
       await this.close();
@@ -129,15 +129,17 @@ export class CommittedLog implements RecordReceiver {
   }
 
   /** Opens the segment that has the next entry. */
-  async #begin(): Promise<boolean> {
+  async #begin({ logEnds = [] }: Applied): Promise<boolean> {
     const segments = await listSegments(this.#disk, this.#folder);
     if (segments.length === 0) throw new BackupError("BACKUP_SOURCE_FAILED", `there is no log in ${this.#folder}`);
     const segment = segments.findLast(({ index }) => index <= this.#next);
-    return segment !== undefined && this.#openSegment(segment, undefined);
+    if (segment === undefined) return false;
+    const near = logEnds.findLast(({ sequence, lastIndex }) => sequence === segment.sequence && lastIndex < this.#next);
+    return this.#openSegment(segment, near?.offset ?? 0, undefined);
   }
 
   /** Returns false if it was deleted just now. */
-  async #openSegment(segment: SegmentName, crc: number | undefined): Promise<boolean> {
+  async #openSegment(segment: SegmentName, offset: number, crc: number | undefined): Promise<boolean> {
     let file: DiskFile;
     try {
       file = await this.#disk.open(joinPath(this.#folder, segment.name), "read");
@@ -147,7 +149,7 @@ export class CommittedLog implements RecordReceiver {
     }
     const before = this.#open;
     const reader = new SegmentReader(this);
-    reader.moveTo(0, crc);
+    reader.moveTo(offset, crc);
     this.#open = { segment, file, reader };
     await before?.file.close();
     return true;
@@ -167,7 +169,7 @@ export class CommittedLog implements RecordReceiver {
         `${file.path} does not continue the segment before it: run \`walnut doctor\``,
       );
     }
-    if (later.sequence > segment.sequence + 1 || !(await this.#openSegment(later, reader.crc))) this.#cut();
+    if (later.sequence > segment.sequence + 1 || !(await this.#openSegment(later, 0, reader.crc))) this.#cut();
     return true;
   }
 }

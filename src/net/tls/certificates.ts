@@ -2,7 +2,7 @@
  * Creates certificates: self-signed ones for members with `--auto-tls` or `--peer-auto-tls`, and authorities with
  * their certificates for tests.
  *
- * They are encoded in DER here, because Node can only sign. Keys are P-521, as in etcd.
+ * They are encoded in DER here, because Node can only sign.
  */
 import { generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
@@ -33,13 +33,15 @@ export interface CertificateOptions {
   readonly uses: readonly ("server" | "client" | "authority")[];
   /** The signer; self-signed by default. */
   readonly issuer?: Issuer;
+  /** The curve of the key; by default P-521, as in etcd. */
+  readonly curve?: "P-256" | "P-521";
 }
 
 /** The algorithm of all signatures created here. */
 export const SIGNATURE_ALGORITHM = sequence(oid("1.2.840.10045.4.3.4")); // ECDSA with SHA-512
 
 export function makeCertificate(options: CertificateOptions): Certificate {
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "secp521r1" });
+  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: options.curve ?? "P-521" });
   const name = nameOf(options);
   const issuer = options.issuer ?? { name, key: privateKey };
   const serial = randomBytes(16);

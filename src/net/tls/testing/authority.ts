@@ -35,7 +35,7 @@ export class TestAuthority {
   #made = 0;
 
   private constructor() {
-    this.#authority = makeCertificate({ commonName: "test authority", uses: ["authority"], ...validity() });
+    this.#authority = makeCertificate({ commonName: "test authority", uses: ["authority"], ...defaults() });
     this.trustedAuthority = { path: join(this.folder, "ca.pem") };
     writeFileSync(this.trustedAuthority.path, this.#authority.certificatePem);
   }
@@ -66,7 +66,7 @@ export class TestAuthority {
       commonName: "authority between",
       uses: ["authority"],
       issuer: this.#authority.issuer,
-      ...validity(),
+      ...defaults(),
     });
     const made = this.#make(options, between.issuer);
     const files = this.#nextFiles();
@@ -102,7 +102,7 @@ export class TestAuthority {
   }
 
   #make(options: IssueOptions, issuer: Issuer): Certificate {
-    return makeCertificate({ hosts: ["127.0.0.1"], uses: ["server", "client"], issuer, ...validity(), ...options });
+    return makeCertificate({ hosts: ["127.0.0.1"], uses: ["server", "client"], issuer, ...defaults(), ...options });
   }
 
   #write(files: CertificateFiles, { certificatePem, keyPem }: Certificate): void {
@@ -111,9 +111,10 @@ export class TestAuthority {
   }
 }
 
-function validity(): { notBefore: number; notAfter: number } {
+/** A handshake with P-521, which `--auto-tls` uses, takes many times the processor time. */
+function defaults(): Pick<CertificateOptions, "notBefore" | "notAfter" | "curve"> {
   const now = Date.now();
-  return { notBefore: now - 60_000, notAfter: now + 3_600_000 };
+  return { notBefore: now - 60_000, notAfter: now + 3_600_000, curve: "P-256" };
 }
 
 function revocationList(issuer: Issuer, serials: readonly Uint8Array[]): Uint8Array {

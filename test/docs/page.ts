@@ -30,8 +30,8 @@ const EXIT_CODE = /^exits with (\d+)$/;
 
 const BLOCKS = /^ *<!-- test: ([^]*?) -->$|^( *)```sh\n([^]*?)^ *```$(?:\n\n *```text\n([^]*?)^ *```$)?/gm;
 
-/** Whether a page has commands to run. */
-export const hasCommands = (page: string): boolean => /^ *```sh$/m.test(page);
+/** Whether a page has an `sh` block that is not marked as skipped. */
+export const hasCommands = (page: string): boolean => /(?<!<!-- test: skip: .*-->\s+)^ *```sh$/m.test(page);
 
 /** The commands of a page in their order. */
 export function stepsOf(page: string, path: string): Step[] {

@@ -1,29 +1,32 @@
 // Which command runs which test file. The files are found among the sources, so what a deleted or moved one has left in dist/ never runs.
-import { readdirSync, readFileSync } from "node:fs";
-import { join, sep } from "node:path";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join, posix, sep } from "node:path";
 
 const FOLDERS = ["src", "sim", "test", "bench", "packaging"];
 
 /** A test that needs a program beside Node says so with `skipReason()` (real etcd) or a function `skipWithout…()`. */
 const NEEDS_PROGRAM = /\bskip(?:Reason|Without\w*)\(/;
 
+/** A test that measures or changes its process as a whole. */
+const NEEDS_OWN_PROCESS = /\/proc\/self\b|\bglobalThis\b|\bprocess\.(?:chdir|memoryUsage)\b/;
+
 /**
- * A file belongs to the first suite that `has` it. `jobs` files run at a time: more than there are cores, because tests often wait, but few where
- * members need a quorum in time. `test-programs.mjs` explains `needs`.
+ * A file belongs to the first suite that `has` it. `jobs` are the least and the most processes that run at a time (`test-queue.mjs`): more than there
+ * are cores, because tests often wait, but few where members need a quorum in time. `test-programs.mjs` explains `needs`.
  */
 export const SUITES = {
   peers: {
     command: "npm run test:peers -- DIR",
     about: "with real etcd 3.6 and 3.7",
     has: (path) => path.startsWith("test/peers/"),
-    jobs: 2,
+    jobs: [2, 2],
     needs: { etcd: ["trixie", "sid"] },
   },
   cluster: {
     command: "npm run test:cluster",
     about: "clusters of processes, with real etcd",
     has: (path) => path.startsWith("test/cluster/"),
-    jobs: 2,
+    jobs: [2, 4],
     needs: {
       etcd: ["trixie", "sid", "bookworm"],
       packages: ["easy-rsa", "golang-cfssl", "iproute2", "nftables", "openssl", "strace"],
@@ -33,7 +36,7 @@ export const SUITES = {
     command: "npm run test:compat",
     about: "all that need real etcd or another program",
     has: (_path, text) => NEEDS_PROGRAM.test(text),
-    jobs: 3,
+    jobs: [3, 6],
     needs: {
       etcd: ["trixie", "sid"],
       packages: [
@@ -56,15 +59,23 @@ export const SUITES = {
     command: "npm run test:long",
     about: "the command, whole simulated clusters, the packed package, hostile HTTP/2 clients",
     has: (path) => /^(?:test\/(?:cli|package|embed|grpc)|sim\/cluster)\//.test(path),
-    jobs: 3,
+    jobs: [3, 5],
     needs: {},
   },
-  basic: { command: "npm test", about: "all that need only Node", has: () => true, jobs: 4, needs: {} },
+  basic: { command: "npm test", about: "all that need only Node", has: () => true, jobs: [3, 6], needs: {} },
 };
+
+/** The folder of the module that a unit test belongs to. */
+function moduleOf(root, path) {
+  for (let folder = posix.dirname(path); folder !== "."; folder = posix.dirname(folder))
+    if (existsSync(join(root, folder, "tsconfig.test.json"))) return `${folder}/`;
+  return undefined;
+}
 
 /**
  * @param {string} root the project's folder
- * @returns {{ path: string, suite: string }[]} every test file, by its path from there
+ * @returns {{ path: string, suite: string, module?: string }[]} every test file, by its path from there. Those with the same `module` can share a
+ *   process: to load and optimize the code costs more than most unit tests.
  */
 export function testFiles(root) {
   return FOLDERS.flatMap((folder) =>
@@ -75,6 +86,8 @@ export function testFiles(root) {
     .sort((a, b) => (a < b ? -1 : 1))
     .map((path) => {
       const text = readFileSync(join(root, path), "utf8");
-      return { path, suite: Object.keys(SUITES).find((name) => SUITES[name].has(path, text)) };
+      const suite = Object.keys(SUITES).find((name) => SUITES[name].has(path, text));
+      const isShared = suite === "basic" && !NEEDS_OWN_PROCESS.test(text);
+      return { path, suite, module: isShared ? moduleOf(root, path) : undefined };
     });
 }

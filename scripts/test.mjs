@@ -1,59 +1,20 @@
 // Runs tests and ends with one line: N passed, N failed, N skipped.
-//   node scripts/test.mjs [--suite NAME] [--build] [--list] [--fail-on-skip] [--jobs N] [FILTER ...]
+//   node scripts/test.mjs [--suite NAME] [--build] [--list] [--fail-on-skip] [--jobs N] [--times] [FILTER ...]
 // FILTER is a part of a path, such as `raft` or `wal/damage`. --suite takes the files of one command (test-suites.mjs), and checks first that
 // their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
+// --times prints the times of all processes, not only of the slowest.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { createInterface } from "node:readline";
 import { parseArgs } from "node:util";
+import { runBatch } from "./test-process.mjs";
 import { installCommands } from "./test-programs.mjs";
+import { batchesOf, runQueue } from "./test-queue.mjs";
 import { SUITES, testFiles } from "./test-suites.mjs";
 
-/**
- * The tests that take longest start first: several files run at a time, and a long one at the end would run alone. The list affects only the
- * order.
- */
-const LONGEST = [
-  "test/compat/client-tls.test.ts",
-  "test/compat/maintenance.test.ts",
-  "test/compat/patroni.test.ts",
-  "test/docs/commands.test.ts",
-  "test/compat/auth.test.ts",
-  "test/package/examples.test.ts",
-  "test/campaigns/mishaps.test.ts",
-  "test/compat/hostile-clients.test.ts",
-  "test/compat/global-flags.test.ts",
-  "test/compat/handover.test.ts",
-  "test/compat/gateway.test.ts",
-  "test/compat/etcdctl.test.ts",
-  "test/compat/node-client.test.ts",
-  "test/compat/restore.test.ts",
-  "test/compat/lock-command.test.ts",
-  "test/compat/certificates.test.ts",
-  "test/compat/metrics.test.ts",
-  "test/faults/strace.test.ts",
-  "test/compat/cluster-commands.test.ts",
-  "test/cli/offline.test.ts",
-  "test/faults/refusals.test.ts",
-  "test/compat/concurrency.test.ts",
-  "test/package/modules.test.ts",
-  "test/compat/client-commands.test.ts",
-  "test/compat/locks.test.ts",
-  "sim/cluster/cluster.test.ts",
-  "sim/cluster/stalls.test.ts",
-  "test/cli/discovery.test.ts",
-  "test/cluster/network.test.ts",
-  "test/cluster/mixed.test.ts",
-  "test/cluster/rolling.test.ts",
-  "test/cluster/leader-kill.test.ts",
-  "test/cluster/learner.test.ts",
-  "test/cluster/hostile.test.ts",
-  "test/cluster/linearizable.test.ts",
-];
+const SLOWEST_SHOWN = 10;
 
 const root = join(import.meta.dirname, "..");
 const { values, positionals: filters } = parseArgs({
@@ -64,6 +25,7 @@ const { values, positionals: filters } = parseArgs({
     list: { type: "boolean", default: false },
     "fail-on-skip": { type: "boolean", default: false },
     jobs: { type: "string" },
+    times: { type: "boolean", default: false },
   },
 });
 const inCi = (process.env.CI ?? "") !== "";
@@ -98,6 +60,17 @@ function build(files) {
     if (spawnSync(process.execPath, step, { cwd: root, stdio: "inherit" }).status !== 0) process.exit(1);
 }
 
+function printTimes(results) {
+  if (results.length <= SLOWEST_SHOWN && !values.times) return;
+  const sum = results.reduce((seconds, { processor }) => seconds + processor, 0);
+  console.log(
+    `\nthe slowest of ${results.length} processes in seconds, and processor time (${sum.toFixed(0)} s in all):`,
+  );
+  const slowest = results.toSorted((a, b) => b.seconds - a.seconds).slice(0, values.times ? Infinity : SLOWEST_SHOWN);
+  for (const { name, seconds, processor } of slowest)
+    console.log(`${seconds.toFixed(1).padStart(7)} ${processor.toFixed(1).padStart(7)}  ${name}`);
+}
+
 function printOtherCommands(all) {
   console.log("\nleft to other commands (docs/testing.md):");
   for (const [name, { command, about }] of Object.entries(SUITES).reverse()) {
@@ -111,6 +84,8 @@ function printOtherCommands(all) {
 
 if (values.suite !== undefined && !Object.hasOwn(SUITES, values.suite))
   fail(`no suite '${values.suite}': choose ${Object.keys(SUITES).join(", ")}`);
+if (values.jobs !== undefined && !/^[1-9]\d*$/.test(values.jobs))
+  fail(`--jobs must be a positive integer, not '${values.jobs}'`);
 const suite = SUITES[values.suite];
 const all = testFiles(root);
 const selected = select(all);
@@ -125,11 +100,8 @@ if (missing.length > 0)
   fail(`'${suite.command}' needs programs that are not installed. On Debian, run:\n  ${missing.join("\n  ")}`);
 if (values.build) build(selected);
 
-const rank = ({ path }) => (LONGEST.includes(path) ? LONGEST.indexOf(path) : LONGEST.length);
-const files = selected
-  .sort((a, b) => rank(a) - rank(b))
-  .map(({ path }) => join(root, "dist", path.replace(/ts$/, "js")));
-const unbuilt = files.find((file) => !existsSync(file));
+const compiled = (path) => join(root, "dist", path.replace(/ts$/, "js"));
+const unbuilt = selected.map(({ path }) => compiled(path)).find((file) => !existsSync(file));
 if (unbuilt !== undefined) fail(`${unbuilt} does not exist: run 'npm run build' first`);
 
 // Node 20 reads the extra certificates at every start, which takes longer than most commands of the tests. Only npm needs them.
@@ -142,24 +114,22 @@ const node = testedNode();
 env.WALNUT_NODE = node;
 env.PATH = dirname(node) + delimiter + env.PATH;
 
-const runner = join(import.meta.dirname, "test-files.mjs");
-const seed = new URL("../dist/test/support/property-seed.js", import.meta.url).href;
-const jobs = values.jobs ?? String(suite?.jobs ?? 3);
-const child = spawn(node, ["--enable-source-maps", `--import=${seed}`, runner, jobs, ...files], {
-  env,
-  stdio: ["ignore", "pipe", "inherit"],
+const batches = batchesOf(selected);
+const jobs = values.jobs === undefined ? (suite?.jobs ?? [3, 5]) : [Number(values.jobs), Number(values.jobs)];
+const results = await runQueue(batches, jobs, async ({ name, paths }) => {
+  // The lines of a process stay together.
+  const lines = [];
+  const print = batches.length === 1 ? console.log : (line) => lines.push(line);
+  const result = await runBatch({ name, files: paths.map(compiled) }, { node, env, print });
+  if (lines.length > 0) console.log(lines.join("\n"));
+  return result;
 });
-const counts = { pass: 0, fail: 0, skipped: 0, cancelled: 0, todo: 0 };
-createInterface({ input: child.stdout }).on("line", (line) => {
-  console.log(line);
-  const match = /^ℹ (pass|fail|skipped|cancelled|todo) (\d+)/.exec(line);
-  if (match !== null) counts[match[1]] = Number(match[2]);
-});
-const [code, signal] = await once(child, "close");
-// A runner that was killed has printed no totals.
-const failed = counts.fail + counts.cancelled || (code === 0 ? 0 : 1);
-const [passed, skipped] = [counts.pass, counts.skipped + counts.todo];
-if (signal !== null) console.error(`the tests were ended by ${signal}`);
+const failures = results.flatMap((result) => result.failures);
+if (failures.length > 0) console.log(["", "✖ failing tests:", ...failures].join("\n"));
+printTimes(results);
+const [passed, failed, skipped] = ["passed", "failed", "skipped"].map((kind) =>
+  results.reduce((sum, result) => sum + result[kind], 0),
+);
 if (values.suite === "basic") printOtherCommands(all);
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 if (failOnSkip && skipped > 0) console.error("a test was skipped, which is an error here: see its reason above");

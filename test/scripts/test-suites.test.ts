@@ -67,6 +67,51 @@ test("a command whose programs are missing runs no test, and says how to install
   );
 });
 
+/** Sources with their compiled forms, and what the runner loads. */
+function compiledTests(bodies: Record<string, string>): Record<string, string> {
+  const tests = Object.entries(bodies).flatMap(([name, body]) => [
+    [`src/${name}.test.ts`, body],
+    [`dist/src/${name}.test.js`, `import { after, test } from "node:test";\n${body}`],
+  ]);
+  return {
+    "package.json": '{ "type": "module" }',
+    "src/module/tsconfig.test.json": "",
+    "dist/test/support/property-seed.js": "",
+    "dist/test/support/runtime.js": "export const testedNode = () => process.execPath;",
+    ...(Object.fromEntries(tests) as Record<string, string>),
+  };
+}
+
+test("the files of a module share a process, each with its own hooks, unless one looks at the process", async (t) => {
+  const note = (text: string): string => `() => void (process.notes += " ${text}")`;
+  const expect = (notes: string): string => `() => { if (String(process.notes) !== "${notes}") throw process.notes; }`;
+  const runner = project(
+    t,
+    compiledTests({
+      "module/a": `after(${note("after")}); test("a", ${note("a")});`,
+      "module/b": `test("b", ${expect("undefined a after")});`,
+      "module/c": `test("globalThis", ${expect("undefined")});`,
+    }),
+  );
+  const { code, stdout } = await runner();
+  assert.deepEqual([code, stdout.split("\n").at(-2)], [0, "3 passed, 0 failed, 0 skipped"], stdout);
+});
+
+test("a failed test, a file that cannot be loaded, a failed hook and an early exit each fail the run", async (t) => {
+  const fails = '() => { throw new Error("the reason"); }';
+  for (const [body, totals] of Object.entries({
+    [`test("a", ${fails});`]: /^1 passed, 1 failed/m,
+    [`(${fails})();`]: /^1 passed, 1 failed/m,
+    [`after(${fails}); test("a");`]: /^\d passed, 1 failed/m,
+    'console.error("the reason"); process.exit(0);': /^0 passed, 1 failed/m,
+  })) {
+    const { code, stdout } = await project(t, compiledTests({ "module/a": body, "module/b": 'test("b");' }))();
+    assert.equal(code, 1, body);
+    assert.match(stdout, totals);
+    assert.match(stdout, /the reason/);
+  }
+});
+
 test("each suite has its command, and .ci/run calls all but that for etcd 3.6 and 3.7", () => {
   const { scripts } = JSON.parse(readFileSync(join(PROJECT, "package.json"), "utf8")) as {
     readonly scripts: Readonly<Record<string, string>>;

@@ -1,0 +1,76 @@
+// Runs one process of tests, and reads its report.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { pathToFileURL } from "node:url";
+import { stripVTControlCharacters } from "node:util";
+
+/** A process that takes longer hangs: it is ended, and fails, so that the others run. */
+const PROCESS_MS_MAX = 8 * 60_000;
+const TICKS_PER_SECOND = 100;
+const TOTAL = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) ([\d.]+)$/;
+const FAILURES_BEGIN = "✖ failing tests:";
+
+const SEED = pathToFileURL(join(import.meta.dirname, "../dist/test/support/property-seed.js")).href;
+const SEVERAL = join(import.meta.dirname, "test-module.mjs");
+
+let counted = endedProcessorSeconds();
+
+/** Processor time in seconds of all child processes that have ended, with the servers that they started; 0 where the system does not tell. */
+function endedProcessorSeconds() {
+  try {
+    const fields = readFileSync("/proc/self/stat", "utf8").split(") ")[1].split(" ");
+    return (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
+  } catch {
+    return 0;
+  }
+}
+
+/**
+ * @param {{ name: string, files: string[] }} batch compiled test files
+ * @param {{ node: string, env: NodeJS.ProcessEnv, print: (line: string) => void }} options `print` gets the output without failures and totals
+ * @returns {Promise<{ name: string, passed: number, failed: number, skipped: number, failures: string[], seconds: number, processor: number }>}
+ *   `failures` are the lines that explain them. A process that fails without a failed test counts as one failure.
+ */
+export async function runBatch({ name, files }, { node, env, print }) {
+  const began = performance.now();
+  const program = files.length === 1 ? files : [SEVERAL, ...files];
+  const child = spawn(node, ["--enable-source-maps", `--import=${SEED}`, "--test-reporter=spec", ...program], { env });
+  const totals = {};
+  const failures = [];
+  let isInFailures = false;
+  createInterface({ input: child.stderr }).on("line", print);
+  createInterface({ input: child.stdout }).on("line", (line) => {
+    const plain = stripVTControlCharacters(line);
+    const total = isInFailures ? null : TOTAL.exec(plain);
+    if (total !== null) totals[total[1]] = Number(total[2]);
+    else if (isInFailures) failures.push(line);
+    else if (plain === FAILURES_BEGIN) isInFailures = true;
+    else print(line);
+  });
+  const timer = setTimeout(() => {
+    failures.push(`✖ ${name} is killed: it has not ended within ${PROCESS_MS_MAX / 60_000} minutes`);
+    child.kill("SIGKILL");
+    for (const stream of [child.stdout, child.stderr]) stream.destroy(); // its own children may keep them open
+  }, PROCESS_MS_MAX);
+  let processor = 0;
+  child.once("exit", () => {
+    // Processes end one after the other, so what has been added since the last one belongs to this one.
+    processor = endedProcessorSeconds() - counted;
+    counted += processor;
+  });
+  const [code, signal] = await once(child, "close");
+  clearTimeout(timer);
+
+  const { pass = 0, fail = 0, cancelled = 0, skipped = 0, todo = 0 } = totals;
+  let failed = fail + cancelled;
+  if (failed === 0 && (code !== 0 || totals.pass === undefined)) {
+    failed = 1;
+    const how = signal ?? (code === 0 ? "no totals" : `exit code ${code}`);
+    failures.push(`✖ ${name} has ended with ${how}: see its output above`);
+  }
+  const seconds = (performance.now() - began) / 1000;
+  return { name, passed: pass, failed, skipped: skipped + todo, failures, seconds, processor };
+}

@@ -7,6 +7,7 @@
  */
 import { readFileSync } from "node:fs";
 import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
+import type { PilotPlan } from "./autopilot/plan.js";
 import { patched, type Patch } from "./canary-hooks.js";
 
 export interface Canary {
@@ -25,6 +26,8 @@ export interface Canary {
   readonly hasAuth?: true;
   /** Set for a bug of autopilot, which has its own runs. */
   readonly autopilot?: true;
+  /** Set if only few plans with autopilot can meet it: then the seeds with other plans are left out. */
+  readonly suits?: ((plan: PilotPlan) => boolean) | undefined;
 }
 
 /** A change in one file. */

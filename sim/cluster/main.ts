@@ -7,6 +7,7 @@
 import { execFileSync, fork, type ChildProcess } from "node:child_process";
 import { parseArgs } from "node:util";
 import { missedDecisions } from "./autopilot/decisions.js";
+import { planOfSeed } from "./autopilot/plan.js";
 import { CANARIES, canaryNamed, checkApplies, type Canary } from "./canaries.js";
 import { Counts } from "./counts.js";
 import { missedSituations } from "./situations.js";
@@ -154,6 +155,7 @@ function run(settings: Settings): Promise<Campaign> {
         finish();
         return;
       }
+      while (next < seeds && settings.canary?.suits?.(planOfSeed(from + next)) === false) next++;
       if (next >= seeds) {
         child.disconnect();
         children.delete(child);

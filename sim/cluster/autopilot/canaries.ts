@@ -1,7 +1,25 @@
 /** One bug or more against each law of autopilot. See `../canaries.ts`. */
 import type { Canary } from "../canaries.js";
+import type { PilotFault, PilotPlan } from "./plan.js"; // no code of the server: it would be loaded before it is changed
 import { SPACE_BUGS } from "./space-canaries.js";
 
+const has = (fault: PilotFault) => (plan: PilotPlan) => plan.faults.includes(fault);
+const hasOnly = (fault: PilotFault) => (plan: PilotPlan) => plan.faults.every((each) => each === fault);
+const endsInDisaster = (plan: PilotPlan): boolean => plan.endsInDisaster;
+
+/** The plans that a bug needs, where few seeds have one. */
+const NEEDS: Readonly<Record<string, (plan: PilotPlan) => boolean>> = {
+  "old-copy-runs": has("old-copy"),
+  "repeats-for-ever": hasOnly("meddle"),
+  "fetches-for-ever": hasOnly("diverge-again"),
+  "trusts-damaged-members": endsInDisaster,
+  "alarm-stays": endsInDisaster,
+  "accepts-loss": (plan) => plan.members === 1,
+  "any-password": has("wrong-password"),
+  ...Object.fromEntries(SPACE_BUGS.map(([name]) => [name, (plan: PilotPlan) => plan.space !== undefined])),
+};
+
+/** The files of the changes are in `src/server/autopilot/`, unless they begin with `src/`. */
 function canary(
   name: string,
   what: string,
@@ -11,7 +29,12 @@ function canary(
     name: `autopilot-${name}`,
     what,
     autopilot: true,
-    changes: changes.map(([file, find, replace]) => ({ file: `src/server/autopilot/${file}.js`, find, replace })),
+    suits: NEEDS[name],
+    changes: changes.map(([file, find, replace]) => ({
+      file: `${file.startsWith("src/") ? "" : "src/server/autopilot/"}${file}.js`,
+      find,
+      replace,
+    })),
   };
 }
 
@@ -114,12 +137,11 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
     "facts.repaired.includes(each)",
     "false",
   ]),
-  {
-    name: "autopilot-accepts-loss",
-    what: "a lone member repairs itself although writes are lost",
-    autopilot: true,
-    changes: [{ file: "src/tools/doctor/for-autopilot.js", find: " && lost === null", replace: "" }],
-  },
+  canary("accepts-loss", "a lone member repairs itself although writes are lost", [
+    "src/tools/doctor/for-autopilot",
+    " && lost === null",
+    "",
+  ]),
   canary("any-password", "a wrong password of root is accepted", ["members/admissions", "isRight = false;", ""]),
   ...SPACE_BUGS.map((bug) => canary(...bug)),
 ];

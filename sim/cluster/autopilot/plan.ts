@@ -1,11 +1,11 @@
 /** The plan of a seed with autopilot: the cluster, its limits and speeds, and a few kinds of faults. */
-import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { AUTOPILOT_PARTS, type AutopilotPart } from "../../../src/server/autopilot/index.js";
 import type { MemberOptions } from "../../../src/server/member/index.js";
 import type { DiskHabits } from "../machine.js";
 import type { LinkHabits } from "../peer-network.js";
 import { drawDisks, drawLinks } from "../swarm.js";
-import type { SpacePlan } from "./space-plan.js";
+import { withSpace, type SpacePlan } from "./space-plan.js";
 
 export const PILOT_FAULTS = [
   "crash",
@@ -54,6 +54,12 @@ export interface PilotPlan {
   readonly space?: SpacePlan;
 }
 
+export function planOfSeed(seed: number): PilotPlan {
+  const random = new SeededRandom(seed);
+  return withSpace(drawPilotPlan(random.stream("plan")), random.stream("space plan"));
+}
+
+/** One without a small quota. */
 export function drawPilotPlan(random: SeededRandom): PilotPlan {
   const plan = drawAnyFaults(random);
   // Only a fault that comes again and again reaches the limit of repeats.

@@ -9,8 +9,7 @@ import { ViolationError } from "../violation.js";
 import { checkFiles, damageLoneMember, damageMajority, divergeWithAlarm, type Time } from "./damage-endings.js";
 import { Fleet } from "./fleet.js";
 import { PilotNemesis } from "./nemesis.js";
-import { drawPilotPlan, type PilotPlan } from "./plan.js";
-import { withSpace } from "./space-plan.js";
+import { drawPilotPlan, planOfSeed, type PilotPlan } from "./plan.js";
 import { SpaceScenario } from "./space-scenario.js";
 import { Writers } from "./writers.js";
 
@@ -46,9 +45,8 @@ class PilotRun {
     this.#seed = seed;
     this.#calmMs = calmMs;
     this.#random = new SeededRandom(seed);
-    const drawn = drawPilotPlan(this.#random.stream("plan"));
     const plan =
-      Object.keys(change).length > 0 ? { ...drawn, ...change } : withSpace(drawn, this.#random.stream("space plan"));
+      Object.keys(change).length > 0 ? { ...drawPilotPlan(this.#random.stream("plan")), ...change } : planOfSeed(seed);
     this.#fleet = new Fleet(plan, this.#random.stream("fleet"), (violation) => void (this.#violation ??= violation));
   }
 

@@ -163,8 +163,15 @@ export class SpaceScenario {
       await this.#time.ends("the alarm is raised", pilots[0]!.member!.maintenance.alarm(alarm));
       return;
     }
-    if (!(await this.#write(2 * this.#quotaBytes, () => `full/${this.#written++}`)))
-      throw new ViolationError("space-alarm-stays", "twice the quota of live keys was accepted");
+    const fill = (bytes: number): Promise<boolean> => this.#write(bytes, () => `full/${this.#written++}`);
+    let isRefused = await fill(2 * this.#quotaBytes);
+    // As in etcd, a member knows its size only after a commit. The write after that raises its alarm, and the next one meets it on any member.
+    for (let more = 0; more < 2 && !isRefused; more++) {
+      await this.#time.pass(NOTICED_MS);
+      isRefused = await fill(2 * this.#plan.valueBytes);
+    }
+    if (!isRefused)
+      throw new ViolationError("space-alarm-stays", "writes are accepted at twice the quota of live keys");
     await this.#time.until("a member says that live data fills its quota", () =>
       pilots.some(({ journal }) => journal!.content().waits.some(({ name }) => name === "full")),
     );

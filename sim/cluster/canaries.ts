@@ -144,8 +144,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/writer.js",
-        'await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder));\n        this.#log.info("created',
-        'this.#log.info("created',
+        'await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder));\n        this.#isCutting = false;',
+        "this.#isCutting = false;",
       ),
     ],
   },

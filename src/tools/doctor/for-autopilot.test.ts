@@ -184,3 +184,19 @@ test("a lock, a failing disk and a wrong --wal-dir are no damage", async () => {
   disk.fail({ kinds: ["read"], pathEnd: ".wal", nth: 1, code: "DISK_IO" });
   await refusesUnchanged(disk, "BOLT_INVALID_META");
 });
+
+test("without db, the members are those of the newest snapshot, with the changes after it", async () => {
+  const running = await startMember(machineOf(new SimDisk({ keepsJournal: false })));
+  const { writes, steering, memberId } = running.member;
+  await timePassesUntil(running, steering.addLearner(7n, ["http://gone:2380"]));
+  for (let i = 0; i < 25; i++) await timePassesUntil(running, writes.put(putRequest("k", "v")));
+  await timePassesUntil(running, steering.remove(7n));
+  await timePassesUntil(running, steering.addLearner(8n, ["http://new:2380"]));
+  await stopMember(running);
+  destroyDatabase(running.disk);
+  const { diagnosis } = await autopilotDoctor.examine(running.platform, tinyOptions, true);
+  assert.deepEqual(
+    diagnosis.members.map(({ id }) => id),
+    [memberId, 8n],
+  );
+});

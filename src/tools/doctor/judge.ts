@@ -5,7 +5,9 @@
  * the effects of all entries up to some index, and all entries after it, give the state at the end of these entries. `db` is such a state; so is
  * its previous transaction, a database that a leader sent, and the empty state at the beginning of a complete log.
  */
+import { followConfChange } from "../../storage/membership/logged-members.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
+import { EntryType } from "../../base/proto/raft.js";
 import { decodeWalMetadata } from "../../base/proto/wal.js";
 import { reachFrom, type LogHistory } from "../../storage/wal/history.js";
 import type { IndexRange } from "../../storage/wal/index.js";
@@ -223,7 +225,7 @@ function countMembers(facts: DirectoryFacts): number {
   return facts.snapshots.findLast(({ members }) => members.length > 0)?.members.length ?? 0;
 }
 
-/** The members of the cluster according to `db`, or else to the newest snapshot, or else to the log. */
+/** The members of the cluster according to `db`, or else to the newest snapshot and the changes after it, or else to the log. */
 export function membersOf(facts: DirectoryFacts): readonly Member[] {
   const stored = storedMembersOf(facts);
   return stored.length > 0 ? stored : facts.loggedMembers;
@@ -233,7 +235,16 @@ function storedMembersOf(facts: DirectoryFacts): readonly Member[] {
   const inDb = ownContentOf(facts)?.members ?? [];
   if (inDb.length > 0) return inDb;
   const { snapshots = [], unrecorded = [] } = facts.start ?? {};
-  return [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0]?.members ?? [];
+  const newest = [...snapshots, ...unrecorded].sort((a, b) => b.index - a.index)[0];
+  const history = historyOf(facts);
+  if (newest === undefined || newest.members.length === 0 || history === undefined) return newest?.members ?? [];
+  // The cluster may have grown or shrunk since.
+  const members = new Map(newest.members.map((member) => [member.id, member]));
+  for (const { index, type, data } of history.changes) {
+    const isCommittedSince = index > newest.index && index <= history.hardState.commit;
+    if (isCommittedSince && type === EntryType.confChange) followConfChange(members, data);
+  }
+  return [...members.values()];
 }
 
 /** Does what Walnut's start would do, where etcd cannot, or may not. Nothing is lost by it. */

@@ -9,10 +9,11 @@ import { copyDatabase, type Digest } from "./snapshot-file.js";
 const database = Buffer.alloc(mebibytes(65) + 512, randomBytes(1_001));
 const snapshot = Buffer.concat([database, createHash("sha256").update(database).digest()]);
 const sha256 = (): Digest => createHash("sha256");
+const original = new SimDisk({ folders: ["/data"] });
+original.writeAll("/data/snapshot", snapshot);
 
 function diskWithSnapshot(t: TestContext): SimDisk {
-  const disk = new SimDisk({ folders: ["/data"] });
-  disk.writeAll("/data/snapshot", snapshot);
+  const disk = original.copy({});
   t.after(() => assert.deepEqual(disk.openHandles(), []));
   return disk;
 }

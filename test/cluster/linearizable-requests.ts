@@ -215,7 +215,7 @@ function pairOf(message: Message): KeyValue {
 const READERS = 32;
 const READ_WITHIN_MS = 20_000;
 
-/** Reads the changes of every revision in `[2, last]` from the store, which must not have been compacted. */
+/** Reads the changes of every revision in `[2, last]` from a member that has applied them, and has not compacted them. */
 export async function readLog(connection: Connection, last: number): Promise<LoggedRevision[]> {
   const states: (readonly KeyValue[])[] = [];
   states[1] = [];
@@ -223,7 +223,8 @@ export async function readLog(connection: Connection, last: number): Promise<Log
   const reader = async (): Promise<void> => {
     while (next <= last) {
       const revision = next++;
-      const request: KeyValueRequest = { kind: "range", ...ALL, revision };
+      // The past does not change, and a serializable read does not fail in an election.
+      const request: KeyValueRequest = { kind: "range", ...ALL, revision, serializable: true };
       const { method, message } = toWire(request);
       const outcome = await connection.call(method, message, READ_WITHIN_MS);
       if (outcome.kind !== "answered") throw new Error(`reading revision ${revision}: ${outcome.why}`);

@@ -26,7 +26,7 @@ export const SUITES = {
     command: "npm run test:cluster",
     about: "clusters of processes, with real etcd",
     has: (path) => path.startsWith("test/cluster/"),
-    jobs: [2, 4],
+    jobs: [2, 3],
     needs: {
       etcd: ["trixie", "sid", "bookworm"],
       packages: ["easy-rsa", "golang-cfssl", "iproute2", "nftables", "openssl", "strace"],
@@ -36,7 +36,7 @@ export const SUITES = {
     command: "npm run test:compat",
     about: "all that need real etcd or another program",
     has: (_path, text) => NEEDS_PROGRAM.test(text),
-    jobs: [3, 6],
+    jobs: [3, 5],
     needs: {
       etcd: ["trixie", "sid"],
       packages: [
@@ -62,7 +62,7 @@ export const SUITES = {
     jobs: [3, 5],
     needs: {},
   },
-  basic: { command: "npm test", about: "all that need only Node", has: () => true, jobs: [3, 6], needs: {} },
+  basic: { command: "npm test", about: "all that need only Node", has: () => true, jobs: [3, 5], needs: {} },
 };
 
 /** The folder of the module that a unit test belongs to. */

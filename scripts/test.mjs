@@ -1,11 +1,11 @@
 // Runs tests and ends with one line: N passed, N failed, N skipped.
-//   node scripts/test.mjs [--suite NAME] [--build] [--list] [--fail-on-skip] [--jobs N] [--times] [FILTER ...]
+//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N] [--times] [FILTER ...]
 // FILTER is a part of a path, such as `raft` or `wal/damage`. --suite takes the files of one command (test-suites.mjs), and checks first that
 // their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
-// --times prints the times of all processes, not only of the slowest.
+// --lint runs the linters beside the tests. --times prints the times of all processes, not only of the slowest.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.
-import { spawnSync } from "node:child_process";
+import { exec, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { parseArgs } from "node:util";
@@ -22,6 +22,7 @@ const { values, positionals: filters } = parseArgs({
   options: {
     suite: { type: "string" },
     build: { type: "boolean", default: false },
+    lint: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
     "fail-on-skip": { type: "boolean", default: false },
     jobs: { type: "string" },
@@ -58,6 +59,15 @@ function build(files) {
   if (files.some(({ path }) => !/^(?:src|sim)\//.test(path))) steps.push(["scripts/bundle.mjs"]);
   for (const step of steps)
     if (spawnSync(process.execPath, step, { cwd: root, stdio: "inherit" }).status !== 0) process.exit(1);
+}
+
+/** Resolves with what the linters print if they fail. The formatter uses one core for long, so the tests do not wait for it. */
+function lint() {
+  return new Promise((resolve) => {
+    exec("npm run --silent lint", { cwd: root, maxBuffer: Infinity }, (error, stdout, stderr) =>
+      resolve(error === null ? undefined : stdout + stderr),
+    );
+  });
 }
 
 function printTimes(results) {
@@ -114,6 +124,7 @@ const node = testedNode();
 env.WALNUT_NODE = node;
 env.PATH = dirname(node) + delimiter + env.PATH;
 
+const linted = values.lint ? lint() : undefined;
 const batches = batchesOf(selected);
 const jobs = values.jobs === undefined ? (suite?.jobs ?? [3, 5]) : [Number(values.jobs), Number(values.jobs)];
 const results = await runQueue(batches, jobs, async ({ name, paths }) => {
@@ -124,13 +135,16 @@ const results = await runQueue(batches, jobs, async ({ name, paths }) => {
   if (lines.length > 0) console.log(lines.join("\n"));
   return result;
 });
+const complaints = await linted;
 const failures = results.flatMap((result) => result.failures);
 if (failures.length > 0) console.log(["", "✖ failing tests:", ...failures].join("\n"));
 printTimes(results);
-const [passed, failed, skipped] = ["passed", "failed", "skipped"].map((kind) =>
+const [passed, failedTests, skipped] = ["passed", "failed", "skipped"].map((kind) =>
   results.reduce((sum, result) => sum + result[kind], 0),
 );
+const failed = failedTests + (complaints === undefined ? 0 : 1);
 if (values.suite === "basic") printOtherCommands(all);
+if (complaints !== undefined) console.log(`✖ npm run lint\n${complaints}`);
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 if (failOnSkip && skipped > 0) console.error("a test was skipped, which is an error here: see its reason above");
 process.exitCode = failed > 0 || passed === 0 || (failOnSkip && skipped > 0) ? 1 : 0;

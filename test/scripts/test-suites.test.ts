@@ -112,6 +112,12 @@ test("a failed test, a file that cannot be loaded, a failed hook and an early ex
   }
 });
 
+test("linters that fail, here because npm is missing, count as one failure", async (t) => {
+  const { code, stdout } = await project(t, compiledTests({ a: 'test("a");' }))("--lint");
+  assert.equal(code, 1);
+  assert.match(stdout, /^✖ npm run lint\n.*npm.*\n+1 passed, 1 failed, 0 skipped\n$/m);
+});
+
 test("each suite has its command, and .ci/run calls all but that for etcd 3.6 and 3.7", () => {
   const { scripts } = JSON.parse(readFileSync(join(PROJECT, "package.json"), "utf8")) as {
     readonly scripts: Readonly<Record<string, string>>;

@@ -18,6 +18,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["it was seen further", [hasSeen(11), silent(2), starting(3)], "outdated"],
   ["its ID was seen further in another cluster", [hasSeen(11, 5n), silent(2), starting(3)], "start"],
   ["it was removed", [running(1, { isRemoved: true }), silent(2), starting(3)], "removed"],
+  ["its ID was removed in another cluster", [running(1, { isRemoved: true, clusterId: 5n }), starting(3)], "start"],
   ["a clone runs at its URL", [hasSeen(11), silent(2), running(3, {}, { process: 9n })], "wait duplicate!"],
   ["the only voter, and the new members are empty", [empty(1), empty(2), starting(3)], "start", alone],
   ["the only voter, and one is silent", [empty(1), silent(2), starting(3)], "wait no-answer", alone],

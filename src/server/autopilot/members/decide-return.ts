@@ -22,15 +22,28 @@ export interface ReturnFacts {
 export type Return =
   { readonly kind: "start" } | { readonly kind: "removed" | "outdated"; readonly reason: string } | Wait;
 
+/** Set if a member of this cluster has answered that the one who asked was removed. */
+export function removalAmong(
+  answers: readonly Answer[],
+  clusterId: bigint,
+): { readonly kind: "removed"; readonly reason: string } | undefined {
+  const witness = answers.find((answer) => {
+    const peer = runningOf(answer);
+    return peer?.clusterId === clusterId && peer.asker.isRemoved;
+  });
+  return witness && { kind: "removed", reason: `${witness.name} reports that this member was removed` };
+}
+
 export function decideReturn(facts: ReturnFacts): Return {
   const { self, clusterId, lastIndex, isOnlyVoter, answers } = facts;
   const duplicate = duplicateWait(self, answers);
   if (duplicate !== undefined) return duplicate;
   const others = answers.filter(({ name }) => name !== self.name);
+  const removal = removalAmong(others, clusterId);
+  if (removal !== undefined) return removal;
   for (const answer of others) {
     const peer = runningOf(answer);
     if (peer?.clusterId !== clusterId) continue;
-    if (peer.asker.isRemoved) return { kind: "removed", reason: `${answer.name} reports that this member was removed` };
     // No entry is committed without the only voter.
     const known = Math.max(peer.asker.storedIndex, isOnlyVoter ? peer.storedIndex : 0);
     if (known > lastIndex) {

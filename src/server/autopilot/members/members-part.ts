@@ -1,6 +1,6 @@
 /** Gathers the facts for `decideChange` at each round, and carries out its decision. */
 import type { Member as ClusterMember } from "../../../storage/membership/member.js";
-import type { Member } from "../../member/index.js";
+import { MemberError, type Member } from "../../member/index.js";
 import { AutopilotError } from "../errors.js";
 import { askFor } from "../journal.js";
 import type { EndRun, PilotContext, RunningPart } from "../part.js";
@@ -8,6 +8,7 @@ import { RecentEvents } from "../recent-events.js";
 import { runningOf, type Answer } from "../survey.js";
 import type { Admissions } from "./admissions.js";
 import { decideChange, type Change, type ClusterFacts, type Newcomer } from "./decide-change.js";
+import { removalAmong } from "./decide-return.js";
 import { FollowerTimes, NO_TIMES } from "./follower-times.js";
 
 export class MembersPart implements RunningPart {
@@ -40,6 +41,12 @@ export class MembersPart implements RunningPart {
       return false;
     }
     if (leader === 0n && facts.leaderlessMs < timing.silentMs) return true; // an ordinary election
+    // A member that is no voter by its own log sends no raft message, so it gets no refusal that would tell it.
+    const removal = leader === 0n ? removalAmong(answers, facts.clusterId) : undefined;
+    if (removal !== undefined) {
+      this.#endRun(new MemberError("MEMBER_REMOVED", removal.reason));
+      return false;
+    }
     if (leader !== 0n && appliedTerm !== term) return true; // its list of members may be old
     const { leadership } = this.#member;
     if (leadership.isLeader && platform.clock.now() - leadership.since < timing.workingMs) return true; // it cannot tell yet who is silent

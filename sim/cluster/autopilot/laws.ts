@@ -94,6 +94,11 @@ export class Laws {
     );
   }
 
+  /** Whether the ID has voted or acknowledged, so that its log is not without entries. */
+  isUsed(id: bigint): boolean {
+    return this.#usedIds.has(id);
+  }
+
   // ---- starts ------------------------------------------------------------------------------------------------------
 
   onBooted(host: Host, { clusterId, memberId }: Member, isNew: boolean): void {

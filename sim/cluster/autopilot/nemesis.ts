@@ -176,7 +176,7 @@ export class PilotNemesis {
         this.#doomed.get(host) !== id &&
         isVoter &&
         isWanted &&
-        host.member?.observe().term !== 0
+        (host.member === undefined ? laws.isUsed(id!) : host.member.observe().term !== 0)
       );
     });
     const largest = Math.max(...views.map((members) => members.length), ...lists.map((names) => names.length));

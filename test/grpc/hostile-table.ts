@@ -253,10 +253,10 @@ export const HOSTILE_SCRIPTS: readonly HostileScript[] = [
   {
     name: "header bomb: tiny entries",
     verdict: "enhanceYourCalm",
-    pieces: () =>
-      streams((id) =>
-        frame(FrameType.headers, ENDED, id, joined(block, ...Array.from({ length: 3_000 }, () => hex("4001610162")))),
-      ),
+    pieces: () => {
+      const entries = joined(block, hex("4001610162".repeat(3_000)));
+      return streams((id) => frame(FrameType.headers, ENDED, id, entries));
+    },
   },
   {
     name: "header bomb: cookie crumbs",

@@ -4,6 +4,7 @@ import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { settle, SimClock, SimDisk } from "../../../sim/index.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import { openBolt } from "../bolt/index.js";
+import { CommitPlan } from "../bolt/commit-plan.js";
 import { silentLog } from "../../base/platform/index.js";
 import { Backend, type BackendOptions } from "./backend.js";
 import type { BackendError } from "./errors.js";
@@ -179,6 +180,16 @@ test("after a failed commit all writes are rejected, and the failure is reported
   await b.backend.close();
   assert.deepEqual(b.durable(), []);
   assert.equal(b.clock.timers, 0);
+});
+
+test("a commit that fails before it writes leaves no unhandled rejection", async (t) => {
+  const b = await new BackendFixture().open({ engine: SMALL_PAGES });
+  b.put("a");
+  t.mock.method(CommitPlan.prototype, "take", () => assert.fail("a damaged page"));
+  await assert.rejects(b.backend.commitNow(), /BACKEND_FAILED.*a damaged page/);
+  await settle();
+  assert.equal(b.failures.length, 1);
+  await b.backend.close();
 });
 
 test("closing the backend commits pending writes", async (t) => {

@@ -611,7 +611,7 @@ export class Backend implements BucketWriter {
   #startCommit(): Promise<void> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
     if (this.#pendingWrites === 0) return Promise.resolve();
-    let landed: Promise<void>;
+    let landed: Promise<void> | undefined;
     const began = this.#d.clock.now();
     try {
       this.#beforeCommit(this);
@@ -619,6 +619,7 @@ export class Backend implements BucketWriter {
       landed = this.#write.commit();
       this.#beginWrite(this.#database);
     } catch (error) {
+      landed?.catch(() => undefined); // a commit that fails at once also fails the next transaction, with the same error
       return Promise.reject(this.#fail(error));
     }
     return (this.#inFlight = this.#settle(landed, began));

@@ -199,7 +199,8 @@ export class Compactor {
 
   async hashKv(asked: number, current: () => number): Promise<KeyValueHash> {
     const stored = this.#hashes.find(({ revision }) => revision === asked);
-    if (stored !== undefined) {
+    // 0 means the current revision, even after a compaction at 0.
+    if (stored !== undefined && asked > 0) {
       return { hash: stored.hash, compactRevision: stored.compactRevision, currentRevision: current() };
     }
     this.#checkAsked(asked, current());

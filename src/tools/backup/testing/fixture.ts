@@ -74,10 +74,10 @@ export class BackupFixture {
     return timePassesUntil(this.running, promise);
   }
 
-  async put(count = 1): Promise<void> {
+  async put(count = 1, valueBytesMin = 0): Promise<void> {
     for (let i = 0; i < count; i++) {
       const n = ++this.#count;
-      await this.until(this.running.member.writes.put(putRequest(`key-${n % 7}`, `secret-${n}`)));
+      await this.until(this.running.member.writes.put(putRequest(`key-${n % 7}`, `secret-${n}`.padEnd(valueBytesMin))));
     }
   }
 

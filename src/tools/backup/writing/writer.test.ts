@@ -12,8 +12,8 @@ const otherCluster = { initialClusterToken: "other" };
 
 test("a write is in the backup a second later, across segments of the log", async () => {
   const f = await BackupFixture.start();
-  for (let round = 0; round < 5; round++) {
-    await f.put(40);
+  for (let round = 0; round < 3; round++) {
+    await f.put(15, 300);
     await f.pass(1.2);
     await f.assertComplete();
   }
@@ -26,17 +26,17 @@ test("a write is in the backup a second later, across segments of the log", asyn
 });
 
 test("an idle member makes no request, and a busy one makes one a second", async () => {
-  const f = await BackupFixture.start();
+  const f = await BackupFixture.start({ timing: { upkeepMs: 30_000, confirmedMsMax: 10_000 } });
   await f.write(2);
-  await f.pass(601);
+  await f.pass(61);
   f.store.requests.length = 0;
-  await f.pass(1200);
+  await f.pass(100);
   assert.equal(f.store.requests.join(), "");
   await f.write(2);
   f.store.requests.length = 0;
-  for (let i = 0; i < 100; i++) {
+  for (let i = 0; i < 40; i++) {
     await f.put();
-    await f.pass(0.1);
+    await f.pass(0.25);
   }
   assert.ok(
     f.store.requests.length <= 11 && f.store.requests.every((request) => request.startsWith("create log/")),
@@ -82,12 +82,12 @@ test("entries that the member has deleted before they were uploaded begin a new 
   await f.write(1);
   f.store.fault = () => "fail";
   await f.write(1);
-  await f.put(400);
+  await f.put(45, 500);
   await f.pass(40);
   // The first copy is outdated by the time it can be uploaded, and the timeline is interrupted after the seal.
   f.store.fault = (operation) => (operation === "write" ? "fail" : undefined);
   await f.write(6);
-  await f.put(400);
+  await f.put(45, 500);
   await f.pass(40);
   f.store.fault = (operation, key) => (operation === "create" && key.startsWith("timelines/") ? "fail" : undefined);
   await f.write(6);
@@ -128,14 +128,14 @@ test("a rehearsal whose outcome cannot be saved has not failed", async () => {
 });
 
 test("small objects are merged, and what no kept moment needs is removed", async () => {
-  const f = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMax: 20_000, keepMs: 30_000 } });
-  await f.write(80);
-  const kept = f.running.member.observe().appliedIndex - 10;
-  await f.write(20);
+  const f = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMax: 10_000, keepMs: 25_000 } });
+  await f.write(50);
+  const kept = f.running.member.observe().appliedIndex - 5;
+  await f.write(15);
   assert.ok(f.store.keys("log/").length <= 20);
   assert.ok(f.store.keys("merged/").length > 2 && !f.store.keys("merged/")[0]!.includes("/000000000000001-"));
   assert.equal((await f.restore(kept)).index, kept);
-  await assert.rejects(f.restore(10), { code: "BACKUP_NOT_FOUND" });
+  await assert.rejects(f.restore(5), { code: "BACKUP_NOT_FOUND" });
   await f.assertComplete();
   await f.stop();
 });
@@ -159,8 +159,8 @@ for (const [title, member] of [
     assert.deepEqual(second.problems(), ["BACKUP_OTHER_CLUSTER"], "while it is behind");
     await second.put(10);
     await second.pass(40);
-    await second.put(400);
-    await second.pass(100);
+    await second.put(45, 500);
+    await second.pass(70);
     assert.deepEqual(second.problems(), ["BACKUP_OTHER_CLUSTER"], "when its log no longer shows the difference");
     assert.deepEqual(first.store.objects, before);
     await first.write(1);
@@ -261,3 +261,14 @@ for (const [title, codec, outcome] of [
     await f.stop();
   });
 }
+
+test("a rehearsal succeeds after compactions at 0 and at the newest revision", async () => {
+  const f = await BackupFixture.start({ timing: { rehearsalMs: 5000 } });
+  for (const revision of [0, 19]) {
+    await f.put(9);
+    await f.until(f.running.member.requests.request({ compaction: { revision, physical: false } }));
+    await f.pass(6);
+    assert.deepEqual([f.backup.state.rehearsal?.outcome, f.backup.state.failures.rehearsal], ["restored", 0]);
+  }
+  await f.stop();
+});

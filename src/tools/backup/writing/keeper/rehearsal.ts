@@ -32,7 +32,9 @@ export async function rehearse(d: BackupDependencies, options: RehearsalOptions)
     isDone: (machine) => isAt(machine, expected),
     onEnd: async (machine) => {
       if (!isAt(machine, expected)) return;
-      const { hash, compactRevision } = await machine.tables.store.hashKv(expected.revision);
+      // As the member was asked: for the revision of a compaction, the answer is the hash that the compaction has made.
+      const { store } = machine.tables;
+      const { hash, compactRevision } = await store.hashKv(store.revision > expected.revision ? expected.revision : 0);
       found = { hash, revision: expected.revision, compactRevision };
     },
     onProgress: ({ bytes }) => pace(bytes),

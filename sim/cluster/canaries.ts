@@ -8,6 +8,7 @@
 import { readFileSync } from "node:fs";
 import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
 import type { PilotPlan } from "./autopilot/plan.js";
+import { BACKUP_CANARIES } from "./backup/canaries.js";
 import { patched, type Patch } from "./canary-hooks.js";
 
 export interface Canary {
@@ -24,6 +25,8 @@ export interface Canary {
   readonly members?: number;
   /** Set if only few of the runs with authentication meet it: then all runs have authentication. */
   readonly hasAuth?: true;
+  /** Set for a bug of the backup, which has its own runs: whether the plan of this seed can meet it. */
+  readonly backup?: (seed: number) => boolean;
   /** Set for a bug of autopilot, which has its own runs. */
   readonly autopilot?: true;
   /** Set if only few plans with autopilot can meet it: then the seeds with other plans are left out. */
@@ -735,6 +738,7 @@ export const CANARIES: readonly Canary[] = [
     ],
   },
   ...AUTOPILOT_CANARIES,
+  ...BACKUP_CANARIES,
 ];
 
 /** @throws Error when there is no canary with this name */

@@ -8,6 +8,7 @@ import { execFileSync, fork, type ChildProcess } from "node:child_process";
 import { parseArgs } from "node:util";
 import { missedDecisions } from "./autopilot/decisions.js";
 import { planOfSeed } from "./autopilot/plan.js";
+import { missedSteps } from "./backup/steps.js";
 import { CANARIES, canaryNamed, checkApplies, type Canary } from "./canaries.js";
 import { Counts } from "./counts.js";
 import { missedSituations } from "./situations.js";
@@ -44,6 +45,7 @@ const HELP = `npm run sim -- [options]
   --members N        Number of members of the cluster (random: 1, 3 or 5)
   --operations N     Approximate number of client calls per run (random)
   --autopilot        Run clusters with autopilot; with --canaries, only its canaries
+  --backup           Run clusters with a continuous backup; with --canaries, only its canaries
   --workers N        Number of processes (2)
   --twice-every N    Run every Nth seed twice and compare the traces (100; 0 disables this)
   --canary NAME      Add a known bug to the server; the seeds must detect it
@@ -61,6 +63,7 @@ async function main(): Promise<number> {
       workers: { type: "string", default: "2" },
       "twice-every": { type: "string", default: "100" },
       autopilot: { type: "boolean", default: false },
+      backup: { type: "boolean", default: false },
       canary: { type: "string" },
       canaries: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
@@ -80,6 +83,7 @@ async function main(): Promise<number> {
       ...(values.members === undefined ? {} : { members: wholeNumber("members", values.members) }),
       ...(values.operations === undefined ? {} : { operations: wholeNumber("operations", values.operations) }),
       ...(values.autopilot && { autopilot: true }),
+      ...(values.backup && { backup: true }),
     },
     canary: values.canary === undefined ? undefined : canaryNamed(values.canary),
     stopsEarly: false,
@@ -96,6 +100,7 @@ async function main(): Promise<number> {
 }
 
 function missedBy({ seeds, counts }: Campaign, swarm: SwarmOptions): string[] {
+  if (swarm.backup === true) return missedSteps(seeds, counts);
   if (swarm.autopilot === true) return missedDecisions(seeds, counts);
   // A campaign with a restricted kind of clusters does not have to reach all situations.
   return Object.keys(swarm).length > 0 ? [] : missedSituations(seeds, counts);
@@ -103,7 +108,9 @@ function missedBy({ seeds, counts }: Campaign, swarm: SwarmOptions): string[] {
 
 async function runCanaries(settings: Settings): Promise<number> {
   const missed: string[] = [];
-  const canaries = CANARIES.filter(({ autopilot }) => settings.swarm.autopilot !== true || autopilot === true);
+  const canaries = CANARIES.filter((canary) =>
+    (["autopilot", "backup"] as const).every((kind) => settings.swarm[kind] !== true || canary[kind] !== undefined),
+  );
   for (const canary of canaries) if (!(await runCanary(settings, canary))) missed.push(canary.name);
   console.log(`${canaries.length - missed.length} of ${canaries.length} canaries detected`);
   for (const name of missed) console.log(`not detected in ${settings.seeds} seeds: ${name}`);
@@ -113,11 +120,12 @@ async function runCanaries(settings: Settings): Promise<number> {
 /** Returns whether a seed detected the bug. */
 async function runCanary(settings: Settings, canary: Canary): Promise<boolean> {
   checkApplies(canary);
-  const { members, hasAuth, autopilot } = canary;
+  const { members, hasAuth, autopilot, backup } = canary;
   const swarm = {
     ...(members === undefined ? {} : { members }),
     ...(hasAuth && { hasAuth }),
     ...(autopilot && { autopilot }),
+    ...(backup && { backup: true as const }),
     ...settings.swarm,
   };
   const { violations, seeds } = await run({ ...settings, swarm, canary, stopsEarly: true, twiceEvery: 0 });
@@ -149,6 +157,7 @@ function run(settings: Settings): Promise<Campaign> {
       resolve({ counts, violations, seeds: done, ...sums, wallMs: performance.now() - began });
     };
     const give = (child: ChildProcess): void => {
+      while (next < seeds && settings.canary?.backup?.(from + next) === false) next++;
       if (settings.stopsEarly && violations.length > 0) {
         // The other seeds may never end: with some bugs, members send messages to each other without a pause.
         for (const other of children) if (other !== child) other.kill("SIGKILL");

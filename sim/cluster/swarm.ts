@@ -69,6 +69,8 @@ export interface SwarmOptions {
   readonly operations?: number;
   /** Runs the clusters of `autopilot/` instead. */
   readonly autopilot?: true;
+  /** Runs the clusters of `backup/` instead. */
+  readonly backup?: true;
 }
 
 export function drawPlan(random: SeededRandom, options: SwarmOptions = {}): SeedPlan {

@@ -1,6 +1,7 @@
 /** Runs seeds in a separate process, one after the other, as requested by the parent. */
 import { describeError } from "../../src/base/errors.js";
 import { runAutopilotSeed } from "./autopilot/run-seed.js";
+import { runBackupSeed } from "./backup/run-seed.js";
 import { runSeed, type SeedReport } from "./run-seed.js";
 import type { SwarmOptions } from "./swarm.js";
 
@@ -19,6 +20,7 @@ const unhandled: unknown[] = [];
 process.on("unhandledRejection", (reason) => unhandled.push(reason));
 
 async function runOnce(seed: number, options: SwarmOptions): Promise<Omit<SeedResult, "processorMs">> {
+  if (options.backup === true) return runBackupSeed(seed);
   if (options.autopilot === true) return runAutopilotSeed(seed);
   const { history: _history, plan: _plan, ...report } = await runSeed(seed, options);
   return report;

@@ -23,9 +23,9 @@ const CRASH_MODES: readonly (CrashMode | undefined)[] = [undefined, "lost", "pre
 const RESTART_MS = 3_000;
 
 export class Fleet implements HostEvents {
-  readonly scheduler = new Scheduler();
-  readonly trace = new Trace();
-  readonly counts = new Counts();
+  readonly scheduler: Scheduler;
+  readonly trace: Trace;
+  readonly counts: Counts;
   readonly network: SimPeerNetwork;
   readonly questions: Questions;
   readonly laws: Laws;
@@ -43,8 +43,15 @@ export class Fleet implements HostEvents {
   readonly #all: Host[] = [];
   readonly #random: SeededRandom;
 
-  constructor(plan: PilotPlan, random: SeededRandom, fail: (violation: ViolationError) => void) {
+  /** @param world is given if several fleets share it */
+  constructor(
+    plan: PilotPlan,
+    random: SeededRandom,
+    fail: (violation: ViolationError) => void,
+    world = { scheduler: new Scheduler(), trace: new Trace(), counts: new Counts() },
+  ) {
     const ignore = (): void => undefined;
+    ({ scheduler: this.scheduler, trace: this.trace, counts: this.counts } = world);
     this.plan = plan;
     this.#random = random;
     this.laws = new Laws(plan, this.scheduler, this.#all, fail);

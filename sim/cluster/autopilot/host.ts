@@ -4,6 +4,7 @@ import type { LogFields } from "../../../src/base/platform/index.js";
 import type { Message } from "../../../src/base/proto/raft.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { Autopilot, Journal, type Ports } from "../../../src/server/autopilot/index.js";
+import { sourceOfMember, type BackupService } from "../../../src/server/backup/index.js";
 import {
   defaultOptions,
   Member,
@@ -12,7 +13,7 @@ import {
   type PeerTransport,
 } from "../../../src/server/member/index.js";
 import { autopilotDoctor } from "../../../src/tools/doctor/for-autopilot.js";
-import type { CrashMode } from "../../disk-state.js";
+import type { CrashMode, DiskOperation } from "../../disk-state.js";
 import { Machine, type MachineEnvironment, type Spawned } from "../machine.js";
 import { peerUrlOf } from "../peer-transport.js";
 import type { PilotPlan } from "./plan.js";
@@ -34,12 +35,15 @@ export interface HostEvents {
   /** Its process has ended by itself. */
   onExit(host: Host, error: unknown): void;
   onCrashPoint(host: Host): void;
+  onDiskOperation?(host: Host, operation: DiskOperation): void;
 }
 
 export interface HostEnvironment extends MachineEnvironment {
   readonly plan: PilotPlan;
   readonly questions: Questions;
   readonly events: HostEvents;
+  /** The backup of a new process. */
+  openBackup?(host: Host, spawned: Spawned): BackupService;
 }
 
 export class Host {
@@ -70,7 +74,7 @@ export class Host {
         onServing: ignore,
         onRefused: ignore,
         onFailure: ignore,
-        onDiskOperation: ignore,
+        onDiskOperation: (_machine, operation) => events.onDiskOperation?.(this, operation),
         onEntriesReplaced: ignore,
         onCrashPoint: () => events.onCrashPoint(this),
         onLogLine: (_machine, message, fields) => events.onLogLine(this, message, fields),
@@ -126,8 +130,12 @@ export class Host {
       if (!spawned.process.gone) this.#environment.events.onExit(this, error);
     };
     const ports = this.#openPorts(spawned);
+    const backup = this.#environment.openBackup?.(this, spawned);
     if (!this.hasAutopilot) {
-      ports.startMember(options, { onFailure: exit }).then((member) => ports.serve(member), exit);
+      ports.startMember(options, { onFailure: exit }).then((member) => {
+        ports.serve(member);
+        backup?.follow(sourceOfMember(member, options));
+      }, exit);
       return;
     }
     const { platform } = spawned;
@@ -140,6 +148,7 @@ export class Host {
     new Autopilot({ parts, leaderPriority, ...files, checksPeerCertificates: false }, options, {
       platform,
       journal: this.journal,
+      backup,
       loadDoctor: () => Promise.resolve(autopilotDoctor),
       reopen: () => Promise.resolve(this.#openPorts(spawned)),
       onFailure: exit,

@@ -78,6 +78,11 @@ export class Laws {
     this.#announced.delete(host);
   }
 
+  /** Another cluster may serve from now on. */
+  onAllWiped(): void {
+    this.#servedCluster = undefined;
+  }
+
   onOldCopy(host: Host, holding: Holding): void {
     this.onWiped(host);
     this.holdings.set(host, holding);

@@ -1,0 +1,147 @@
+/** One bug or more against each check of the backup. See `../canaries.ts`. */
+import type { Canary } from "../canaries.js";
+import { backupPlanOf, type BackupPlan, type Round } from "./plan.js";
+
+type Change = readonly [file: string, find: string, replace: string];
+type Suits = (plan: BackupPlan) => boolean;
+
+const WRITING = "tools/backup/writing";
+const RESTORE = "server/autopilot/restore";
+
+function canary(name: string, what: string, suits: Suits, ...changes: readonly Change[]): Canary {
+  return {
+    name: `backup-${name}`,
+    what,
+    backup: (seed) => suits(backupPlanOf(seed)),
+    changes: changes.map(([file, find, replace]) => ({ file: `src/${file}.js`, find, replace })),
+  };
+}
+
+const any: Suits = () => true;
+const beginsWith =
+  (round: Round, membersMin = 1): Suits =>
+  ({ rounds, cluster }) =>
+    rounds[0] === round && cluster.members >= membersMin;
+const restores = beginsWith("calm-loss");
+
+export const BACKUP_CANARIES: readonly Canary[] = [
+  // ---- no gap ----
+  canary("removes-before-merge", "frames are removed before their merged object is durable", any, [
+    `${WRITING}/keeper/upkeep`,
+    "await store.write(key,",
+    "await store.remove(run.map((frame) => frame.key)); await store.write(key,",
+  ]),
+  canary(
+    "retention-removes-base",
+    "retention removes the snapshot from which the oldest moment is restored",
+    ({ timing }) => timing.keepMs === 10_000,
+    [`${WRITING}/keeper/decide-upkeep`, "Math.min(found, committed.length - SNAPSHOTS_MIN)", "found + 1"],
+  ),
+  canary(
+    "uncommitted-entries",
+    "entries are uploaded before they are committed",
+    ({ rounds, cluster }) => rounds[0] === "chaos" && cluster.members > 1 && cluster.faults.includes("isolate"),
+    [`${WRITING}/log/committed-log`, "const countMax = this.#finalIndex(applied)", "const countMax = this.#lastIndex"],
+  ),
+  canary("needless-gap", "a leader that attaches takes its log for incomplete", beginsWith("chaos", 3), [
+    `${WRITING}/attach/decide-attach`,
+    'if (comparison === "missing")',
+    'if (comparison === "missing" || (comparison === "continues" && status.duty === "leader"))',
+  ]),
+  // ---- law 9 ----
+  canary("unconditional-write", "a frame replaces that of another writer", beginsWith("calm-loss", 3), [
+    `${WRITING}/log/chain`,
+    "store.create(logKey(this.timeline.number, sequence), bytes)",
+    "store.write(logKey(this.timeline.number, sequence), [bytes], 0).then(() => true)",
+  ]),
+  canary("no-seal", "a timeline begins while the last one is open", restores, [
+    `${WRITING}/attach/succession`,
+    "previous !== undefined && !(await seal(",
+    "false && !(await seal(",
+  ]),
+  canary("twin-writes", "a cluster with the same ID takes the backup", ({ rival }) => rival === "twin", [
+    `${WRITING}/attach/attach-facts`,
+    "mark !== undefined && mark.index <= status.appliedIndex",
+    "false",
+  ]),
+  canary("restores-for-stranger", "members at other URLs take the backup", ({ rival }) => rival === "autopilot", [
+    `${RESTORE}/decide-restore`,
+    "if (2 * gone.length <= view.voters.length)",
+    'if (gone.length === 0) return { kind: "restore" };\nif (false)',
+  ]),
+  canary("write-waits", "a write waits for the store", beginsWith("long-outage"), [
+    "server/autopilot/autopilot",
+    "this.#hasServed = true;",
+    "this.#hasServed = true; const put = member.writes.put.bind(member.writes);" +
+      "member.writes.put = (request) => this.#d.backup.find().catch(() => undefined).then(() => put(request));",
+  ]),
+  // ---- law 2 ----
+  canary("unreachable-is-empty", "a bucket that cannot be reached counts as empty", beginsWith("dark-loss"), [
+    `${RESTORE}/decide-restore`,
+    'if (view.kind === "failed")',
+    'if (view.kind === "failed") return { kind: "no-backup" };\nif (false)',
+  ]),
+  canary("bucket-before-peers", "a restore is completed without asking the members again", beginsWith("comeback"), [
+    `${RESTORE}/restorer`,
+    "return await this.#prepare(end, index);",
+    "await this.#prepare(end, index);",
+  ]),
+  canary(
+    "restores-twice",
+    "each member restores, and keeps its files although another one was first",
+    beginsWith("calm-loss", 3),
+    [`${RESTORE}/decide-restore`, "first.name !== name", "false"],
+    [
+      `${RESTORE}/restorer`,
+      "if (!(await this.#complete()))",
+      "if (await this.#run.pause(3000), !(await this.#backup.completeRestore(), true))",
+    ],
+    [
+      "server/autopilot/members/decide-arrival",
+      "const duplicate =",
+      'if (facts.backup?.kind === "restore") return facts.backup;\nconst duplicate =',
+    ],
+  ),
+  // ---- what is restored ----
+  canary("no-stand-in", "no follower uploads what a dead leader has left", beginsWith("calm-loss", 3), [
+    "server/backup/member-source",
+    '"none" : "stand-in"',
+    '"none" : "none"',
+  ]),
+  canary("no-revision-bump", "a restore keeps the revision", restores, [
+    "tools/backup/restore",
+    "REVISION_BUMP = 1_000_000_000",
+    "REVISION_BUMP = 0",
+  ]),
+  canary("loses-leases", "a restored database has no leases", beginsWith("chaos-loss"), [
+    "tools/restore/restore",
+    "emptyBucket(MEMBERS_REMOVED_BUCKET);",
+    'emptyBucket(MEMBERS_REMOVED_BUCKET); emptyBucket("lease");',
+  ]),
+  // ---- left alone ----
+  canary("lag-stays", "the last entry waits for another one", any, [
+    `${WRITING}/writer`,
+    "isDue && status.appliedIndex > chain.head.position.index",
+    "isDue && status.appliedIndex > chain.head.position.index + 3",
+  ]),
+  canary("rehearsal-differs", "a rehearsal compares with another revision", any, [
+    `${WRITING}/keeper/rehearsal`,
+    "? expected.revision : 0",
+    "? expected.revision : store.revision - 1",
+  ]),
+  canary("problem-stays", "a problem outlives its cause", ({ storeFaults }) => storeFaults.includes("flaky"), [
+    `${WRITING}/tasks`,
+    "this.#problems.delete(task);",
+    "",
+  ]),
+  canary("scratch-stays", "the file of a rehearsal is not removed", any, [
+    `${WRITING}/keeper/keeper`,
+    "await scratch.remove(database);",
+    "",
+  ]),
+  canary("never-idle", "upkeep goes on without writes", any, [
+    `${WRITING}/keeper/keeper`,
+    "hasWork ? options.upkeepMs : options.snapshotMsMax",
+    "options.upkeepMs",
+  ]),
+];

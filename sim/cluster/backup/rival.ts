@@ -1,0 +1,76 @@
+/** A second cluster on the same prefix. `bucket-laws.ts` checks that it changes nothing; here, that it says so, and that a hand-over works. */
+import { BackupError } from "../../../src/server/backup/index.js";
+import { silentLog } from "../../../src/base/platform/index.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { handOver } from "../../../src/tools/backup/index.js";
+import { CALM_DISK } from "../machine.js";
+import { CALM_HABITS } from "../peer-network.js";
+import { BucketClient } from "./bucket.js";
+import { endOf, simCodec } from "./objects.js";
+import type { Rival } from "./plan.js";
+import { RestoreLaws } from "./restore-laws.js";
+import type { Stage } from "./rounds.js";
+import { sha256, Site } from "./site.js";
+
+export class RivalCluster {
+  readonly #stage: Stage;
+  readonly #kind: Rival;
+  readonly #site: Site;
+  readonly #random: SeededRandom;
+
+  /** Starts it. The bucket has a backup. */
+  constructor(stage: Stage, kind: Rival, random: SeededRandom) {
+    const { plan, world, bucket, laws } = stage;
+    const origin = kind === "autopilot" ? "autopilot" : "flags";
+    const cluster = { ...plan.cluster, origin, links: CALM_HABITS, disks: CALM_DISK } as const;
+    this.#stage = stage;
+    this.#kind = kind;
+    this.#random = random;
+    this.#site = new Site(world, bucket, cluster, plan.timing, random);
+    this.#site.observer = new RestoreLaws(world, bucket, laws, this.#site);
+    laws.sites.push(this.#site);
+    world.counts.add(`rivals: ${kind}`);
+    this.#site.changeList(kind === "twin" ? this.#site.list : ["m6"], 0);
+    this.#site.clients.begin();
+  }
+
+  /** Call it when the first cluster is whole and idle. */
+  async finish(first: Site): Promise<void> {
+    const { world, bucket, laws } = this.#stage;
+    const site = this.#site;
+    if (this.#kind === "autopilot") {
+      const waits = (): boolean =>
+        site.listed[0]!.journal!.content().waits.some(({ name }) => name === "other-cluster");
+      return world.until("the second cluster waits for a person", waits);
+    }
+    await world.until("the second cluster says that it is rejected", () => isRejected(site));
+    if (this.#kind === "twin") return;
+    const { machine, member } = site.leader!;
+    const clusterId = member!.clusterId.toString(16);
+    const { disk, clock } = machine;
+    const person = { disk, clock: clock.clockFor(machine), log: silentLog, random: this.#random, sha256 };
+    const d = { ...person, store: new BucketClient(bucket), codec: simCodec(this.#random) };
+    first.clients.isPaused = false;
+    laws.isHandedOver = true;
+    bucket.failsOneIn = this.#random.pick([0, 15]);
+    for (let isDone = false; !isDone;) {
+      isDone = await world.ends("the hand-over ends", handOver(d, clusterId).then(Boolean, falseIfUnreachable));
+    }
+    const { appliedIndex } = member!.observe();
+    const hasTimeline = (): boolean =>
+      laws.newest!.record.clusterId === clusterId && endOf(laws.newest!) > appliedIndex;
+    await world.until("the second cluster is backed up", hasTimeline);
+    bucket.failsOneIn = 0;
+    await world.until("the first cluster says that it is rejected", () => isRejected(first));
+  }
+}
+
+function isRejected(site: Site): boolean {
+  const { leader } = site;
+  return leader !== undefined && site.backupOf(leader).problems.some(({ code }) => code === "BACKUP_OTHER_CLUSTER");
+}
+
+function falseIfUnreachable(error: unknown): false {
+  if (error instanceof BackupError && error.code === "BACKUP_UNREACHABLE") return false;
+  throw error;
+}

@@ -6,11 +6,12 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import { builtinModules, SourceMap } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 import { rolldown } from "rolldown";
+import { minifySync } from "rolldown/utils";
 import { withDirectCalls } from "./direct-calls.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
 import { isInGroup, moduleName, rejectUnmatched } from "./module-patterns.mjs";
-import { threadCode } from "./thread-code.mjs";
+import { threadCode, threadFiles } from "./thread-code.mjs";
 
 const root = join(import.meta.dirname, "..");
 const compiled = join(root, "dist/src");
@@ -35,6 +36,7 @@ const GROUPS = [
   // Node finds the exports of an entry in its text, where those of an older package would look like its own.
   { name: "ws", modules: ["node_modules/ws/**"] },
   { name: "prom-client", modules: ["node_modules/prom-client/**"] },
+  { name: "aws-sdk", modules: ["src/tools/backup/node/s3/sdk.js"] },
   // The launcher needs these before its loader runs.
   { name: "system", modules: ["libc", "own-files", "runtime"].map((name) => `src/base/platform/node/${name}.js`) },
   {
@@ -230,7 +232,10 @@ const { output } = await bundle.generate({
 });
 const chunks = output.filter(({ type }) => type === "chunk");
 const lazy = chunks.map(({ fileName, code }) => [fileName, withoutRequire(withLazyModules(code))]);
-const codes = [...withDirectCalls(new Map(lazy))];
+// The SDK is the largest part of the package, which has it twice. Its source can be read in its own packages.
+const minified = (name, code) =>
+  name === "chunk-aws-sdk.cjs" ? minifySync(name, code, { compress: false }).code : code;
+const codes = [...withDirectCalls(new Map(lazy))].map(([name, code]) => [name, minified(name, code)]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);
@@ -238,18 +243,28 @@ const inMemberThread = ([name, code]) => [
   name,
   code.replace("WALNUT_BACKUP_THREAD_CODE", 'codeOfThread("./backup-thread.cjs")'),
 ];
+// A member's thread needs all files of the backup's, which the package has only once.
+const BACKUP_FILES = "backup-thread-files.cjs";
+const backupFiles = threadFiles(new Map(codes), "backup-thread.cjs");
+const memberFiles = Object.entries(threadFiles(new Map(codes.map(inMemberThread)), "member-thread.cjs"));
+const otherFiles = JSON.stringify(Object.fromEntries(memberFiles.filter(([name]) => !(name in backupFiles))));
 /** What the code of the bundle cannot contain while it is made. */
 const PLACEHOLDERS = {
   WALNUT_BUILD: JSON.stringify(build),
   WALNUT_OWN_CLIENT: 'require("./own-client.cjs")',
-  WALNUT_THREAD_CODE: threadCode(new Map(codes.map(inMemberThread)), "member-thread.cjs", OWN_PATH),
-  WALNUT_BACKUP_THREAD_CODE: threadCode(new Map(codes), "backup-thread.cjs", OWN_PATH),
+  WALNUT_THREAD_CODE: threadCode(
+    `{ ...require("./${BACKUP_FILES}"), ...${otherFiles} }`,
+    "member-thread.cjs",
+    OWN_PATH,
+  ),
+  WALNUT_BACKUP_THREAD_CODE: threadCode(`require("./${BACKUP_FILES}")`, "backup-thread.cjs", OWN_PATH),
 };
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
 const files = new Map([
   ...codes
     .filter(([name]) => !/^(member|backup)-thread\.cjs$/.test(name))
     .map(([name, code]) => [name, filledIn(code)]),
+  [BACKUP_FILES, `module.exports = ${JSON.stringify(backupFiles)};\n`],
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),
   ["positions.json", JSON.stringify(Object.fromEntries(chunks.map((chunk) => [chunk.fileName, positionsOf(chunk)])))],

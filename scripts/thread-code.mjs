@@ -29,19 +29,29 @@ function load(files, entry, ownPath) {
 }
 
 /**
+ * The files that a thread needs, by the names with which they are required.
+ *
  * @param {Map<string, string>} codes the files of the bundle, by name
+ * @param {string} entry the file that the thread runs
+ * @returns {Record<string, string>}
+ */
+export function threadFiles(codes, entry) {
+  const files = {};
+  const add = (name) => {
+    if (name in files) return;
+    files[name] = codes.get(name.slice("./".length)).replace(/^\t+/gm, ""); // the bundler's indentation, a tenth of the text
+    for (const [, other] of files[name].matchAll(/\b(?:require|codeOfThread)\("(\.\/[\w.-]+\.cjs)"\)/g)) add(other);
+  };
+  add(`./${entry}`);
+  return files;
+}
+
+/**
+ * @param {string} files an expression for the result of `threadFiles`
  * @param {string} entry the file that the thread runs
  * @param {string} ownPath an expression for the path of the package's code
  * @returns {string} an expression for the script
  */
-export function threadCode(codes, entry, ownPath) {
-  const files = {};
-  const add = (name) => {
-    if (name in files) return;
-    files[name] = codes.get(name.slice("./".length));
-    for (const [, other] of files[name].matchAll(/\b(?:require|codeOfThread)\("(\.\/[\w.-]+\.cjs)"\)/g)) add(other);
-  };
-  add(`./${entry}`);
-  const call = `(${load.toString()})(${JSON.stringify(files)}, "./${entry}", `;
-  return `${JSON.stringify(call)} + JSON.stringify(${ownPath}) + ")"`;
+export function threadCode(files, entry, ownPath) {
+  return `${JSON.stringify(`(${load.toString()})(...`)} + JSON.stringify([${files}, "./${entry}", ${ownPath}]) + ")"`;
 }

@@ -5,6 +5,11 @@ const SCHEME = /^([a-z][a-z\d+.-]*):\/\//i;
 
 const COPY_FILES = "give a local path, and copy the files to or from that place with its own tools";
 
+/** Whether a text names a backup and not a path. It may still be invalid. */
+export function isBackupUrl(text: string): boolean {
+  return /^(?:s3|file):\/\//i.test(text);
+}
+
 /**
  * Why a text cannot be used as a path; undefined if it is no URL.
  *

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
+import { DiskError } from "../base/platform/disk.js";
 import { IS_FIRST_PROCESS } from "./first-process.js";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
@@ -11,7 +12,7 @@ const folders = new Set<string>();
 /** Runs `work` with a new folder that only this user can open. */
 export async function withTemporaryFolder<Value>(
   work: (folder: string) => Promise<Value>,
-  make = (): string => mkdtempSync(join(tmpdir(), "walnut-")),
+  make: () => string = makeInTmpdir,
 ): Promise<Value> {
   return withRemovalAtExit(async (add) => {
     const folder = make();
@@ -44,6 +45,16 @@ export async function withRemovalAtExit<Value>(
 /** Call it before the process sends itself a signal. */
 export function removeTemporaryFolders(): void {
   for (const folder of folders) remove(folder);
+}
+
+function makeInTmpdir(): string {
+  try {
+    return mkdtempSync(join(tmpdir(), "walnut-"));
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    const detail = `cannot create a folder in ${tmpdir()} (${code}): set TMPDIR to a folder with room for the database`;
+    throw new DiskError(code === "ENOSPC" ? "DISK_FULL" : code === "ENOENT" ? "DISK_NOT_FOUND" : "DISK_DENIED", tmpdir(), detail, { cause });
+  }
 }
 
 /** Other threads may still be creating a file in it. */

@@ -19,13 +19,14 @@ import { CommandRunner, type CommandOutput } from "../support/command-runner.js"
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";
 
-/** `db` is a part of a directory, but some commands treat it as a file. `serverUrl` stands for the URL of the running server. */
+/** `db` is a part of a directory, but some commands treat it as a file. `serverUrl` and `backupUrl` stand for URLs. */
 const SOURCES = {
   directory: ["data", "data/member", "data/member/wal", `data/member/wal/${SEGMENT}`, "data/member/snap"],
   db: ["data/member/snap/db"],
   snapshot: ["backup.db"],
   archive: ["archive", "archive/wal", "archive/snapshots"],
   server: ["serverUrl"],
+  backup: ["backupUrl"],
   empty: ["empty"],
   missing: ["missing"],
 } as const;
@@ -61,6 +62,7 @@ const refuses = (kind: string, need: string, wayOut: string, code = 1): Cell =>
   fails(new RegExp(` is ${kind}.*: this command needs ${need}; .*${wayOut}`), code);
 
 const [DIRECTORY, FILE, ARCHIVE, URL] = ["a data directory", "a single file", "an archive", "the URL of a server"];
+const BACKUP = "the URL of a backup";
 const NEWEST_SNAPSHOT = /^walnut: \S+ is an archive: reading its newest snapshot, of revision 2\. .*recover .*\n$/;
 const NOT_THERE = fails(/stat .*: no such file or directory/);
 
@@ -77,11 +79,12 @@ const noDb = (code = 1): Pick<Row, "empty" | "missing"> => ({
 
 function readsLog(words: string, result: Cell, archive = result): Row {
   const snapshot = refuses(FILE, "a log", "name a data directory");
-  return { words, directory: result, db: result, archive, snapshot, ...NO_LOG };
+  const backup = refuses(BACKUP, "the files of a log", "walnut log file:");
+  return { words, directory: result, db: result, archive, snapshot, backup, ...NO_LOG };
 }
 
 function readsLogOrFile(words: string, withLog: Cell, alone: Cell): Row {
-  return { words, directory: withLog, archive: withLog, db: alone, snapshot: alone, ...NO_LOG };
+  return { words, directory: withLog, archive: withLog, backup: withLog, db: alone, snapshot: alone, ...NO_LOG };
 }
 
 /** @param archived the output for the archive's snapshot */
@@ -89,11 +92,12 @@ function readsDatabase(words: string, newest: RegExp, archived: RegExp): Row {
   const result = prints(newest);
   const server = refuses(URL, "a database file", "walnut snapshot save FILE --endpoints=http");
   const archive = prints(archived, NEWEST_SNAPSHOT);
-  return { words, directory: result, db: result, snapshot: result, archive, server, ...noDb() };
+  const backup = refuses(BACKUP, "a database file", "walnut recover file:\\S+ --to end");
+  return { words, directory: result, db: result, snapshot: result, archive, server, backup, ...noDb() };
 }
 
 function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp): Row {
-  return { ...readsDatabase(words, newest, archived), server: prints(newest) };
+  return { ...readsDatabase(words, newest, archived), server: prints(newest), backup: prints(newest) };
 }
 
 function readsMember(words: string, result: Cell, unknown: Cell): Row {
@@ -104,6 +108,7 @@ function readsMember(words: string, result: Cell, unknown: Cell): Row {
     snapshot: refuses(FILE, DIRECTORY, "walnut db check"),
     archive: refuses(ARCHIVE, DIRECTORY, "walnut archive verify"),
     server: refuses(URL, DIRECTORY, "--data-dir of a stopped member"),
+    backup: refuses(BACKUP, DIRECTORY, "walnut archive verify.*leave out file://"),
     empty: unknown,
     missing: unknown,
   };
@@ -111,6 +116,7 @@ function readsMember(words: string, result: Cell, unknown: Cell): Row {
 
 const notArchive = (kind: string): Cell => refuses(kind, ARCHIVE, "--to");
 const VERIFIED = prints(/entries 1 to \d+[^]*revision 3/);
+const BOTH_PUTS = prints(/put "color" "green"[^]*put "color" "blue"/);
 const RESTORED = prints(/^$/, /is member \w+ of cluster/);
 const UNDAMAGED = prints(/^$/, /has no damaged page/, 1);
 const DEFRAGMENTED = prints(/^$/, /^walnut: the size of \S+ is/);
@@ -119,10 +125,13 @@ const OPENED = (kind: string, versions: string, stderr?: RegExp): Cell =>
 
 /** The commands that change a source come last. */
 const TABLE: Readonly<Record<string, Row>> = {
-  log: readsLog("SOURCE", prints(/put "color" "green"[^]*put "color" "blue"/)),
-  "wal dump": readsLog("SOURCE", prints(/put "color" "green"[^]*put "color" "blue"/)),
+  log: { ...readsLog("SOURCE", BOTH_PUTS), backup: BOTH_PUTS },
+  "wal dump": readsLog("SOURCE", BOTH_PUTS),
   "wal verify": readsLog("SOURCE", prints(/verdict +whole\n$/), prints(/verdict +whole\n +not compared with db/)),
-  history: readsLogOrFile("SOURCE color", prints(/green[^]*blue/), prints(/green[^]*blue/, /has no requests/)),
+  history: {
+    ...readsLogOrFile("SOURCE color", prints(/green[^]*blue/), prints(/green[^]*blue/, /has no requests/)),
+    backup: prints(/ 2 .*green[^]* 3 .*blue/, /^(walnut: The log begins at entry \d+: .*\n)?$/),
+  },
   recover: readsLogOrFile(
     "SOURCE --to rev:3 -o NEW",
     prints(/at revision 3\n(Includes all log entries|The keys are from the history in \S+\/data\/member\/snap\/db)/),
@@ -143,6 +152,7 @@ const TABLE: Readonly<Record<string, Row>> = {
     db: OPENED("file", "blue, green"),
     snapshot: OPENED("file", "blue, green"),
     archive: OPENED("archive", "blue by a request, green by a request", /is an archive: .* newest snapshot/),
+    backup: OPENED("archive", "blue by a request, green by a request"),
     server: OPENED("server", "blue, green"),
     ...noDb(),
   },
@@ -163,6 +173,7 @@ const TABLE: Readonly<Record<string, Row>> = {
     db: RESTORED,
     snapshot: RESTORED,
     archive: refuses(ARCHIVE, "a snapshot file", "walnut recover \\S+ --to end"),
+    backup: RESTORED,
     server: refuses(URL, "a snapshot file", "walnut snapshot save"),
     empty: fails(/open \S+: no such file or directory/),
     missing: fails(/open \S+: no such file or directory/),
@@ -180,6 +191,7 @@ const TABLE: Readonly<Record<string, Row>> = {
     db: notArchive(DIRECTORY),
     snapshot: notArchive(FILE),
     archive: VERIFIED,
+    backup: prints(/Can be recovered[^]*revision 3/),
     server: notArchive(URL),
     empty: fails(/ARCHIVE_NOT_FOUND/),
     missing: fails(/ARCHIVE_NOT_FOUND/),
@@ -192,6 +204,7 @@ const TABLE: Readonly<Record<string, Row>> = {
     db: DEFRAGMENTED,
     snapshot: DEFRAGMENTED,
     archive: refuses(ARCHIVE, DIRECTORY, "--data-dir of a stopped member"),
+    backup: refuses(BACKUP, DIRECTORY, "--data-dir of a stopped member"),
     server: refuses(URL, DIRECTORY, "--endpoints"),
     ...noDb(),
   },
@@ -206,9 +219,10 @@ const folder = mkdtempSync(join(tmpdir(), "walnut-sources-"));
 const runner = new CommandRunner(folder);
 let server: Walnut;
 let paths = 0;
+const backupUrl = `file://${join(folder, "bucket")}`;
 
-const start = (name: string): Promise<Walnut> =>
-  Walnut.start({ dataDir: join(folder, name), member: { emulate: "3.5", segmentBytes: 64 * 1024 } });
+const start = (name: string, backup?: string): Promise<Walnut> =>
+  Walnut.start({ dataDir: join(folder, name), backup, member: { emulate: "3.5", segmentBytes: 64 * 1024 } });
 
 async function paint({ member }: Walnut, color: string): Promise<void> {
   const plain = { key: utf8FromText("color"), lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
@@ -235,6 +249,14 @@ before(async () => {
     assert.equal((await runner.start(["snapshot", "save", "backup.db", endpoints]).ended).code, 0);
   } finally {
     await first.stop();
+  }
+  mkdirSync(join(folder, "bucket"));
+  const backedUp = await start("backed-up", backupUrl);
+  try {
+    await until(() => namesIn("bucket/timelines").includes("000001.json"), "a timeline");
+    for (const color of ["green", "blue"]) await paint(backedUp, color);
+  } finally {
+    await backedUp.stop();
   }
   server = await start("running");
   for (const color of ["green", "blue"]) await paint(server, color);
@@ -288,7 +310,7 @@ for (const [name, row] of Object.entries(TABLE)) {
   test(`${name} reads or refuses each kind of source`, async (t) => {
     for (const kind of Object.keys(SOURCES) as (keyof typeof SOURCES)[]) {
       for (const source of SOURCES[kind]) {
-        const given = kind === "server" ? server.clientUrls[0]! : source;
+        const given = kind === "server" ? server.clientUrls[0]! : kind === "backup" ? backupUrl : source;
         await t.test(source, async () => row[kind](await runCell(name, row, given), given));
       }
     }

@@ -20,6 +20,7 @@ export interface ArchiveFlags extends Readonly<Record<string, unknown>> {
 
 /** The values of the flags of `archive verify`. */
 export interface VerifyFlags {
+  readonly backupIdentityFile?: string;
   readonly scratch?: string;
   readonly json?: boolean;
 }

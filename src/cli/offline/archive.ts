@@ -62,8 +62,8 @@ export function registerArchive(program: Command, { platform, exit }: OfflineCon
       const { printHandOver } = await import("./backup/hand-over.js");
       await printHandOver(platform, url, clusterId);
     });
-  addCommand(archive, "verify")
-    .argument("<folder>", folder)
+  addIdentityFlag(addCommand(archive, "verify"))
+    .argument("<folder>", `${folder}, or the URL of a backup`)
     .option(
       "--scratch <folder>",
       "a folder with space for two databases; by default the system's folder for temporary files",

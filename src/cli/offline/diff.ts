@@ -9,6 +9,8 @@ import type { DatabaseFile, HistoryRelation, KeyDifference } from "../../tools/d
 import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../commands/go-text.js";
 import { isOutputLost } from "../output.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { checkBackupFlags, withDatabase } from "./backup/sources.js";
 import { addClientFlags, type Clients, clientsOf, withClientErrors } from "./client-flags.js";
 import type { MemberDifference } from "./diff-members.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
@@ -30,7 +32,7 @@ const CHANGES_SHOWN = 3;
 /** Half the usual memory for each side. */
 const SORTER_LIMITS = { collectedBytes: 8 * 1024 * 1024, runBytes: 24 * 1024 * 1024 };
 
-interface DiffFlags {
+interface DiffFlags extends BackupFlags {
   readonly prefix?: string;
   readonly json: boolean;
 }
@@ -46,7 +48,7 @@ export function registerDiff(program: Command, { platform, exit }: OfflineContex
     .exitOverride(({ exitCode, code, message }) => {
       throw new CommanderError(exitCode === 0 ? 0 : EXIT_FAILED, code, message);
     });
-  addClientFlags(command).action(async (a: string, b: string, flags: DiffFlags) => {
+  addClientFlags(addBackupFlags(command)).action(async (a: string, b: string, flags: DiffFlags) => {
     exit(
       await withClientErrors(EXIT_FAILED, () =>
         withDamageNotes(platform, EXIT_FAILED, (reading) => diff(reading, a, b, flags)),
@@ -56,19 +58,28 @@ export function registerDiff(program: Command, { platform, exit }: OfflineContex
 }
 
 async function diff(platform: ReadingPlatform, a: string, b: string, flags: DiffFlags): Promise<number> {
+  try {
+    const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)] as const;
+    checkBackupFlags(sources, flags);
+    return await withDatabase(platform, sources[0], flags, (first) =>
+      withDatabase(platform, sources[1], flags, (second) => diffSources(platform, [first, second], flags)),
+    );
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    note(describeError(error));
+    return EXIT_FAILED;
+  }
+}
+
+async function diffSources(platform: ReadingPlatform, sources: readonly Source[], flags: DiffFlags): Promise<number> {
   let clients: Clients | undefined;
   const opened: DatabaseFile[] = [];
   try {
-    const sources = [await sourceOrServerAt(platform.disk, a), await sourceOrServerAt(platform.disk, b)];
     if (sources.some(({ kind }) => kind === "server")) clients = await clientsOf({ ...flags });
     for (const source of sources) opened.push(await open(platform, source, clients));
     const { compareAsMembers } = await import("./diff-members.js");
     const members = flags.prefix === undefined ? await compareAsMembers(platform, sources) : undefined;
     return await compare(opened[0]!, opened[1]!, members, flags);
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    note(describeError(error));
-    return EXIT_FAILED;
   } finally {
     for (const database of opened) await database.close();
     clients?.close();

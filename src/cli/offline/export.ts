@@ -1,7 +1,10 @@
 /** `walnut export`: keys and values of a database, as JSON lines or YAML. Exit codes: 0; 1 when the command failed. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Source } from "../../tools/inspect/source.js";
 import type { PairSource } from "../../tools/database-view/index.js";
 import { isOutputLost } from "../output.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { checkBackupFlags, withDatabase } from "./backup/sources.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, writeSlowly } from "./print.js";
@@ -14,7 +17,7 @@ const EXIT_FAILED = 1;
 /** Characters that are written at once. */
 const WRITE_SIZE = 64 * 1024;
 
-interface ExportFlags {
+interface ExportFlags extends BackupFlags {
   readonly endpoints?: string;
   readonly prefix?: string;
   readonly revision?: number;
@@ -33,7 +36,7 @@ export function registerExport(program: Command, { platform, exit }: OfflineCont
     .addOption(new Option("--format <format>", "JSON lines or YAML").choices(["jsonl", "yaml"]).default("jsonl"))
     .option("--json", "the same as --format=jsonl", false)
     .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
-  addClientFlags(command).action(async (path: string | undefined, flags: ExportFlags) => {
+  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: ExportFlags) => {
     if (flags.json && flags.format === "yaml") command.error("error: give either --json or --format=yaml, not both");
     exit(
       await withClientErrors(EXIT_FAILED, () =>
@@ -52,6 +55,11 @@ function parseRevision(text: string): number {
 
 async function exportKeys(platform: ReadingPlatform, path: string | undefined, flags: ExportFlags): Promise<number> {
   const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
+  checkBackupFlags([named], flags);
+  return withDatabase(platform, named, flags, (source) => exportSource(platform, source, flags));
+}
+
+async function exportSource(platform: ReadingPlatform, named: Source, flags: ExportFlags): Promise<number> {
   const { openPairs } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place = await databasePlace(platform.disk, named, note, clients);

@@ -4,6 +4,8 @@ import { utf8FromText } from "../../base/text.js";
 import type { DbView } from "../../tools/history/index.js";
 import { logOf, maybeDatabaseFile } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { withLog, type Local } from "./backup/sources.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, writeSlowly } from "./print.js";
@@ -13,7 +15,7 @@ import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "./
 
 const EXIT_FAILED = 1;
 
-interface HistoryFlags {
+interface HistoryFlags extends BackupFlags {
   readonly walDir?: string;
   readonly json: boolean;
   readonly showSecrets: boolean;
@@ -21,28 +23,33 @@ interface HistoryFlags {
 
 /** Adds `history`. */
 export function registerHistory(program: Command, { platform, exit }: OfflineContext): void {
-  addCommand(program, "history")
-    .argument("<dir>", SOURCE_HELP.files)
+  const command = addCommand(program, "history")
+    .argument("<dir>", SOURCE_HELP.filesOrBackup)
     .argument("<key>", "the key")
     .option("--wal-dir <dir>", WAL_DIR_HELP)
     .option("--json", "print a JSON object for each version", false)
-    .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false)
-    .action(async (dir: string, key: string, flags: HistoryFlags) => {
-      exit(await withDamageNotes(platform, EXIT_FAILED, (reading) => history(reading, dir, key, flags)));
-    });
+    .option("--show-secrets", "print the values of Kubernetes Secrets and other credentials", false);
+  addBackupFlags(command).action(async (dir: string, key: string, flags: HistoryFlags) => {
+    const source = await sourceAt(platform.disk, dir);
+    exit(
+      await withLog(platform, source, flags, { kind: "newest", log: "all" }, (local) =>
+        withDamageNotes(platform, EXIT_FAILED, (reading) => history(reading, local, key, flags)),
+      ),
+    );
+  });
 }
 
-async function history(platform: ReadingPlatform, dir: string, key: string, flags: HistoryFlags): Promise<number> {
+async function history(platform: ReadingPlatform, local: Local, key: string, flags: HistoryFlags): Promise<number> {
   const { historyLines, logSourceOf, readKeyHistory, readStoredHistory } = await import("../../tools/history/index.js");
   const d = { ...platform, timesOf: fileTimes };
-  const source = await sourceAt(d.disk, dir);
+  const { source, members, shown } = local;
   const file = maybeDatabaseFile(source);
   const viewOf = (path: string): Promise<DbView> => openView(d.disk, path, platform);
   const found =
     file === undefined
       ? await withScratch("Reading", async (options) => {
           const log = await logOf(d.disk, source, await maybeSourceAt(d.disk, flags.walDir));
-          return readKeyHistory(d, { ...(await logSourceOf(d.disk, log)), viewOf }, utf8FromText(key), options);
+          return readKeyHistory(d, { ...(await logSourceOf(d.disk, log)), ...members, viewOf }, utf8FromText(key), options);
         })
       : await readStoredHistory(d, { db: file, viewOf }, utf8FromText(key));
   if ("why" in found) {
@@ -54,6 +61,6 @@ async function history(platform: ReadingPlatform, dir: string, key: string, flag
     await writeSlowly(`${line}\n`);
   const where = file === undefined ? "neither in the log nor in db" : `not in ${file}`;
   if (versions.length === 0) note(`${JSON.stringify(key)} is ${where}`);
-  for (const text of notes) note(text);
-  return 0;
+  for (const text of notes) note(shown(text));
+  return local.hasGap ? EXIT_FAILED : 0;
 }

@@ -11,9 +11,11 @@ import type { LogSource } from "../../tools/history/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { isOutputLost, writeOutput } from "../output.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { checkBackupFlags, withLog, type Local } from "./backup/sources.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { parsePoint, POINT_HELP, type Point } from "./point.js";
+import { backupPointOf, parsePoint, POINT_HELP, type Point } from "./point.js";
 import { note } from "./print.js";
 import { openBar } from "./progress-bar.js";
 import { withScratch } from "./scratch.js";
@@ -21,7 +23,7 @@ import { maybeSourceAt, openView, SOURCE_HELP, sourceAt, WAL_DIR_HELP } from "./
 
 const EXIT_FAILED = 1;
 
-interface LogFlags {
+interface LogFlags extends BackupFlags {
   readonly walDir?: string;
   readonly base?: string;
   readonly key?: string;
@@ -39,8 +41,8 @@ interface LogFlags {
 
 /** Adds `log`. */
 export function registerLog(program: Command, { platform, exit }: OfflineContext): void {
-  addCommand(program, "log")
-    .argument("<dir>", SOURCE_HELP.log)
+  const command = addCommand(program, "log")
+    .argument("<dir>", SOURCE_HELP.logOrBackup)
     .option("--wal-dir <dir>", WAL_DIR_HELP)
     .option("--key <key>", "only requests that can change this key")
     .option("--prefix <prefix>", "only requests that can change a key with this prefix")
@@ -57,8 +59,8 @@ export function registerLog(program: Command, { platform, exit }: OfflineContext
       "--show-secrets",
       "print passwords, tokens and the values of Kubernetes Secrets, which are masked by default",
       false,
-    )
-    .action(async (dir: string, flags: LogFlags) => {
+    );
+  addBackupFlags(command).action(async (dir: string, flags: LogFlags) => {
       exit(await log(platform, dir, flags));
     });
 }
@@ -72,12 +74,23 @@ function parseLease(text: string): bigint {
 async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promise<number> {
   const { from, to } = flags;
   if (from !== undefined && to !== undefined && isAfter(from, to)) return rejectOrder();
+  const source = await sourceAt(platform.disk, dir);
+  checkBackupFlags([source], flags, { "--base": flags.base, "--follow": flags.follow || undefined });
+  // The names of the members are in a snapshot, too.
+  const isReplayed = flags.revisions || flags.member !== undefined || [from?.kind, to?.kind].includes("revision");
+  const need = { kind: "log", from: backupPointOf(from), to: backupPointOf(to, "last"), isReplayed } as const;
+  return withLog(platform, source, flags, need, (local) => printLog(platform, local, flags));
+}
+
+async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): Promise<number> {
+  const { from, to } = flags;
   const { disk } = platform;
-  const found = await logOf(disk, await sourceAt(disk, dir), await maybeSourceAt(disk, flags.walDir));
+  const found = await logOf(disk, local.source, await maybeSourceAt(disk, flags.walDir));
   const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } =
     await import("../../tools/history/index.js");
   const source: LogSource = {
     ...(await logSourceOf(disk, found)),
+    ...local.members,
     viewOf: (path) => openView(disk, path),
     ...(flags.base === undefined ? {} : { base: resolve(flags.base) }),
   };
@@ -93,7 +106,7 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
   const revisions = flags.revisions
     ? await withScratch("Replaying", (options) => readRevisions(d, source, options, committedTo))
     : undefined;
-  if (revisions !== undefined && revisions.firstIndex !== 1 && source.base !== undefined) {
+  if (revisions !== undefined && revisions.firstIndex !== 1 && source.base !== undefined && local.timeline === undefined) {
     note(`revisions are shown only for the entries after the snapshot ${source.base}`);
   }
   const indexOf = async (point: Point | undefined): Promise<number | undefined> => {
@@ -132,7 +145,7 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
         progress: (bytesRead, bytesTotal) => bar?.show(bytesRead, bytesTotal),
       },
     );
-    return damaged || isMemberUnknown ? EXIT_FAILED : 0;
+    return damaged || local.hasGap || isMemberUnknown ? EXIT_FAILED : 0;
   } finally {
     bar?.close();
   }

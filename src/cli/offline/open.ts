@@ -4,12 +4,13 @@
  * Exit codes: 0 after Ctrl-C; 1 there is nothing to open, or the command failed.
  */
 import { spawn } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { ExplorerPlace } from "../../tools/explorer/index.js";
 import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { checkBackupFlags, withLog } from "./backup/sources.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
@@ -21,7 +22,7 @@ import { SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 const EXIT_FAILED = 1;
 const PORT_MAX = 65_535;
 
-interface OpenFlags {
+interface OpenFlags extends BackupFlags {
   readonly endpoints?: string;
   readonly walDir?: string;
   readonly port: number;
@@ -36,7 +37,7 @@ export function registerOpen(program: Command, { platform, exit }: OfflineContex
     .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
     .option("--port <port>", "port of 127.0.0.1 to listen on; 0 for any free one", parsePort, 0)
     .option("--browser", "open the page in the default browser", false);
-  addClientFlags(command).action(async (path: string | undefined, flags: OpenFlags) => {
+  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: OpenFlags) => {
     exit(
       await withClientErrors(EXIT_FAILED, () =>
         withDamageNotes(platform, EXIT_FAILED, (reading) => open(reading, path, flags)),
@@ -53,6 +54,12 @@ function parsePort(text: string): number {
 
 async function open(platform: ReadingPlatform, path: string | undefined, flags: OpenFlags): Promise<number> {
   const source = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
+  checkBackupFlags([source], flags);
+  if (source.kind === "backup") {
+    return withLog(platform, source, flags, { kind: "newest", log: "uncompacted" }, ({ folder }) =>
+      serve(platform, { path: folder!, name: source.given }, flags),
+    );
+  }
   if (source.kind !== "server") {
     if (source.kind === "archive" && (await maybeDatabaseOf(platform.disk, source)) !== undefined) {
       note(
@@ -77,8 +84,7 @@ async function open(platform: ReadingPlatform, path: string | undefined, flags: 
 async function serve(platform: ReadingPlatform, place: ExplorerPlace, { port, browser }: OpenFlags): Promise<number> {
   const { Explorer, serveExplorer } = await import("../../tools/explorer/index.js");
   const { verdictParts } = await import("./doctor-report.js");
-  const scratch = await mkdtemp(join(tmpdir(), "walnut-"));
-  try {
+  return withTemporaryFolder(async (scratch) => {
     const wording = { time: LOCAL_TIME, key: shownKey, verdict: verdictParts };
     const explorer = await Explorer.open({ ...platform, wording }, place, scratch);
     const server = await serveExplorer(explorer, port, reportBug).catch((error: NodeJS.ErrnoException) => {
@@ -94,9 +100,7 @@ async function serve(platform: ReadingPlatform, place: ExplorerPlace, { port, br
     await server.close();
     await explorer.close();
     return 0;
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
+  });
 }
 
 function reportBug(error: unknown): void {

@@ -1,5 +1,6 @@
 /** A point in a log, as it is given on the command line: the index of an entry, a revision, or a time. */
 import { InvalidArgumentError } from "commander";
+import type { BackupPoint } from "../../tools/backup/index.js";
 import { parseTime } from "./local-time.js";
 
 export type Point =
@@ -29,4 +30,11 @@ export function maybePoint(text: string): Point | undefined {
   }
   const time = parseTime(text, Date.now());
   return time && { kind: "time", ...time };
+}
+
+/** For a backup. @param end which end of a time such as `14:02` is meant */
+export function backupPointOf(point: Point | "end" | undefined, end: "first" | "last" = "first"): BackupPoint | undefined {
+  if (point === undefined || point === "end") return undefined;
+  if (point.kind === "time") return { time: point[end] };
+  return point.kind === "index" ? { index: point.index } : { revision: point.revision };
 }

@@ -5,7 +5,9 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
+import type { Source } from "../../tools/inspect/source.js";
 import type { Recovered, ReplayProgress, ReplayTarget } from "../../tools/replay/index.js";
+import { checkBackupFlags } from "./backup/sources.js";
 import { entryUpTo, revisionInstead } from "./entry-up-to.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
 import { maybePoint } from "./point.js";
@@ -38,7 +40,12 @@ export function registerRecover(program: Command, { platform }: OfflineContext):
       if ((flags.to === undefined) === (flags.before === undefined)) {
         command.error("error: give the point to recover, with either --to or --before");
       }
-      await recoverTo(platform, dir, flags);
+      const source = await sourceAt(platform.disk, dir);
+      checkBackupFlags([source], flags, { "--base": flags.base, "--wal-dir": flags.walDir });
+      const output = resolve(flags.output);
+      const recovered = await recoverTo(platform, source, output, flags);
+      if (flags.json) print(JSON.stringify({ output, ...recovered }));
+      else print(...describeRecovered(flags.output, recovered));
     });
 }
 
@@ -49,13 +56,16 @@ function parseTarget(text: string): RecoverFlags["to"] {
   return point.kind === "time" ? { target: undefined, time: point.first } : { target: point };
 }
 
-async function recoverTo(platform: NodePlatform, dir: string, flags: RecoverFlags): Promise<void> {
-  const { recover, ReplayError } = await import("../../tools/replay/index.js");
-  const output = resolve(flags.output);
+async function recoverTo(platform: NodePlatform, source: Source, output: string, flags: RecoverFlags): Promise<Recovered> {
   const time = flags.to?.time;
-  const source = await sourceAt(platform.disk, dir);
+  const target = flags.before === undefined ? flags.to?.target : { index: flags.before - 1 };
+  if (source.kind === "backup") {
+    const { recoverFromUrl } = await import("./backup/recover.js");
+    return recoverFromUrl(platform, source.given, flags, time === undefined ? target : { time }, output);
+  }
+  const { recover, ReplayError } = await import("../../tools/replay/index.js");
   const sources = await replaySources(platform.disk, source, flags);
-  const path = source.kind === "archive" ? source.folder : resolve(dir);
+  const path = source.kind === "archive" ? source.folder : resolve(source.given);
   const write = (to: ReplayTarget | undefined): Promise<Recovered> =>
     withBar("Recovering", (show) => {
       const onProgress = ({ bytesDone, bytesTotal }: ReplayProgress): void => show(bytesDone, bytesTotal);
@@ -72,10 +82,7 @@ async function recoverTo(platform: NodePlatform, dir: string, flags: RecoverFlag
       return write({ revision });
     }
   };
-  const target = flags.before === undefined ? flags.to?.target : { index: flags.before - 1 };
-  const recovered = await (time === undefined ? write(target) : writeAt(time));
-  if (flags.json) print(JSON.stringify({ output, ...recovered }));
-  else print(...describeRecovered(flags.output, recovered));
+  return time === undefined ? write(target) : writeAt(time);
 }
 
 function describeRecovered(output: string, recovered: Recovered): string[] {

@@ -7,19 +7,21 @@ import { maybeDatabaseFile, maybeLogOf, noLog } from "../../tools/inspect/source
 import type { Source } from "../../tools/inspect/source.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import type { Sources } from "../../tools/replay/index.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
 import { maybeSourceAt, SOURCE_HELP, WAL_DIR_HELP } from "./source.js";
 
-export interface SourceFlags {
+export interface SourceFlags extends BackupFlags {
   readonly base?: string;
   readonly walDir?: string;
 }
 
 /** Adds the argument and the flags. */
 export function addSourceFlags(command: Command): Command {
-  return command
-    .argument("<dir>", SOURCE_HELP.files)
+  command
+    .argument("<dir>", SOURCE_HELP.filesOrBackup)
     .option("--base <file>", "a snapshot from which the log continues, if the log does not begin at entry 1")
     .option("--wal-dir <dir>", WAL_DIR_HELP);
+  return addBackupFlags(command);
 }
 
 /** @throws SourceError if there is neither a log nor a folder with databases */

@@ -1,8 +1,7 @@
 /** A scratch file for commands that replay a log. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HistoryOptions } from "../../tools/history/index.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
 import { withBar } from "./progress-bar.js";
 
 /** Runs `work` with a progress bar and the path of a scratch file, which is removed afterwards. It is in `TMPDIR`, not in the data directory. */
@@ -10,12 +9,9 @@ export async function withScratch<Value>(
   title: string,
   work: (options: Required<HistoryOptions>) => Promise<Value>,
 ): Promise<Value> {
-  const folder = await mkdtemp(join(tmpdir(), "walnut-"));
-  try {
-    return await withBar(title, (show) =>
+  return withTemporaryFolder((folder) =>
+    withBar(title, (show) =>
       work({ scratch: join(folder, "db"), onProgress: (_step, done, total) => show(done, total) }),
-    );
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+    ),
+  );
 }

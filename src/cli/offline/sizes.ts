@@ -1,11 +1,14 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
 import { type Command, InvalidArgumentError } from "commander";
+import type { Source } from "../../tools/inspect/source.js";
 import { shellWord } from "../../base/shell-word.js";
 import { dataDirOfDb } from "../../storage/data-directory/layout.js";
 import { FILE_PARTS } from "../../tools/database-view/file-parts.js";
 import type { Advice, KeyHistory, PrefixPart, SizesReport } from "../../tools/database-view/index.js";
 import { gibibytes } from "../../base/units.js";
 import { humanBytes } from "../commands/go-text.js";
+import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
+import { checkBackupFlags, withDatabase } from "./backup/sources.js";
 import { addClientFlags, clientsOf, flagsToRepeat, withClientErrors } from "./client-flags.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
@@ -19,7 +22,7 @@ const EXIT_FAILED = 1;
 const LINES = { partsMax: 12, keysMax: 3 };
 const JSON_LINES = { partsMax: 200, keysMax: 20 };
 
-interface SizesFlags {
+interface SizesFlags extends BackupFlags {
   readonly endpoints?: string;
   readonly prefix?: string;
   readonly depth?: number;
@@ -34,7 +37,7 @@ export function registerSizes(program: Command, { platform, exit }: OfflineConte
     .option("--prefix <prefix>", "list only keys that begin with it")
     .option("--depth <number>", "divide keys at this slash instead of where the sizes are", parseDepth)
     .option("--json", "print a JSON object for each line, with keys in base64", false);
-  addClientFlags(command).action(async (path: string | undefined, flags: SizesFlags) => {
+  addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: SizesFlags) => {
     exit(
       await withClientErrors(EXIT_FAILED, () =>
         withDamageNotes(platform, EXIT_FAILED, (reading) => sizes(reading, path, flags)),
@@ -57,6 +60,11 @@ function parseDepth(text: string): number {
 
 async function sizes(platform: ReadingPlatform, path: string | undefined, flags: SizesFlags): Promise<number> {
   const named = await sourceOrEndpoint(platform.disk, path, flags.endpoints);
+  checkBackupFlags([named], flags);
+  return withDatabase(platform, named, flags, (source) => printSizes(platform, source, flags));
+}
+
+async function printSizes(platform: ReadingPlatform, named: Source, flags: SizesFlags): Promise<number> {
   const { adviseOnSizes, measureSizes, openDatabase } = await import("../../tools/database-view/index.js");
   const clients = named.kind === "server" ? await clientsOf({ ...flags, endpoints: undefined }) : undefined;
   const place = await databasePlace(platform.disk, named, note, clients);
@@ -73,7 +81,7 @@ async function sizes(platform: ReadingPlatform, path: string | undefined, flags:
       const isDirectory = dataDirOfDb(database.name) !== undefined;
       const advice = adviseOnSizes(report, {
         endpointFlag: named.kind === "server" ? connectionFlags(named.given, flags) : "",
-        stoppedPath: isDirectory && !database.isInUse ? path : undefined,
+        stoppedPath: isDirectory && !database.isInUse ? named.given : undefined,
       });
       print(...(json ? jsonLines(database.name, report, advice) : textLines(database.name, report, advice)));
     } finally {

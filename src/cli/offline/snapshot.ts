@@ -1,7 +1,7 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { isBackupUrl } from "../../tools/backup/node/url.js";
+import { isBackupUrl } from "../../base/url-as-path.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";

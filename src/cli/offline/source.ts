@@ -6,7 +6,7 @@ import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
 import { findSource, type Source } from "../../tools/inspect/source.js";
 import type { Disk, DiskFile } from "../../base/platform/disk.js";
-import { urlAsPathFault } from "../../base/url-as-path.js";
+import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
 import type { Clients } from "./client-flags.js";
 import type { ReadingPlatform } from "./salvage/damage-notes.js";
 
@@ -14,7 +14,9 @@ import type { ReadingPlatform } from "./salvage/damage-notes.js";
 export const SOURCE_HELP = {
   log: "a data directory or a part of it, or an archive",
   files: "a data directory or a part of it, a snapshot file, or an archive",
-  any: "a data directory or a part of it, a snapshot file, an archive, or the URL of a running server",
+  logOrBackup: "a data directory or a part of it, an archive, or the URL of a backup",
+  filesOrBackup: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup",
+  any: "a data directory or a part of it, a snapshot file, an archive, or the URL of a backup or of a running server",
 } as const;
 
 /** For the help of `--wal-dir`. */
@@ -22,9 +24,13 @@ export const WAL_DIR_HELP = "the directory of the log, if it is not in the data 
 
 const HOST_AND_PORT = /^[^/]+:\d+$/;
 
-/** @param given an argument as it was typed @throws SourceError for a URL that is not that of a server */
+/** @param given an argument as it was typed @throws SourceError for a URL that is not that of a server or a backup; BackupError for an invalid one */
 export async function sourceAt(disk: Disk, given: string): Promise<Source> {
   const source = await findSource(disk, given, resolve(given));
+  if (source.kind === "backup") {
+    const { parseBackupUrl } = await import("../../tools/backup/node/url.js");
+    return { ...source, given: parseBackupUrl(given).url }; // one with credentials is never printed
+  }
   const wayOut = "copy the files to this machine first; for an archive, with `walnut archive fetch`";
   const fault = source.kind === "server" ? undefined : urlAsPathFault(given, wayOut);
   if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
@@ -82,6 +88,7 @@ export async function databasePlace(
   note: (text: string) => void,
   clients: Clients | undefined,
 ): Promise<DatabasePlace> {
+  if (source.kind === "file" && isBackupUrl(source.given)) return { path: source.path, name: source.given };
   if (source.kind !== "server") return { path: await databasePath(disk, source, note) };
   return { client: clients!.open(source.given), endpoint: source.given };
 }

@@ -19,6 +19,9 @@ export interface UndoRequest {
   readonly namespace?: string | undefined;
   readonly base?: string;
   readonly walDir?: string;
+  /** For a backup. */
+  readonly timeline?: number | undefined;
+  readonly backupIdentityFile?: string;
   readonly force: boolean;
   readonly skipExpired: boolean;
 }
@@ -275,6 +278,8 @@ function commandOf({
   namespace,
   base,
   walDir,
+  timeline,
+  backupIdentityFile,
   force,
   skipExpired,
 }: UndoRequest): string {
@@ -286,7 +291,8 @@ function commandOf({
     if (!isSingle) words.push(`--from ${textOf(from)} --to ${textOf(to)}`);
     else words.push("index" in from ? `--index ${from.index}` : `--revision ${from.revision}`);
   }
-  for (const [name, value] of Object.entries({ prefix, namespace, base, "wal-dir": walDir })) {
+  const ofBackup = timeline === undefined ? {} : { timeline: String(timeline), "backup-identity-file": backupIdentityFile };
+  for (const [name, value] of Object.entries({ prefix, namespace, base, "wal-dir": walDir, ...ofBackup })) {
     if (value !== undefined) words.push(`--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`);
   }
   return [...words, ...(force ? ["--force"] : []), ...(skipExpired ? ["--skip-expired"] : [])].join(" ");

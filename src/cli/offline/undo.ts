@@ -2,8 +2,6 @@
  * `walnut undo`: lists the keys that some requests deleted or overwrote, and with `--endpoints` puts their old values back. The data directory stays
  * as it is. Exit codes: 0; 1 an old value is not known, or the command failed.
  */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { InvalidArgumentError, type Command } from "commander";
@@ -11,11 +9,13 @@ import { utf8FromText } from "../../base/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { ReplayProgress } from "../../tools/replay/index.js";
 import type { Plan, Points, PutBackServer } from "../../tools/undo/index.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import { withLog, type Local } from "./backup/sources.js";
 import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
 import { entryUpTo } from "./entry-up-to.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
-import { parsePoint, POINT_HELP, type Point } from "./point.js";
+import { backupPointOf, parsePoint, POINT_HELP, type Point } from "./point.js";
 import { note } from "./print.js";
 import { openBar } from "./progress-bar.js";
 import { addSourceFlags, replaySources, type SourceFlags } from "./replay-sources.js";
@@ -80,13 +80,22 @@ function parseName(text: string): string {
 }
 
 async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Promise<number> {
+  const { index, revision } = flags;
+  const from = index !== undefined ? { index } : revision !== undefined ? { revision } : backupPointOf(flags.from);
+  // The entries up to the end show which keys were changed again.
+  const need = { kind: "log", from, to: undefined, isReplayed: true } as const;
+  return withLog(platform, await sourceAt(platform.disk, dir), flags, need, (local) =>
+    withTemporaryFolder((scratch) => undoIn(platform, local, scratch, flags)),
+  );
+}
+
+async function undoIn(platform: NodePlatform, { source, timeline }: Local, scratch: string, flags: UndoFlags): Promise<number> {
   const { visitPlan } = await import("../../tools/undo/index.js");
-  const source = await sourceAt(platform.disk, dir);
+  const dir = source.given;
   const sources = await replaySources(platform.disk, source, flags);
   const path = source.kind === "archive" ? source.folder : resolve(dir);
   const points = await pointsOf(flags, (ms, use) => entryUpTo(platform, path, sources.walFolder, ms, use));
   const server = flags.endpoints === undefined ? undefined : await connect(platform, flags, sources.walFolder);
-  const scratch = await mkdtemp(join(tmpdir(), "walnut-undo-"));
   const bar = openBar("Reading");
   try {
     const options = {
@@ -102,7 +111,7 @@ async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Prom
     await visitPlan(platform, options, async (plan) => {
       bar?.close();
       const isSingle = flags.index !== undefined || flags.revision !== undefined;
-      const report = new UndoReport(plan, { ...flags, dir, points, isSingle, isWriting: server !== undefined });
+      const report = new UndoReport(plan, { ...flags, dir, timeline, points, isSingle, isWriting: server !== undefined });
       if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
       if (server !== undefined) await write(server, plan, report, flags, isSingle);
       await report.end();
@@ -112,7 +121,6 @@ async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Prom
   } finally {
     bar?.close();
     server?.close();
-    await rm(scratch, { recursive: true, force: true });
   }
 }
 

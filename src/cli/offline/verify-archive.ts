@@ -1,6 +1,6 @@
 /** `walnut archive verify`. Loaded only for this command. Exit codes: 0 everything can be recovered, 4 something is lost, 1 the command failed. */
 import { createHash } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { ArchiveError, type ArchiveReport, verifyArchive } from "../../tools/archive/index.js";
@@ -8,6 +8,7 @@ import { WAL_FOLDER } from "../../tools/archive/layout.js";
 import { describeWrongKind } from "../../tools/inspect/source-parts.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { humanBytes } from "../commands/go-text.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
 import type { VerifyFlags } from "./archive-flags.js";
 import { offlinePlatform } from "./offline-command.js";
 import { counted, print } from "./print.js";
@@ -17,11 +18,14 @@ import { sourceAt } from "./source.js";
 const EXIT_LOST = 4;
 
 /** Prints the report and returns the exit code. */
-export async function printVerification(path: string, { scratch, json }: VerifyFlags): Promise<number> {
+export async function printVerification(path: string, flags: VerifyFlags): Promise<number> {
+  const { scratch, json } = flags;
   const platform = offlinePlatform();
-  const archive = archiveFolderOf(await sourceAt(platform.disk, path));
-  const folder = makeScratch(scratch === undefined ? tmpdir() : resolve(scratch));
-  try {
+  const source = await sourceAt(platform.disk, path);
+  const archive = source.kind === "backup" ? source.given : archiveFolderOf(source);
+  const verify = async (folder: string): Promise<boolean> => {
+    if (source.kind === "backup")
+      return (await import("./backup/verify.js")).printBackupReport(platform, archive, folder, flags);
     const report = await withBar("Verifying", (show) =>
       verifyArchive({ ...platform, sha256: () => createHash("sha256") }, archive, {
         scratch: folder,
@@ -29,10 +33,10 @@ export async function printVerification(path: string, { scratch, json }: VerifyF
       }),
     );
     print(...(json === true ? jsonLines(report) : textLines(archive, report)));
-    return report.isComplete ? 0 : EXIT_LOST;
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+    return report.isComplete;
+  };
+  const parent = scratch === undefined ? tmpdir() : resolve(scratch);
+  return (await withTemporaryFolder(verify, () => makeScratch(parent))) ? 0 : EXIT_LOST;
 }
 
 function archiveFolderOf(source: Source): string {

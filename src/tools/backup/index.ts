@@ -16,3 +16,6 @@ export { mustHaveTimeline, Timeline } from "./reading/timeline.js";
 export { restoreBackup, type BackupRestored, type BackupRestoreOptions } from "./restore.js";
 export { DEFAULT_TIMING, type BackupOptions, type BackupTiming } from "./writing/options.js";
 export { timeText } from "./reading/advice.js";
+export { fetchBackup, type Fetched, type Need } from "./reading/fetch.js";
+export { rebuildPoint, type RebuiltPoint } from "./reading/rebuild-point.js";
+export { verifyBackup, type BackupReport, type TimelineReport } from "./reading/verify.js";

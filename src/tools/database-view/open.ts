@@ -30,7 +30,8 @@ export interface ViewDependencies {
 
 /** Where a database is. A path may be that of any source with a database (`tools/inspect/source.ts`). */
 export type DatabasePlace =
-  | { readonly path: string }
+  /** `name` is shown instead of the path of a temporary file. */
+  | { readonly path: string; readonly name?: string }
   /** The client stays open: it belongs to the caller. */
   | { readonly client: Client; readonly endpoint: string };
 
@@ -48,7 +49,7 @@ export async function openDatabase(d: ViewDependencies, place: DatabasePlace, on
   }
   const { path } = await databaseOf(d.disk, await findSource(d.disk, place.path));
   const stable = await openStable(path, { ...dependencies, ...(onCopy === undefined ? {} : { onProgress: onCopy }) });
-  return DatabaseFile.open(dependencies, path, stable);
+  return DatabaseFile.open(dependencies, place.name ?? path, stable);
 }
 
 /**

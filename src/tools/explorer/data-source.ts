@@ -46,7 +46,7 @@ export class DataSource {
     const { source, log } = await find(d.disk, place);
     if (log === undefined) await databaseOf(d.disk, source);
     const kind = maybeDatabaseFile(source) !== undefined ? "file" : source.kind === "archive" ? "archive" : "directory";
-    return new DataSource(d, place, { name: place.path, kind }, scratch);
+    return new DataSource(d, place, { name: place.name ?? place.path, kind }, scratch);
   }
 
   /** Whether a server had the database open when it was last read. */

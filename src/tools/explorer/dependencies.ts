@@ -26,7 +26,8 @@ export interface ExplorerDependencies {
 
 /** What to open: the absolute path of any source (`tools/inspect/source.ts`), or a running server. The client stays open: it belongs to the caller. */
 export type ExplorerPlace =
-  | { readonly path: string; readonly walDir?: string | undefined }
+  /** `name` is shown instead of the path of a temporary folder. */
+  | { readonly path: string; readonly walDir?: string | undefined; readonly name?: string }
   | { readonly client: Client; readonly endpoint: string };
 
 /** Reports the progress of a read. It throws to end a read that nobody waits for any more. */

@@ -110,7 +110,7 @@ export async function writeLog(
   const files = await FileDates.read(d.disk, source, d.timesOf);
   const fromIndex = Math.max(options.fromIndex ?? 0, files.firstIndexSince(options.fromMs ?? 0));
   const times = await EntryTimes.read(d, source, files, fromIndex);
-  const lines = new LogLines(d, options, output, times, await MemberNames.read(d, source.snapFolder));
+  const lines = new LogLines(d, options, output, times, await MemberNames.read(d, source));
   await lines.writeHeading();
   await new LogReader(d, source.walFolder, lines).read({ fromIndex, follow: options.follow ?? false });
   await lines.finish();

@@ -30,6 +30,8 @@ export interface LogSource extends DbSource {
   readonly snapFolder: string;
   /** A database from which a replay starts if the log does not have everything since entry 1. */
   readonly base?: string | undefined;
+  /** A database with the names of the members, where there is no `.snap` file. */
+  readonly membersDb?: string;
   /** In an archive: when the entries of a segment arrived, in the order in which that was noted. */
   readonly arrivalsOf?: (segment: SegmentName) => Promise<readonly Arrival[]>;
 }

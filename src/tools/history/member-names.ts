@@ -2,10 +2,13 @@
 import { CodedError } from "../../base/errors.js";
 import { publishedAttributes } from "../../storage/membership/logged-members.js";
 import { decodeChangeContext, memberIdText } from "../../storage/membership/member.js";
-import type { Disk, Log } from "../../base/platform/index.js";
+import { readMembership } from "../../storage/membership/stored-members.js";
+import { tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
+import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import type { EntryParts } from "../../base/proto/entry-parts.js";
 import { ConfChangeType, decodeConfChange } from "../../base/proto/raft.js";
 import { decodeV2Store, SnapshotStore } from "../../storage/snap/index.js";
+import type { LogSource } from "./log-source.js";
 
 interface Named {
   readonly id: bigint;
@@ -18,8 +21,15 @@ export class MemberNames {
   readonly #members = new Map<number, Named>();
 
   /** Reads the newest `.snap` file in the folder, if there is one that can be read. */
-  static async read(d: { readonly disk: Disk; readonly log: Log }, folder: string): Promise<MemberNames> {
+  static async read(
+    d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
+    { snapFolder: folder, membersDb }: Pick<LogSource, "snapFolder" | "membersDb">,
+  ): Promise<MemberNames> {
     const names = new MemberNames();
+    if (membersDb !== undefined) {
+      const { members } = await withDatabaseFile(d, membersDb, (read) => readMembership(tableOf(read)));
+      for (const { id, name } of members) names.add(id, name);
+    }
     if ((await d.disk.stat(folder))?.kind !== "folder") return names;
     try {
       const snapshot = await new SnapshotStore(d, folder, { readOnly: true }).loadNewestAny();

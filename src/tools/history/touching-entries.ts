@@ -62,7 +62,7 @@ export async function readTouching(
 ): Promise<TouchingEntries> {
   const files = await FileDates.read(d.disk, source, d.timesOf);
   const times = await EntryTimes.read(d, source, files, 0);
-  const collector = new Collector(key, times, await MemberNames.read(d, source.snapFolder), committedTo, onProgress);
+  const collector = new Collector(key, times, await MemberNames.read(d, source), committedTo, onProgress);
   await new LogReader(d, source.walFolder, collector).read();
   return collector.result();
 }

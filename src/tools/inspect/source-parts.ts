@@ -52,6 +52,10 @@ export async function logOf(disk: Disk, source: Source, separate?: Source): Prom
 /** The error for a source without a log. */
 export function noLog(source: Source): SourceError {
   const wayOut = "name a data directory, the directory of a log, or an archive";
+  if (source.kind === "backup") {
+    const listing = `\`walnut log ${shellWord(source.given)}\` lists its requests; otherwise ${wayOut}`;
+    return wrongKind(source, "the files of a log", listing);
+  }
   if (source.kind === "file" || source.kind === "server") return wrongKind(source, "a log", wayOut);
   const place = source.kind === "unknown" ? `at ${whyUnknown(source)}` : `in ${source.layout.walDir}`;
   return new SourceError("INSPECT_NOT_FOUND", `no .wal file ${place}: ${wayOut}`);
@@ -82,7 +86,7 @@ export async function maybeDatabaseOf(disk: Disk, source: Source): Promise<Found
 export async function databaseOf(disk: Disk, source: Source): Promise<FoundDatabase> {
   const found = await maybeDatabaseOf(disk, source);
   if (found !== undefined) return found;
-  if (source.kind === "server") throw wrongKind(source, "a database file", snapshotAdvice(source));
+  if (source.kind === "server" || source.kind === "backup") throw wrongKind(source, "a database file", snapshotAdvice(source));
   if (source.kind === "archive") throw wrongKind(source, "a database, and it has no snapshot", snapshotAdvice(source));
   const place = source.kind === "directory" ? source.layout.dbPath : whyUnknown(source);
   throw new SourceError("INSPECT_NOT_FOUND", `no db at ${place}: name a data directory, a snapshot or an archive`);
@@ -106,7 +110,7 @@ export function snapshotAdvice({ kind, given }: Source): string {
  */
 export function directoryPathOf(source: Source): string {
   if (source.kind === "directory" || source.kind === "unknown") return source.path;
-  const check = { archive: "archive verify", file: "db check" } as const;
+  const check = { archive: "archive verify", backup: "archive verify", file: "db check" } as const;
   const other =
     source.kind === "server"
       ? ""
@@ -122,12 +126,14 @@ const KIND_NAMES: Readonly<Record<Source["kind"], string>> = {
   archive: "an archive",
   file: "a single file",
   server: "the URL of a server",
+  backup: "the URL of a backup",
   unknown: "neither a data directory nor an archive",
 };
 
 /** What was given, what the command needs, and the way out. */
 export function describeWrongKind({ kind, given }: Source, need: string, wayOut: string): string {
-  return `${given} is ${KIND_NAMES[kind]}: this command needs ${need}; ${wayOut}`;
+  const asPath = /^file:/i.test(given) && kind === "backup" ? ". For a path, leave out file://" : "";
+  return `${given} is ${KIND_NAMES[kind]}: this command needs ${need}; ${wayOut}${asPath}`;
 }
 
 /** The error for a kind of source that cannot serve a command. */

@@ -5,6 +5,7 @@
 import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../archive/layout.js";
 import { layoutOfMember, locate, type Layout } from "../../storage/data-directory/index.js";
 import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
+import { isBackupUrl } from "../../base/url-as-path.js";
 
 /** `given` is the argument as it was typed, for messages; `path` is its absolute path. */
 export type Source =
@@ -22,6 +23,8 @@ export type Source =
   | { readonly kind: "file"; readonly given: string; readonly path: string }
   /** `given` is the URL. */
   | { readonly kind: "server"; readonly given: string }
+  /** `given` is the URL. A command that can read it fetches what it needs, and goes on with an archive or a file. */
+  | { readonly kind: "backup"; readonly given: string }
   /** None of these. Not an error yet: `--wal-dir` may have all that a command needs, and etcdutl's commands have their own words for it. */
   | { readonly kind: "unknown"; readonly given: string; readonly path: string; readonly exists: boolean };
 
@@ -31,6 +34,7 @@ export type Source =
  */
 export async function findSource(disk: Disk, given: string, path: string = given): Promise<Source> {
   if (/^https?:\/\//.test(given)) return { kind: "server", given };
+  if (isBackupUrl(given)) return { kind: "backup", given };
   const found = await disk.stat(path);
   if (found === undefined) return { kind: "unknown", given, path, exists: false };
   const layout = await locate(disk, path);

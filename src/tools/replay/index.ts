@@ -3,7 +3,7 @@ export { ReplayError, type ReplayErrorCode } from "./errors.js";
 export type { KeyChange } from "./key-change.js";
 export type { LogEnd } from "./committed-entries.js";
 export type { Sources } from "./reach.js";
-export { recover, type Recovered, type RecoverDependencies, type RecoverOptions } from "./recover.js";
+export { appendDigest, recover, type Recovered, type RecoverDependencies, type RecoverOptions } from "./recover.js";
 export {
   replay,
   type AppliedEntry,

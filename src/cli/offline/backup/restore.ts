@@ -1,12 +1,12 @@
 /** `snapshot restore URL`. */
 import { memberIdText } from "../../../storage/membership/index.js";
-import { Catalog, restoreBackup, timeText, type BackupPoint } from "../../../tools/backup/index.js";
+import { Catalog, restoreBackup, timeText } from "../../../tools/backup/index.js";
 import type { RestoreOptions } from "../../../tools/restore/index.js";
 import { parseInitialCluster } from "../../../base/initial-cluster.js";
 import { shellWord } from "../../../base/shell-word.js";
 import { withRemovalAtExit } from "../../temporary-folders.js";
 import { offlinePlatform } from "../offline-command.js";
-import type { Point } from "../point.js";
+import { backupPointOf } from "../point.js";
 import type { RestoreFlags } from "../restore-flags.js";
 import { withPhases, withStore } from "./store.js";
 
@@ -18,7 +18,7 @@ export async function restoreFromUrl(
 ): Promise<string[]> {
   return withStore(offlinePlatform(), url, flags, async (d) => {
     const catalog = await Catalog.open(d);
-    const chosen = { timeline: flags.timeline, point: pointOf(flags.to), bumpRevisionMin: options.bumpRevision };
+    const chosen = { timeline: flags.timeline, point: backupPointOf(flags.to), bumpRevisionMin: options.bumpRevision };
     const restored = await withRemovalAtExit((onFolder) =>
       withPhases((onProgress) => restoreBackup(d, catalog, { ...options, ...chosen, onFolder, onProgress })),
     );
@@ -36,10 +36,4 @@ export async function restoreFromUrl(
         : `restore all other members before you start any: each must print this cluster's ID. Then start them ${start}`,
     ];
   });
-}
-
-function pointOf(to: Point | "end" | undefined): BackupPoint | undefined {
-  if (to === undefined || to === "end") return undefined;
-  if (to.kind === "time") return { time: to.first };
-  return to.kind === "index" ? { index: to.index } : { revision: to.revision };
 }

@@ -22,7 +22,7 @@ export async function withStore<Value>(
   }
 }
 
-const TITLES = { snapshot: "Fetching a snapshot", log: "Fetching the log" } as const;
+const TITLES = { snapshot: "Fetching a snapshot", log: "Fetching the log", replay: "Replaying" } as const;
 
 /** Shows a progress bar for each phase. */
 export async function withPhases<Value>(

@@ -15,10 +15,7 @@ const BUCKET = /^[a-z\d][\w.-]{0,253}[a-z\d]$/i;
 /** S3's limit for a key is 1,024 bytes. The rest is for the names of the objects. */
 const PREFIX_BYTES_MAX = 768;
 
-/** Whether a text names a backup and not a path. It may still be invalid. */
-export function isBackupUrl(text: string): boolean {
-  return /^(?:s3|file):\/\//i.test(text);
-}
+export { isBackupUrl } from "../../../base/url-as-path.js";
 
 /**
  * As for AWS's own command, the prefix of `s3://` is taken literally. The path of `file://` is percent-encoded.

@@ -70,10 +70,8 @@ export class Catalog {
 
   /** The timeline that was asked for; else the one that was current at a time, or the newest. @throws BackupError */
   async choose(number: number | undefined, point: BackupPoint | undefined): Promise<Chosen> {
-    const isByTime = number === undefined && point !== undefined && "time" in point;
-    const chosen = isByTime
-      ? await this.#atTime(point.time)
-      : { ...(await this.timeline(number ?? this.newest.timeline.number)), warnings: [] };
+    const chosen =
+      number === undefined ? await this.#byPoint(point) : { ...(await this.timeline(number)), warnings: [] };
     const { fault, record } = chosen.timeline;
     if (fault === undefined || record.clusterId === UNKNOWN_CLUSTER) return chosen;
     return { ...chosen, warnings: [`${fault.detail}; using the copy in a manifest`, ...chosen.warnings] };
@@ -115,6 +113,20 @@ export class Catalog {
     if (from === this.newest.timeline.number) yield this.newest;
     const older = (await this.numbers()).filter((each) => each <= from && each < this.newest.timeline.number);
     for (const number of older.reverse()) yield await this.timeline(number);
+  }
+
+  /** A restore begins again with entry 1, so several timelines can have an index. */
+  async #byPoint(point: BackupPoint | undefined): Promise<Chosen> {
+    if (point !== undefined && "time" in point) return this.#atTime(point.time);
+    const { number } = this.newest.timeline;
+    if (point === undefined || !("index" in point)) return { ...this.newest, warnings: [] };
+    for await (const older of this.#backwards(number - 1)) {
+      const { start, number: other } = older.timeline.record;
+      if (start.index > point.index || ((await positionOf(older))?.index ?? 0) < point.index) continue;
+      const warning = `using timeline ${number}, the newest one. Timeline ${other} has an entry ${point.index}, too: for that, add --timeline ${other}`;
+      return { ...this.newest, warnings: [warning] };
+    }
+    return { ...this.newest, warnings: [] };
   }
 
   async #atTime(time: number): Promise<Chosen> {

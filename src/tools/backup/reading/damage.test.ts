@@ -6,24 +6,21 @@ import { SimDisk } from "../../../../sim/index.js";
 import { concatBytes, readUint32BE, writeUint32BE } from "../../../base/bytes.js";
 import { hexOfBytes, textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { BackupError } from "../../../server/backup/index.js";
-import { contentOf, DATA_DIR, machineOf, timePassesUntil } from "../../../server/member/testing/fixture.js";
+import { DATA_DIR, machineOf, timePassesUntil } from "../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
-import { memberIdText } from "../../../storage/membership/member.js";
 import { StateMachine } from "../../replay/state-machine.js";
 import { Backup } from "../backup.js";
 import type { Codec } from "../codec.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { encodeFrame } from "../format/frame.js";
 import { decodeFrameHeader, decodeManifest, encodeRecord } from "../format/records.js";
-import { handOver } from "../hand-over.js";
 import { restoreBackup, REVISION_BUMP, type BackupRestoreOptions } from "../restore.js";
 import { BackupFixture, dependenciesOf } from "../testing/fixture.js";
 import { fakeCodec, MemoryStore } from "../testing/memory-store.js";
+import { keysOf, makeSample, type Objects, type Sample } from "../testing/sample.js";
 import { DEFAULT_TIMING } from "../writing/options.js";
 import { Catalog } from "./catalog.js";
 import { rebuildPoint, type PointOptions } from "./rebuild-point.js";
-
-type Objects = Map<string, Uint8Array>;
 
 const PEER_URL = "http://localhost:2380";
 const BOMB = utf8FromText("bomb");
@@ -40,49 +37,15 @@ function codecWith(keys: Parameters<typeof fakeCodec>[0]): Codec {
   return { ...codec, unpack };
 }
 
-/** Two timelines. The second has two snapshots, merged objects before and after the newer one, and single frames. */
-async function makeBackup(seed: number): Promise<{ objects: Objects; states: Map<string, string>; newest: string }> {
-  const codec = codecWith({ recipient: 9, identity: 9 });
-  const states = new Map<string, string>();
-  let newest = "";
-  const note = async (f: BackupFixture, timeline: number): Promise<void> => {
-    const { member } = f.running;
-    const values = [...(await f.until(contentOf(member))).values()].map(({ value }) => value);
-    states.set((newest = `${timeline}/${member.observe().appliedIndex}`), values.join());
-  };
-  const write = async (f: BackupFixture, timeline: number, seconds: number): Promise<void> => {
-    await note(f, timeline);
-    for (let i = 0; i < seconds; i++) {
-      await f.write(1);
-      await note(f, timeline);
-    }
-  };
-  const first = await BackupFixture.start({ seed, codec });
-  await write(first, 1, 3);
-  await first.stop();
-  const { objects } = first.store;
-  const timing = { upkeepMs: 9000, confirmedMsMax: 3000, mergedFramesMin: 3, snapshotMsMax: 40_000 };
-  const member = { initialClusterToken: "second" };
-  const second = await BackupFixture.start({ seed: seed + 1, codec, objects, timing, member });
-  await handOver(second.d, memberIdText(second.running.member.clusterId));
-  await second.put(seed); // so that no object of another backup is the same
-  await write(second, 2, 78);
-  await second.stop();
-  return { objects, states, newest };
-}
-
-let own: Awaited<ReturnType<typeof makeBackup>>;
+let own: Sample;
 let foreign: Objects;
 
 before(async () => {
-  own = await makeBackup(1);
-  foreign = (await makeBackup(11)).objects;
+  own = await makeSample(1);
+  foreign = (await makeSample(11)).objects;
   assert.equal(keysOf(own.objects, /^snapshots\/000002.*json$/).length, 2);
   assert.equal(keysOf(own.objects, /^timelines/).length, 2);
 });
-
-const keysOf = (objects: Objects, pattern: RegExp): string[] =>
-  [...objects.keys()].filter((key) => pattern.test(key)).sort();
 
 /** Finds an object in a backup. The second one is what it is swapped with. */
 const KINDS = {

@@ -15,9 +15,9 @@ import type { Timeline } from "./timeline.js";
 /** The state after an entry, after the entry that made a revision, or at a time in milliseconds since 1970. */
 export type BackupPoint = { readonly index: number } | { readonly revision: number } | { readonly time: number };
 
-/** `snapshot` counts bytes, `log` frames. */
+/** `snapshot` counts bytes, `log` frames, and `replay` the bytes of a fetched log. */
 export interface RebuildProgress {
-  readonly phase: "snapshot" | "log";
+  readonly phase: "snapshot" | "log" | "replay";
   readonly done: number;
   readonly total: number;
   /** Read from the store since the last call. */
@@ -32,6 +32,8 @@ export interface RebuildOptions {
   readonly index?: number | undefined;
   /** Instead of `index`. The work also ends with the timeline, if that does not reach the point. */
   readonly point?: BackupPoint | undefined;
+  /** The snapshots to try, in this order; by default those before the point, the newest first. */
+  readonly candidates?: readonly SnapshotName[];
   /** The end of the error if no snapshot can be used. */
   readonly adviceWithoutSnapshot?: () => Promise<string>;
   /** Called before the first entry and after each; true ends the work there. */
@@ -44,7 +46,10 @@ export interface RebuildOptions {
 
 export interface Rebuilt {
   readonly index: number;
+  readonly term: number;
   readonly revision: number;
+  /** -1 without a compaction. */
+  readonly compactRevision: number;
   /** By when that entry had been applied, in milliseconds since 1970. */
   readonly at: number;
   readonly snapshot: SnapshotName;
@@ -63,7 +68,8 @@ export async function rebuild(d: BackupDependencies, timeline: Timeline, given: 
     await applyFrames(timeline, base, machine, options, reached);
     await options.onEnd?.(machine);
     const { snapshot, skipped } = base;
-    return { index: machine.index, revision: machine.revision, at: reached.at, snapshot, skipped };
+    const { index, term, revision, tables } = machine;
+    return { index, term, revision, compactRevision: tables.store.compactRevision, at: reached.at, snapshot, skipped };
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);
@@ -84,17 +90,17 @@ export interface Base extends Pick<Rebuilt, "snapshot" | "skipped"> {
 export async function downloadBase(
   d: BackupDependencies,
   timeline: Timeline,
-  options: Pick<RebuildOptions, "database" | "point" | "onProgress" | "adviceWithoutSnapshot">,
+  options: Pick<RebuildOptions, "database" | "point" | "candidates" | "onProgress" | "adviceWithoutSnapshot">,
 ): Promise<Base> {
   const { database, point, onProgress, adviceWithoutSnapshot } = options;
   const all = await timeline.snapshots();
-  const before = snapshotsBefore(all, point);
-  if (before.length === 0 && all.length > 0) throw tooEarly(d.store.url, timeline, all[0]!);
+  const candidates = options.candidates ?? snapshotsBefore(all, point).reverse();
+  if (candidates.length === 0 && all.length > 0) throw tooEarly(d.store.url, timeline, all[0]!);
   const skipped: BackupError[] = [];
-  for (const snapshot of before.toReversed()) {
+  for (const snapshot of candidates) {
     try {
       await fetchSnapshot(d, timeline, snapshot, database, onProgress);
-      return { snapshot, skipped, newest: before.at(-1)! };
+      return { snapshot, skipped, newest: candidates[0]! };
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       skipped.push(error);
@@ -102,7 +108,7 @@ export async function downloadBase(
   }
   const error = skipped[0] ?? (await noSnapshot(d, timeline));
   if (error.code === "BACKUP_WRONG_KEY") error.addAdvice(KEY_ADVICE);
-  const isEarlier = before.length < all.length;
+  const isEarlier = candidates.length < all.length;
   const states = isEarlier ? "up to that point" : `of timeline ${timeline.number}`;
   const advice = isEarlier ? undefined : await adviceWithoutSnapshot?.();
   error.addAdvice(advice ?? `No state ${states} can be restored; ${verifyAdvice(d.store.url)}`);
@@ -110,7 +116,7 @@ export async function downloadBase(
 }
 
 /** Downloads a snapshot, and checks that it is the database that its name says. @throws BackupError, DiskError */
-export async function fetchSnapshot(
+async function fetchSnapshot(
   d: BackupDependencies,
   timeline: Timeline,
   snapshot: SnapshotName,
@@ -143,7 +149,8 @@ function tooEarly(url: string, timeline: Timeline, { index, revision, at }: Snap
   );
 }
 
-async function noSnapshot({ store }: BackupDependencies, timeline: Timeline): Promise<BackupError> {
+/** The error for a timeline without a manifest. */
+export async function noSnapshot({ store }: BackupDependencies, timeline: Timeline): Promise<BackupError> {
   const folder = folderOf("snapshots", timeline.number);
   const all = await listNamed(store, folder, maybeSnapshotName);
   const orphan = all.findLast(({ name }) => name.owner === ownerOf(timeline.record.id));
@@ -165,7 +172,7 @@ async function dropDigest({ disk }: BackupDependencies, path: string): Promise<v
 }
 
 /** By when an entry of a frame had been applied. */
-export function timeOfEntry({ arrivals, position }: FrameHeader, index: number): number {
+function timeOfEntry({ arrivals, position }: FrameHeader, index: number): number {
   return arrivals.find(([last]) => last >= index)?.[1] ?? position.at;
 }
 

@@ -265,5 +265,6 @@ export async function mustHaveTimeline(d: TimelineDependencies): Promise<Timelin
 }
 
 export function noBackup(url: string): BackupError {
-  return new BackupError("BACKUP_NOT_FOUND", `there is no backup at ${url}: name the URL of --backup-url or --to`);
+  const other = /^file:/i.test(url) ? "; for a data directory or the folder of an archive, leave out file://" : "";
+  return new BackupError("BACKUP_NOT_FOUND", `there is no backup at ${url}: name the URL of --backup-url or --to${other}`);
 }

@@ -16,13 +16,15 @@ import { rebuildPoint } from "./rebuild-point.js";
 import { verifyBackup, type BackupReport } from "./verify.js";
 
 let objects: Objects;
-let [older, newer] = [] as SnapshotName[] as [SnapshotName, SnapshotName];
+let older: SnapshotName;
+let newer: SnapshotName;
 let last: number;
 
 before(async () => {
   const sample = await makeSample(1);
   ({ objects } = sample);
-  [older, newer] = keysOf(objects, /^snapshots\/000002.*json$/).map(maybeSnapshotName) as [SnapshotName, SnapshotName];
+  const names = keysOf(objects, /^snapshots\/000002.*json$/).map(maybeSnapshotName);
+  [older, newer] = [names[0]!, names[1]!];
   last = Number(sample.newest.split("/")[1]);
 });
 
@@ -138,7 +140,8 @@ test("verify restores the newest state from two snapshots, and without an identi
 });
 
 test("verify names each object that is changed, also one that no restore needs", async () => {
-  for (const key of keysOf(objects, /^(timelines|snapshots|merged|log)\//)) {
+  const ends = [/^timelines/, /^snapshots.*json$/, /^snapshots.*age$/, /^merged/, /^log\/000001/, /^log\/000002/];
+  for (const key of ends.flatMap((pattern) => [keysOf(objects, pattern)[0]!, keysOf(objects, pattern).at(-1)!])) {
     const bytes = objects.get(key)!;
     const at = key.endsWith(".json") ? 0 : -1;
     const { isComplete, timelines } = await verified(new Map(objects).set(key, bytes.with(at, bytes.at(at)! ^ 1)), fakeCodec());

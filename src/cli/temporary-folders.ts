@@ -53,7 +53,12 @@ function makeInTmpdir(): string {
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     const detail = `cannot create a folder in ${tmpdir()} (${code}): set TMPDIR to a folder with room for the database`;
-    throw new DiskError(code === "ENOSPC" ? "DISK_FULL" : code === "ENOENT" ? "DISK_NOT_FOUND" : "DISK_DENIED", tmpdir(), detail, { cause });
+    throw new DiskError(
+      code === "ENOSPC" ? "DISK_FULL" : code === "ENOENT" ? "DISK_NOT_FOUND" : "DISK_DENIED",
+      tmpdir(),
+      detail,
+      { cause },
+    );
   }
 }
 

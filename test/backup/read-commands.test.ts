@@ -3,7 +3,17 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  readFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -134,7 +144,9 @@ test("a mistake gives one line, and leaves no file", async () => {
 test("a time selects its timeline, an index the newest, and the other one is named", async () => {
   const newest = await read("log", "continued", KEY);
   assert.match(newest.stderr, /^walnut: this is timeline 2 .*for earlier changes, add --timeline 1\n$/);
-  assert.ok(newest.stdout.includes(SECRET) && !/green|hunter2/.test(newest.stdout) && !newest.stdout.includes("\u001b"));
+  assert.ok(
+    newest.stdout.includes(SECRET) && !/green|hunter2/.test(newest.stdout) && !newest.stdout.includes("\u001b"),
+  );
   const older = await read("log", "continued", KEY, "--timeline=1", "--json", "--member=default", "--key=color");
   const blue = JSON.parse(older.stdout.trim().split("\n")[1]!) as { index: number; memberName: string };
   assert.deepEqual([older.stderr, blue.memberName], ["", "default"]);
@@ -148,8 +160,14 @@ test("a time selects its timeline, an index the newest, and the other one is nam
   const byIndex = await read("recover", "continued", KEY, `--to=${blue.index}`, "-o", "index.db");
   assert.match(byIndex.stderr, /has an entry \d+, too: for that, add --timeline 1|also has timeline 1/);
   const undone = await read("undo", "continued", KEY, "--timeline=1", `--index=${blue.index}`);
-  assert.match(undone.stdout + undone.stderr, /overwritten +color[^]*walnut undo file:\S+ .*--timeline 1 --backup-identity-file key/);
-  assert.match((await read("undo", "continued", KEY, "--index=999")).stderr, /REPLAY_NOT_REACHED[^]*continued at entry/);
+  assert.match(
+    undone.stdout + undone.stderr,
+    /overwritten +color[^]*walnut undo file:\S+ .*--timeline 1 --backup-identity-file key/,
+  );
+  assert.match(
+    (await read("undo", "continued", KEY, "--index=999")).stderr,
+    /REPLAY_NOT_REACHED[^]*continued at entry/,
+  );
   assert.doesNotMatch((await read("history", "continued", SECRET, KEY)).stdout, /hunter2/);
 });
 

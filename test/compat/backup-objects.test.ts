@@ -59,7 +59,13 @@ async function backUp(dataDir: string, url: string, recipients: string[]): Promi
   const member = { emulate: "3.5", segmentBytes: 64 * 1024 } as const;
   const write = async (server: Walnut, place: string): Promise<void> => {
     await server.client.put(`key-in-${place}`, `value-in-${place}`);
-    const added = await runWalnut("user", "add", `user-in-${place}`, "--no-password", `--endpoints=${server.clientUrls[0]!}`);
+    const added = await runWalnut(
+      "user",
+      "add",
+      `user-in-${place}`,
+      "--no-password",
+      `--endpoints=${server.clientUrls[0]!}`,
+    );
     assert.equal(added.code, 0, added.stderr);
   };
   const first = await Walnut.start({ dataDir, member });
@@ -101,7 +107,8 @@ test("age, gzip and etcdutl restore a snapshot, and no key, value or user is in 
 
   writeFileSync(`${dataDir}.db.gz.age`, [...objects].find(([key]) => key.endsWith(".db.gz.age"))![1]);
   await shell('age -d -i "$1.key" "$1.db.gz.age" | gzip -d > "$1.db"', dataDir);
-  const script = '"$1" snapshot restore "$2.db" --data-dir="$2" --initial-cluster="default=$3" --initial-advertise-peer-urls="$3"';
+  const script =
+    '"$1" snapshot restore "$2.db" --data-dir="$2" --initial-cluster="default=$3" --initial-advertise-peer-urls="$3"';
   await shell(script, etcd("newest").etcdutl, dataDir, `http://127.0.0.1:${peerPort}`);
   const server = await servers.start(etcd("newest"), config);
   assert.equal((await hashAt(server.client, revision)).hash, hash);

@@ -23,7 +23,8 @@ async function defragment(dataDir: string, timeoutMs: number, { err }: CommandIo
   if (source.kind === "server")
     throw wrongKind(source, "a data directory", "give the URL to --endpoints, without --data-dir");
   // A snapshot would lose its checksum, and the archive with it a state to recover from.
-  if (source.kind === "archive" || source.kind === "backup") throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
+  if (source.kind === "archive" || source.kind === "backup")
+    throw wrongKind(source, "a data directory", "name the --data-dir of a stopped member");
   const { path } = await databaseOf(platform.disk, source);
   const waiting = `waiting for etcd to close and release its lock on ${JSON.stringify(path)}. To defrag a running etcd instance, omit --data-dir.\n`;
   const open = (): Promise<Backend> => Backend.open(platform, path, { engine: boltEngine });

@@ -49,7 +49,12 @@ async function history(platform: ReadingPlatform, local: Local, key: string, fla
     file === undefined
       ? await withScratch("Reading", async (options) => {
           const log = await logOf(d.disk, source, await maybeSourceAt(d.disk, flags.walDir));
-          return readKeyHistory(d, { ...(await logSourceOf(d.disk, log)), ...members, viewOf }, utf8FromText(key), options);
+          return readKeyHistory(
+            d,
+            { ...(await logSourceOf(d.disk, log)), ...members, viewOf },
+            utf8FromText(key),
+            options,
+          );
         })
       : await readStoredHistory(d, { db: file, viewOf }, utf8FromText(key));
   if ("why" in found) {

@@ -61,8 +61,8 @@ export function registerLog(program: Command, { platform, exit }: OfflineContext
       false,
     );
   addBackupFlags(command).action(async (dir: string, flags: LogFlags) => {
-      exit(await log(platform, dir, flags));
-    });
+    exit(await log(platform, dir, flags));
+  });
 }
 
 /** Parses a lease ID in hexadecimal, as `etcdctl` prints it. */
@@ -106,7 +106,12 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
   const revisions = flags.revisions
     ? await withScratch("Replaying", (options) => readRevisions(d, source, options, committedTo))
     : undefined;
-  if (revisions !== undefined && revisions.firstIndex !== 1 && source.base !== undefined && local.timeline === undefined) {
+  if (
+    revisions !== undefined &&
+    revisions.firstIndex !== 1 &&
+    source.base !== undefined &&
+    local.timeline === undefined
+  ) {
     note(`revisions are shown only for the entries after the snapshot ${source.base}`);
   }
   const indexOf = async (point: Point | undefined): Promise<number | undefined> => {

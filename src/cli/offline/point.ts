@@ -33,7 +33,10 @@ export function maybePoint(text: string): Point | undefined {
 }
 
 /** For a backup. @param end which end of a time such as `14:02` is meant */
-export function backupPointOf(point: Point | "end" | undefined, end: "first" | "last" = "first"): BackupPoint | undefined {
+export function backupPointOf(
+  point: Point | "end" | undefined,
+  end: "first" | "last" = "first",
+): BackupPoint | undefined {
   if (point === undefined || point === "end") return undefined;
   if (point.kind === "time") return { time: point[end] };
   return point.kind === "index" ? { index: point.index } : { revision: point.revision };

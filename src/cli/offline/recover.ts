@@ -56,7 +56,12 @@ function parseTarget(text: string): RecoverFlags["to"] {
   return point.kind === "time" ? { target: undefined, time: point.first } : { target: point };
 }
 
-async function recoverTo(platform: NodePlatform, source: Source, output: string, flags: RecoverFlags): Promise<Recovered> {
+async function recoverTo(
+  platform: NodePlatform,
+  source: Source,
+  output: string,
+  flags: RecoverFlags,
+): Promise<Recovered> {
   const time = flags.to?.time;
   const target = flags.before === undefined ? flags.to?.target : { index: flags.before - 1 };
   if (source.kind === "backup") {

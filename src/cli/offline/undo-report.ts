@@ -291,7 +291,8 @@ function commandOf({
     if (!isSingle) words.push(`--from ${textOf(from)} --to ${textOf(to)}`);
     else words.push("index" in from ? `--index ${from.index}` : `--revision ${from.revision}`);
   }
-  const ofBackup = timeline === undefined ? {} : { timeline: String(timeline), "backup-identity-file": backupIdentityFile };
+  const ofBackup =
+    timeline === undefined ? {} : { timeline: String(timeline), "backup-identity-file": backupIdentityFile };
   for (const [name, value] of Object.entries({ prefix, namespace, base, "wal-dir": walDir, ...ofBackup })) {
     if (value !== undefined) words.push(`--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`);
   }

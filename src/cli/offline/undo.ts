@@ -89,7 +89,12 @@ async function undo(platform: NodePlatform, dir: string, flags: UndoFlags): Prom
   );
 }
 
-async function undoIn(platform: NodePlatform, { source, timeline }: Local, scratch: string, flags: UndoFlags): Promise<number> {
+async function undoIn(
+  platform: NodePlatform,
+  { source, timeline }: Local,
+  scratch: string,
+  flags: UndoFlags,
+): Promise<number> {
   const { visitPlan } = await import("../../tools/undo/index.js");
   const dir = source.given;
   const sources = await replaySources(platform.disk, source, flags);
@@ -111,7 +116,14 @@ async function undoIn(platform: NodePlatform, { source, timeline }: Local, scrat
     await visitPlan(platform, options, async (plan) => {
       bar?.close();
       const isSingle = flags.index !== undefined || flags.revision !== undefined;
-      const report = new UndoReport(plan, { ...flags, dir, timeline, points, isSingle, isWriting: server !== undefined });
+      const report = new UndoReport(plan, {
+        ...flags,
+        dir,
+        timeline,
+        points,
+        isSingle,
+        isWriting: server !== undefined,
+      });
       if (server === undefined || !(isSingle || flags.json)) await report.listPlan();
       if (server !== undefined) await write(server, plan, report, flags, isSingle);
       await report.end();

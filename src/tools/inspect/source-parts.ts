@@ -86,7 +86,8 @@ export async function maybeDatabaseOf(disk: Disk, source: Source): Promise<Found
 export async function databaseOf(disk: Disk, source: Source): Promise<FoundDatabase> {
   const found = await maybeDatabaseOf(disk, source);
   if (found !== undefined) return found;
-  if (source.kind === "server" || source.kind === "backup") throw wrongKind(source, "a database file", snapshotAdvice(source));
+  if (source.kind === "server" || source.kind === "backup")
+    throw wrongKind(source, "a database file", snapshotAdvice(source));
   if (source.kind === "archive") throw wrongKind(source, "a database, and it has no snapshot", snapshotAdvice(source));
   const place = source.kind === "directory" ? source.layout.dbPath : whyUnknown(source);
   throw new SourceError("INSPECT_NOT_FOUND", `no db at ${place}: name a data directory, a snapshot or an archive`);

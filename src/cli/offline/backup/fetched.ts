@@ -22,7 +22,9 @@ export function withFetchedLog<Value>(
   return withHiddenFolder(url, async (folder, shown) => {
     const { timeline, warnings, hasGap } = await withStore(platform, url, flags, async (d) => {
       const catalog = await Catalog.open(d);
-      return withPhases((onProgress) => fetchBackup(d, catalog, { folder, need, timeline: flags.timeline, onProgress }));
+      return withPhases((onProgress) =>
+        fetchBackup(d, catalog, { folder, need, timeline: flags.timeline, onProgress }),
+      );
     });
     for (const warning of warnings) note(warning);
     const [snapshot] = await listSnapshots(platform.disk, folder);

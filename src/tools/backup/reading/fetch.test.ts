@@ -54,7 +54,10 @@ async function reading<Value>(
   return { ...value, reads: { snapshots, merged: read(/merged\/000002/), single: read(/log\/000002/) } };
 }
 
-function fetched(need: Need, stored = objects): Promise<Fetched & { entries: number[]; files: number[]; reads: Reads }> {
+function fetched(
+  need: Need,
+  stored = objects,
+): Promise<Fetched & { entries: number[]; files: number[]; reads: Reads }> {
   return reading(async (d, catalog) => {
     const result = await fetchBackup(d, catalog, { folder: "/fetched", need });
     const entries: number[] = [];
@@ -144,7 +147,10 @@ test("verify names each object that is changed, also one that no restore needs",
   for (const key of ends.flatMap((pattern) => [keysOf(objects, pattern)[0]!, keysOf(objects, pattern).at(-1)!])) {
     const bytes = objects.get(key)!;
     const at = key.endsWith(".json") ? 0 : -1;
-    const { isComplete, timelines } = await verified(new Map(objects).set(key, bytes.with(at, bytes.at(at)! ^ 1)), fakeCodec());
+    const { isComplete, timelines } = await verified(
+      new Map(objects).set(key, bytes.with(at, bytes.at(at)! ^ 1)),
+      fakeCodec(),
+    );
     const damage = timelines.flatMap((each) => each.damage);
     assert.ok(!isComplete && damage.length === 1 && damage[0]!.includes(key), `${key}: ${damage.join()}`);
   }

@@ -41,11 +41,7 @@ export const skippedWarning = ({ detail }: BackupError): string =>
   `${detail}; using an older snapshot, with the same result`;
 
 /** Adds the other timelines to the error for a point that this one lacks. */
-async function withOthersAdvice<Value>(
-  catalog: Catalog,
-  timeline: number,
-  work: () => Promise<Value>,
-): Promise<Value> {
+async function withOthersAdvice<Value>(catalog: Catalog, timeline: number, work: () => Promise<Value>): Promise<Value> {
   try {
     return await work();
   } catch (error) {

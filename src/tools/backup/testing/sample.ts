@@ -51,4 +51,3 @@ export async function makeSample(seed: number): Promise<Sample> {
   await second.stop();
   return { objects, states, newest };
 }
-

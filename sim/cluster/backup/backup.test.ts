@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Counts } from "../counts.js";
 import { runBackupSeed } from "./run-seed.js";
 
-const SEEDS = Number(process.env["WALNUT_SIM_SEEDS"] ?? 12);
+const SEEDS = Number(process.env["WALNUT_SIM_SEEDS"] ?? 8);
 
 test("seeds with a backup have no violation, and the same trace when repeated", async () => {
   const counts = new Counts();

@@ -82,6 +82,8 @@ interface Link {
   openSince: number | undefined;
 }
 
+/** Pause before a stream that has ended is dialed again. */
+const REDIAL_MS = 100;
 /** Timeout of a request to another member. */
 const REQUEST_MS_MAX = 7_000;
 
@@ -409,6 +411,21 @@ export class SimPeerNetwork {
         if (!open) link.openSince = undefined;
         else link.openSince ??= receiver.clock.now();
       }
+    }
+    for (const process of this.#processes.values()) this.refuseStreams(process);
+  }
+
+  /** A member dials its streams again and again, so it learns of its removal without sending a message. */
+  refuseStreams(refusing: PeerProcess): void {
+    const to = refusing.machine.name;
+    for (const [from, process] of this.#processes) {
+      const { memberId, clusterId } = process.local;
+      if (from === to || clusterId !== refusing.local.clusterId || !refusing.receiver.isRemoved(memberId)) continue;
+      this.#scheduler.after(REDIAL_MS, process.owner, () => {
+        const knowsIt = process.receiver.members().some(({ id }) => id === refusing.local.memberId);
+        if (knowsIt && !refusing.owner.gone && !this.isCut(from, to) && !this.isCut(to, from))
+          process.receiver.onRemoved();
+      });
     }
   }
 

@@ -68,7 +68,7 @@ export class SimPeerTransport implements PeerTransport {
         learned.delete(id);
       },
       remove: (id) => {
-        machines.delete(id);
+        if (machines.delete(id)) network.refuseStreams(process);
         learned.delete(id);
       },
       activeSince: (id) => {

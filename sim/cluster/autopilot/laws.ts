@@ -157,8 +157,9 @@ export class Laws {
 
   /** @param isListed whether the host is on its own list */
   onExit(host: Host, error: unknown, isListed: boolean): void {
-    const isRemoved = error instanceof Error && "code" in error && error.code === "MEMBER_REMOVED";
-    if (isRemoved && (!isListed || !host.hasAutopilot)) return;
+    const code = error instanceof Error && "code" in error ? error.code : undefined;
+    if (code === "MEMBER_REMOVED" && (!isListed || !host.hasAutopilot)) return;
+    if (code === "AUTOPILOT_OUTDATED" && !isListed) return;
     this.violated("no-exit", `${host.name} has ended: ${error instanceof Error ? error.stack : describeError(error)}`);
   }
 

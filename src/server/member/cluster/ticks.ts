@@ -76,9 +76,15 @@ export class Ticks {
     this.#ticksLeft ??= TICKS_AFTER_REMOVAL;
   }
 
-  /** Whether the member was removed and must stop now. Call it once per tick. */
+  /**
+   * Whether the member was removed and must stop now. Call it once per tick. If one voter remains, the member runs until that one refuses it:
+   * before it knows of the removal, it can win no election without this member.
+   */
   mustStop(): boolean {
-    return this.#ticksLeft !== undefined && --this.#ticksLeft <= 0;
+    if (this.#ticksLeft === undefined || --this.#ticksLeft > 0) return false;
+    if (this.#d.current.confState.voters.length !== 1) return true;
+    if (this.#ticksLeft === 0) this.#d.log.warn("this member was removed; it stops when the last voter confirms that");
+    return false;
   }
 
   /**

@@ -14,6 +14,7 @@ import type { Clock } from "../../../base/platform/clock.js";
 import {
   equalHardStates,
   EMPTY_HARD_STATE,
+  EntryType,
   MessageType,
   type Entry,
   type HardState,
@@ -91,10 +92,13 @@ export class ReadyLoop implements ReadyScheduler {
   #applying = false;
   #stopped = false;
   #writes = 0;
+  /** A commit index that no crash can lower. */
+  #durableCommit: number;
   #idle: (() => void)[] = [];
 
   constructor(dependencies: ReadyLoopDependencies) {
     this.#dependencies = dependencies;
+    this.#durableCommit = dependencies.storage.initialState().hardState.commit;
   }
 
   /** Completes the construction. Call it once, before any other use. */
@@ -203,6 +207,7 @@ export class ReadyLoop implements ReadyScheduler {
       if (hardState !== undefined) {
         storage.setHardState(hardState);
         this.#parts.current.onCommitted(hardState.commit);
+        if (message.entries.length > 0) this.#durableCommit = hardState.commit; // synced with them
       }
       storage.append(message.entries); // before the responses, on which the core drops its copy
       this.#deliver(message.responses);
@@ -288,7 +293,14 @@ export class ReadyLoop implements ReadyScheduler {
         const began = now;
         for (let position = from; position < to; position++) {
           if (this.#stopped) return;
-          const longEntry = current.apply(message.entries[position]!);
+          const entry = message.entries[position]!;
+          if (entry.type !== EntryType.normal && entry.index > this.#durableCommit) {
+            if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
+            this.#applyFrom = position;
+            this.#continueAfter(this.#syncCommit(entry.index));
+            return;
+          }
+          const longEntry = current.apply(entry);
           if (longEntry === undefined) continue;
           if (position > from) this.#recordTime(message.entries, from, position, clock.now() - began);
           this.#applyFrom = position + 1;
@@ -307,6 +319,18 @@ export class ReadyLoop implements ReadyScheduler {
     const waiting = this.#applied;
     this.#applied = [];
     for (const resolve of waiting) resolve();
+  }
+
+  /**
+   * A commit index alone is not synced, because a quorum can commit again. Not so for a change of the members: one that forgot it in a crash
+   * would wait for the votes of the old ones, which may have left for good.
+   */
+  async #syncCommit(index: number): Promise<void> {
+    const { wal, storage } = this.#dependencies;
+    // The save of that commit may still wait behind earlier writes.
+    while (!this.#stopped && storage.initialState().hardState.commit < index) await wal.sync();
+    if (!this.#stopped) await wal.sync();
+    this.#durableCommit = Math.max(this.#durableCommit, index);
   }
 
   /** All entries of a message have been applied. */

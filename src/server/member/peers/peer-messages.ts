@@ -72,7 +72,17 @@ export class PeerMessages implements PeerReceiver {
       });
       return;
     }
-    this.#callRaft(() => node.step(message));
+    // Nothing was committed without the last voter, so entries that only a removed leader has must not cost it the election.
+    const stepped = this.#isFromLastVoter(message) ? { ...message, logTerm: message.term } : message;
+    this.#callRaft(() => node.step(stepped));
+  }
+
+  /** Whether this member was removed, and the only voter that it has left asks for its vote. */
+  #isFromLastVoter({ type, from }: Message): boolean {
+    const { membership } = this.#d;
+    if ((type !== MessageType.preVote && type !== MessageType.vote) || !membership.isRemoved(membership.localId))
+      return false;
+    return membership.members().every(({ id, isLearner }) => isLearner || id === from);
   }
 
   async receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void> {

@@ -166,7 +166,7 @@ test("a time selects its timeline, an index the newest, and the other one is nam
   );
   assert.match(
     (await read("undo", "continued", KEY, "--index=999")).stderr,
-    /REPLAY_NOT_REACHED[^]*continued at entry/,
+    /add --timeline 1\n.*REPLAY_NOT_REACHED: entry 999 cannot be reached/,
   );
   assert.doesNotMatch((await read("history", "continued", SECRET, KEY)).stdout, /hunter2/);
 });

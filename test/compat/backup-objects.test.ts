@@ -69,9 +69,14 @@ async function backUp(dataDir: string, url: string, recipients: string[]): Promi
     assert.equal(added.code, 0, added.stderr);
   };
   const first = await Walnut.start({ dataDir, member });
-  const { hash, header } = await write(first, "snapshot")
-    .then(() => first.member.hashKv({ revision: 0 }))
-    .finally(() => first.stop());
+  const { hash, header } = await (async () => {
+    try {
+      await write(first, "snapshot");
+      return await first.member.hashKv({ revision: 0 });
+    } finally {
+      await first.stop();
+    }
+  })();
   const second = await Walnut.start({ dataDir, member, backup: { url, recipients } });
   try {
     await until(async () => (await objectsAt(url)).has("timelines/000001.json"), "a timeline", { everyMs: 100 });

@@ -26,6 +26,8 @@ export class BucketLaws {
   readonly #keepMs: number;
   /** The latest time that any machine has believed in. */
   #wallMax = 0;
+  /** The clusters for which the newest timeline was sealed by a restore. */
+  readonly #unfinishedRestores: string[] = [];
 
   constructor(world: World, bucket: Bucket, keepMs = Infinity) {
     this.#world = world;
@@ -68,6 +70,8 @@ export class BucketLaws {
     const { key, before, after } = change;
     if (kindOf(key) === "probe") return;
     this.#checkWriter(change);
+    if (change.request.step === "restore, create seal" && before === undefined)
+      this.#unfinishedRestores.push(framesOf(after!)[0]!.successor!);
     if (kindOf(key) === "timeline" && before === undefined) this.#onTimeline(change.request, recordOf(after!));
     const earlier = this.timelines;
     this.timelines = timelinesOf(this.#bucket.objects);
@@ -111,7 +115,17 @@ export class BucketLaws {
     if (record.number !== previous.record.number + 1 || previous.last?.successor !== record.clusterId)
       this.#world.violated("law-9-seal", `${name} begins, but the newest one is not sealed for it`);
     const end = { clusterId: previous.record.clusterId, index: endOf(previous) };
-    if (record.cause === "restore") this.#siteOf(request)!.history.origins.set(record.clusterId, end);
+    if (record.cause === "restore") {
+      const { origins } = this.#siteOf(request)!.history;
+      // A restore that ended after its seal has left a whole state, from which the next one begins.
+      const unfinished = this.#unfinishedRestores.splice(0).filter((id) => id !== record.clusterId);
+      let origin = end;
+      for (const clusterId of unfinished) {
+        origins.set(clusterId, origin);
+        origin = { clusterId, index: 1 };
+      }
+      origins.set(record.clusterId, origin);
+    }
     if (record.clusterId !== end.clusterId) return;
     if (record.start.index < end.index)
       this.#world.violated("no-gap", `${name} begins at entry ${record.start.index}, before ${end.index}`);

@@ -58,7 +58,7 @@ export function backupPlanOf(seed: number): BackupPlan {
     parts: ["members"],
     options: {
       heartbeatMs: rounds.includes("calm-loss") ? 100 : 200, // the 2 seconds rely on the default, which costs most of a run
-      electionMs: 1_000,
+      electionMs: rounds.includes("calm-loss") ? random.pick([1_000, 2_500]) : 1_000, // only a stand-in keeps the 2 seconds then
       segmentBytes: 4096,
       snapshotCount: random.pick([10, 30]),
       catchUpEntries: random.pick([2, 20]),

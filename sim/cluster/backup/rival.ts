@@ -12,6 +12,9 @@ import { RestoreLaws } from "./restore-laws.js";
 import type { Stage } from "./rounds.js";
 import { sha256, Site } from "./site.js";
 
+/** Time for which requests still fail after the hand-over. */
+const FAULTS_MS = 30_000;
+
 export class RivalCluster {
   readonly #stage: Stage;
   readonly #kind: Rival;
@@ -59,8 +62,10 @@ export class RivalCluster {
     const { appliedIndex } = member!.observe();
     const hasTimeline = (): boolean =>
       laws.newest!.record.clusterId === clusterId && endOf(laws.newest!) > appliedIndex;
-    await world.until("the second cluster is backed up", hasTimeline);
+    const faultsEnd = world.scheduler.now + FAULTS_MS;
+    await world.until("the faults end", () => hasTimeline() || world.scheduler.now > faultsEnd);
     bucket.failsOneIn = 0;
+    await world.until("the second cluster is backed up", hasTimeline);
     await world.until("the first cluster says that it is rejected", () => isRejected(first));
   }
 }

@@ -178,6 +178,10 @@ export class Rounds {
     site.changeTiming({ snapshotMsMax: DEFAULT_TIMING.snapshotMsMax, rehearsalMs: plan.timing.snapshotMsMin });
     await world.until("a rehearsal succeeds", () => world.counts.get("rehearsals") > rehearsals);
     site.changeTiming({ rehearsalMs: DEFAULT_TIMING.rehearsalMs });
+    await world.until(
+      () => `no problem is left: ${JSON.stringify(site.listed.flatMap((host) => site.backupOf(host).problems))}`,
+      () => site.listed.every((host) => site.backupOf(host).problems.length === 0),
+    );
     await world.ends("the leader reads", this.#restores.checkState(site.leader!));
     site.clients.isPaused = true;
     let last = { at: world.scheduler.now, step: "" };

@@ -18,7 +18,6 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "archive run": [
     "Copy the log of a running server as it grows, and save regular snapshots",
     "walnut archive run /var/lib/etcd --to s3://bucket/prod",
-    "walnut archive run /var/lib/etcd --to /backup/etcd",
     "walnut archive run /var/lib/etcd --to /backup/etcd --archive-command 'rclone copyto %p remote:etcd/%f'",
   ],
   "archive hand-over": [

@@ -9,7 +9,7 @@ import { withTemporaryFolder } from "../../temporary-folders.js";
 import type { NodePlatform } from "../offline-command.js";
 import { note } from "../print.js";
 import type { BackupFlags } from "./flags.js";
-import type { Local } from "./sources.js";
+import type { Local } from "./local.js";
 import { withPhases, withStore } from "./store.js";
 
 export function withFetchedLog<Value>(

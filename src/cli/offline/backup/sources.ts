@@ -4,19 +4,7 @@ import { SourceError } from "../../../tools/inspect/source-parts.js";
 import type { Source } from "../../../tools/inspect/source.js";
 import type { NodePlatform } from "../offline-command.js";
 import type { BackupFlags } from "./flags.js";
-
-/** A source on this machine. For a backup it is an archive whose `given` is the URL, and the optional fields are set. */
-export interface Local {
-  readonly source: Source;
-  readonly folder?: string;
-  readonly timeline?: number;
-  /** A part of a `LogSource`. */
-  readonly members?: { readonly membersDb?: string };
-  /** Whether damage has kept entries out of the log. A note has said so. */
-  readonly hasGap: boolean;
-  /** Replaces the paths of temporary files in a message. */
-  readonly shown: (text: string) => string;
-}
+import type { Local } from "./local.js";
 
 /** @param local the values of flags that only apply to files, by their names @throws SourceError */
 export function checkBackupFlags(

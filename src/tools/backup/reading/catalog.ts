@@ -168,7 +168,7 @@ async function maybeUnrecorded(d: BackupDependencies, previous: Opened | undefin
   return undefined;
 }
 
-async function positionOf({ timeline, end }: Opened): Promise<Position | undefined> {
+export async function positionOf({ timeline, end }: Opened): Promise<Position | undefined> {
   const head = await headOrFault(timeline, end);
   const position = head instanceof BackupError ? timeline.record.start : head.position;
   return timeline.record.clusterId === UNKNOWN_CLUSTER && position.index === 0 ? undefined : position;

@@ -7,7 +7,7 @@ import type { BackupDependencies } from "../dependencies.js";
 import type { SnapshotName } from "../format/keys.js";
 import { UNKNOWN_CLUSTER, type FrameHeader } from "../format/records.js";
 import { KEY_ADVICE, newestPointAdvice, timeText } from "./advice.js";
-import type { Catalog, Opened } from "./catalog.js";
+import { positionOf, type Catalog, type Opened } from "./catalog.js";
 import { LogFiles } from "./log-files.js";
 import { skippedWarning } from "./rebuild-point.js";
 import { downloadBase, snapshotsBefore, type BackupPoint, type RebuildOptions } from "./rebuild.js";
@@ -84,7 +84,10 @@ class Fetcher {
   async fetchRange({ from, to, isReplayed }: Extract<Need, { kind: "log" }>): Promise<void> {
     const { timeline } = this.#opened;
     const before = from === undefined ? [] : snapshotsBefore(this.#snapshots, justBefore(from));
-    this.#reaches.start = before.length === 0;
+    // An index after this timeline's end can only be one of an earlier timeline.
+    const isBeyond =
+      from !== undefined && "index" in from && from.index > ((await positionOf(this.#opened))?.index ?? 0);
+    this.#reaches.start = before.length === 0 || isBeyond;
     if (isReplayed) {
       const base = await this.#fetchBase(before.length > 0 ? before.toReversed() : this.#snapshots);
       return this.#fetchLog(base, base, to);

@@ -7,7 +7,7 @@ import type { DiskFile } from "../../../base/platform/index.js";
 import { hexOfBytes } from "../../../base/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { BackupError, type BackupSource } from "../../../server/backup/index.js";
-import { readDatabasePoint } from "../../../storage/data-directory/index.js";
+import { databasePoint, withDatabaseFile } from "../../../storage/data-directory/index.js";
 import type { Digest } from "../../restore/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { DIGEST_BYTES } from "../format/frame.js";
@@ -20,6 +20,8 @@ const CHUNK_BYTES = mebibytes(1);
 /** A `db` in a local file. */
 export interface DatabaseCopy {
   readonly path: string;
+  /** Without the room at the end of the file into which a `db` grows. */
+  readonly bytes: number;
   readonly index: number;
   readonly revision: number;
   /** In milliseconds since 1970. */
@@ -53,9 +55,11 @@ export async function copySource(
   return describeCopy(d, path);
 }
 
-export async function describeCopy(d: BackupDependencies, path: string): Promise<DatabaseCopy> {
-  const { consistentIndex: index, revision } = await readDatabasePoint(d, path);
-  return { path, index, revision, at: Math.floor(d.clock.wallNow()) };
+export function describeCopy(d: BackupDependencies, path: string): Promise<DatabaseCopy> {
+  return withDatabaseFile(d, path, (read) => {
+    const { consistentIndex: index, revision } = databasePoint(read);
+    return { path, bytes: read.sizeBytes, index, revision, at: Math.floor(d.clock.wallNow()) };
+  });
 }
 
 /** A snapshot in the store, which does not count before `commitSnapshot`. */
@@ -77,7 +81,7 @@ export const FIRST_PLACE: Place = { sequence: 1, logBytes: 0 };
 export async function uploadSnapshot(
   { disk, store, codec, sha256 }: BackupDependencies,
   record: TimelineRecord,
-  { path, index, revision, at }: DatabaseCopy,
+  { path, bytes: size, index, revision, at }: DatabaseCopy,
   place: Place,
   pace: Pace,
 ): Promise<UploadedSnapshot> {
@@ -85,11 +89,11 @@ export async function uploadSnapshot(
   const name = { index, revision, sequence: place.sequence, at, owner: ownerOf(timelineId) };
   const file = await disk.open(path, "read");
   try {
-    const plainBytes = (await file.size()) + DIGEST_BYTES;
+    const plainBytes = size + DIGEST_BYTES;
     const digest = sha256();
     let bytes = 0;
     async function* stored(): AsyncGenerator<Uint8Array> {
-      for await (const part of codec.pack(withDigest(file, sha256(), pace))) {
+      for await (const part of codec.pack(withDigest(file, size, sha256(), pace))) {
         digest.update(part);
         bytes += part.length;
         yield part;
@@ -123,11 +127,10 @@ export async function commitSnapshot(
 }
 
 /** The form that `etcdutl snapshot restore` accepts. */
-async function* withDigest(file: DiskFile, digest: Digest, pace: Pace): AsyncGenerator<Uint8Array> {
-  const size = await file.size();
+async function* withDigest(file: DiskFile, size: number, digest: Digest, pace: Pace): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(Math.min(size, CHUNK_BYTES));
   for (let at = 0; at < size; at += buffer.length) {
-    const chunk = buffer.subarray(0, await file.read(buffer, at));
+    const chunk = buffer.subarray(0, Math.min(size - at, await file.read(buffer, at)));
     digest.update(chunk);
     yield chunk;
     await pace(chunk.length);

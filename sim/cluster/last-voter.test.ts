@@ -10,6 +10,7 @@ for (const role of ["leader", "follower"] as const) {
       const { cluster, network, leader, followers, pass, until } = await loadedCluster(2);
       const [leaving, staying] = role === "leader" ? [leader, followers[0]!] : [followers[0]!, leader];
       const { memberId } = memberOf(leaving);
+      await pass(50); // between two puts, which would sync the commit
       leaving.mayBeRemoved = true;
       memberOf(leader).steering.remove(memberId).catch(ignore);
       await until(() => memberOf({ leaving, staying }[witness]).steering.isRemoved(memberId));

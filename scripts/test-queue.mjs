@@ -18,7 +18,7 @@ const LONGEST = [
   "test/compat/patroni.test.ts",
   "test/docs/commands.test.ts",
   "test/compat/auth.test.ts",
-  "test/package/examples.test.ts",
+  "test/package/from-git.test.ts",
   "test/campaigns/mishaps.test.ts",
   "test/compat/hostile-clients.test.ts",
   "test/compat/global-flags.test.ts",

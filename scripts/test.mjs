@@ -88,7 +88,7 @@ function printOtherCommands(all) {
     if (name !== "basic") console.log(`  ${command.padEnd(27)}${count} files: ${about}`);
   }
   console.log(
-    `  ${".ci/run".padEnd(27)}all but test:peers; also 1,000 simulated clusters, a browser and the executable\n`,
+    `  ${".ci/run".padEnd(27)}all but test:peers; also 600 simulated clusters, a browser and the executable\n`,
   );
 }
 

@@ -139,6 +139,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["export", damaged],
     ["open", missing],
     ["archive", "verify", missing],
+    ["archive", "hand-over", `file:///${missing}`, "--cluster-id", "1"],
     ["archive", "run", missing, "--to", "archive"],
     ["archive", "fetch", "fetched", "--restore-command", String.raw`printf '\033[2J'; false`],
   ];

@@ -138,9 +138,13 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
   ];
   const names = new Set(all.flatMap((args) => [args[0]!, args.slice(0, 2).join(" ")]));
   const inGroups = Object.entries(OFFLINE_GROUPS).flatMap(([group, each]) => each.map((name) => `${group} ${name}`));
-  // `open` prints only its address; src/tools/explorer tests what the page shows. The other two print names of files.
+  // `open` prints only its address; src/tools/explorer tests what the page shows. The others print names of files and IDs.
   const missing = [...OFFLINE_SINGLE, ...inGroups].filter((name) => !names.has(name));
-  assert.deepEqual(missing, ["open", "archive run", "archive fetch"], "a new command belongs into this test");
+  assert.deepEqual(
+    missing,
+    ["open", "archive run", "archive hand-over", "archive fetch"],
+    "a new command belongs into this test",
+  );
 
   const shown = ["log", dir, "--json", "--show-secrets"];
   const script = join(import.meta.dirname, "run-offline.js");

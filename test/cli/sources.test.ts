@@ -130,7 +130,10 @@ const TABLE: Readonly<Record<string, Row>> = {
   "wal verify": readsLog("SOURCE", prints(/verdict +whole\n$/), prints(/verdict +whole\n +not compared with db/)),
   history: {
     ...readsLogOrFile("SOURCE color", prints(/green[^]*blue/), prints(/green[^]*blue/, /has no requests/)),
-    backup: prints(/ 2 .*green[^]* 3 .*blue/, /^(walnut: The log begins at entry \d+: .*\n)?$/),
+    backup: prints(
+      /^revision 2: [^]*"green"[^]*^revision 3: [^]*"blue"/m,
+      /^(walnut: The log begins at entry \d+: .*\n)?$/,
+    ),
   },
   recover: readsLogOrFile(
     "SOURCE --to rev:3 -o NEW",

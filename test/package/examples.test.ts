@@ -1,58 +1,11 @@
-/**
- * The example projects of `examples/` as their readers have them: outside the checkout, with the package from `npm pack` or from the repository's
- * URL, and everything else from the npm registry.
- */
+/** The example projects with the package from `npm pack`. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import test, { type TestContext } from "node:test";
-import { pathToFileURL } from "node:url";
-import { PROJECT } from "../support/binaries.js";
+import test from "node:test";
 import { pack } from "../support/packed.js";
-
-/** Limit of what an installation of Walnut takes on the disk. */
-const INSTALLED_BYTES_MAX = 15_000_000;
-
-/** A folder with copies of some examples and one installation for all of them. */
-function project(t: TestContext, examples: readonly string[], walnut: (folder: string) => string): string {
-  const folder = mkdtempSync(join(tmpdir(), "walnut-examples-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  const isSource = (path: string): boolean => !/[/\\](?:node_modules|dist)$/.test(path);
-  for (const name of examples)
-    cpSync(join(PROJECT, "examples", name), join(folder, name), { recursive: true, filter: isSource });
-  const devDependencies = { walnut: walnut(folder) };
-  writeFileSync(join(folder, "package.json"), JSON.stringify({ private: true, workspaces: examples, devDependencies }));
-  const printed = npm(folder, "install", "--no-audit", "--no-fund", "--prefer-offline");
-  assert.doesNotMatch(printed, /install-scripts.*(?:walnut|koromix|node-rs)/, "nothing of Walnut runs a script");
-  return folder;
-}
-
-/** Returns all that npm printed. */
-function npm(cwd: string, ...args: readonly string[]): string {
-  // The examples' runners would take the variables of this one for their own.
-  const { NODE_TEST_CONTEXT: _context, NODE_OPTIONS: _options, ...env } = process.env;
-  env["NODE_EXTRA_CA_CERTS"] ??= env["WALNUT_NPM_CA_CERTS"]; // see scripts/test.mjs
-  const run = spawnSync("npm", args, { cwd, env, encoding: "utf8" });
-  const printed = run.stdout + run.stderr;
-  assert.equal(run.status, 0, `npm ${args.join(" ")} in ${cwd}\n${printed}`);
-  return printed;
-}
-
-/** Bytes of the installed package and of the packages with its native code. */
-function installedBytes(folder: string): number {
-  const modules = join(folder, "node_modules");
-  const { optionalDependencies } = JSON.parse(readFileSync(join(modules, "walnut", "package.json"), "utf8")) as {
-    readonly optionalDependencies: Readonly<Record<string, string>>;
-  };
-  const sizes = ["walnut", ...Object.keys(optionalDependencies)].flatMap((name) => {
-    const path = join(modules, name);
-    const files = statSync(path, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(path, { recursive: true });
-    return files.map((file) => statSync(join(path, String(file)))).map((entry) => (entry.isFile() ? entry.size : 0));
-  });
-  return sizes.reduce((sum, size) => sum + size, 0);
-}
+import { INSTALLED_BYTES_MAX, installedBytes, npm, project } from "./example-projects.js";
 
 test("from the packed package: the tests with Vitest and Jest pass, and compile with each kind of module resolution", (t) => {
   const folder = project(t, ["vitest", "jest", "node-test"], (target) => `file:${pack(target)}`);
@@ -72,11 +25,4 @@ test("from the packed package: the tests with Vitest and Jest pass, and compile 
     const run = spawnSync(process.execPath, [tsc, "-p", folder], { encoding: "utf8" });
     assert.deepEqual([run.status, run.stdout], [0, ""], JSON.stringify(compilerOptions));
   }
-});
-
-test("from the repository's URL: npm builds the package, and the tests with node:test pass", (t) => {
-  // npm takes the last commit, not what has changed since.
-  const folder = project(t, ["node-test"], () => `git+${pathToFileURL(PROJECT).href}`);
-  assert.ok(installedBytes(folder) < INSTALLED_BYTES_MAX, `${installedBytes(folder)} bytes`);
-  npm(join(folder, "node-test"), "test");
 });

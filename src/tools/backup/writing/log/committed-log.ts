@@ -14,6 +14,7 @@ import type { EntryFields } from "../../../../storage/wal/log-rules.js";
 import { bytesOfEntry } from "../../format/entries.js";
 
 const WINDOW_BYTES = kibibytes(256);
+const BLOCK_BYTES = kibibytes(256);
 
 export type Applied = Pick<SourceStatus, "appliedIndex" | "term" | "logEnds">;
 
@@ -31,6 +32,8 @@ export class CommittedLog implements RecordReceiver {
   #received = 0;
   /** Whether the log does not continue `#entries`. */
   #isCut = false;
+  #block = new Uint8Array(0);
+  #used = 0;
 
   /** @param next the first entry to return */
   constructor(disk: Disk, folder: string, next: number) {
@@ -73,7 +76,7 @@ export class CommittedLog implements RecordReceiver {
     if (index > this.#lastIndex + 1) return this.#cut();
     this.#dropAfter(index - 1);
     if (index < this.#next) return;
-    const entry = { type, term, index, data: bytes.slice(dataStart, dataEnd) };
+    const entry = { type, term, index, data: this.#copyOf(bytes.subarray(dataStart, dataEnd)) };
     this.#entries.push(entry);
     this.#bytes += bytesOfEntry(entry);
   }
@@ -94,6 +97,14 @@ export class CommittedLog implements RecordReceiver {
 
   get #lastIndex(): number {
     return this.#next - 1 + this.#entries.length;
+  }
+
+  /** In a shared block: a buffer for each entry would be half of the backup's cost. */
+  #copyOf(data: Uint8Array): Uint8Array {
+    if (data.length > BLOCK_BYTES / 4) return data.slice();
+    if (this.#used + data.length > this.#block.length) [this.#block, this.#used] = [new Uint8Array(BLOCK_BYTES), 0];
+    this.#block.set(data, this.#used);
+    return this.#block.subarray(this.#used, (this.#used += data.length));
   }
 
   #cut(): void {

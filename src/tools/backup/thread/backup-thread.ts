@@ -1,7 +1,7 @@
 /** In the member's thread: one worker thread of the backup, from its start to its end. */
 import { Worker } from "node:worker_threads";
 import { describeFailure } from "../../../base/errors.js";
-import type { Log } from "../../../base/platform/index.js";
+import type { Clock, Log } from "../../../base/platform/index.js";
 import { withOwnFiles } from "../../../base/platform/node/own-files.js";
 import { BackupError } from "../../../server/backup/errors.js";
 import type { BackupSource, BackupState } from "../../../server/backup/index.js";
@@ -16,6 +16,7 @@ import { Link } from "./link.js";
 const HEAP_LIMITS = { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 16 };
 
 export interface ThreadOwner {
+  readonly clock: Clock;
   readonly log: Log;
   onReport(state: BackupState | undefined): void;
   /** Called once, unless `end` comes first. */
@@ -59,8 +60,14 @@ export class BackupThread {
 
   follow(source: BackupSource): void {
     const { walDir, memberDir } = source;
-    this.#sources.set(++this.#lastSource, new LentSource(source));
+    this.#sources.set(++this.#lastSource, new LentSource(source, this.#owner.clock));
     this.link.tell("follow", this.#lastSource, { walDir, memberDir });
+  }
+
+  /** Resolves after the last upload. */
+  unfollow(): Promise<void> {
+    for (const lent of this.#sources.values()) lent.onEnding();
+    return this.link.call("unfollow");
   }
 
   /** Further calls of the sources fail. */
@@ -89,7 +96,7 @@ export class BackupThread {
     return {
       log: ({ level, message, fields }) => this.#owner.log[level](message, fields),
       report: (state) => this.#owner.onReport(state),
-      status: (source) => this.#lent(source).source.status(),
+      status: (source) => this.#lent(source).status(),
       hash: (source) => this.#lent(source).source.hash(),
       nextPart: (source, snapshot) => this.#lent(source).nextPart(snapshot),
       release: (source, snapshot) => this.#sources.get(source)?.release(snapshot),

@@ -87,7 +87,7 @@ export class ThreadBackup implements BackupService {
     const thread = this.#thread;
     const isFollowed = this.#source !== undefined && this.#phase === "running";
     this.#source = undefined;
-    if (isFollowed) await this.#within(UNFOLLOW_MS_MAX, thread.link.call("unfollow"));
+    if (isFollowed) await this.#within(UNFOLLOW_MS_MAX, thread.unfollow());
     thread.takeSourcesBack();
     this.#shown.onDuty("none", 0);
   }
@@ -127,6 +127,7 @@ export class ThreadBackup implements BackupService {
     this.#startedAt = clock.now();
     this.#silentChecks = 0;
     return new BackupThread(threadCode, {
+      clock,
       log,
       onReport: (state) => {
         this.#silentChecks = 0;

@@ -19,7 +19,7 @@ export const SPACE_BUGS: readonly (readonly [string, string, ...(readonly [strin
   [
     "passes-watchers",
     "the watchers of other members are not asked for",
-    ["space/space-peers", "space?.watchedRevision ?? []", "[]"],
+    ["space/space-peers", "(hasAnswered ? running.space : space)?.watchedRevision ?? []", "[]"],
   ],
   [
     "defragments-together",

@@ -197,7 +197,9 @@ export class QuotaKeeper implements QuotaGuard {
     while (!this.#member.leadership.hasLeader) await this.#run.pause(timing.busyRoundMs);
     let ownTurnAt: number | undefined;
     for (const until = platform.clock.now() + this.#patienceMs; ;) {
-      const watched = [...(await this.#peers.askForWatchers()), space.watchedRevision ?? Infinity];
+      const { revisions, isComplete } = await this.#peers.askForWatchers();
+      if (!isComplete && platform.clock.now() < until) continue;
+      const watched = [...revisions, space.watchedRevision ?? Infinity];
       // Watchers that a compaction has passed already cannot be helped.
       const oldest = Math.min(...watched.filter((revision) => revision >= space.compactRevision));
       const decision = decide(oldest, platform.clock.now() >= until);

@@ -14,11 +14,15 @@ export interface SpacePeer extends Place {
   readonly space: SpaceReport | undefined;
 }
 
+/** A member that has left so many questions in a row unanswered is not asked for its watchers. One lost answer must not cancel them. */
+const MISSES_MAX = 3;
+
 export class SpacePeers {
   readonly #run: Run;
   readonly #member: Member;
   #peers: readonly SpacePeer[] = [];
   #roundAt: number;
+  #misses = new Map<bigint, number>();
   /** Infinity if none is known. A member that has been away for long costs the others no history. */
   quotaBytesMin = Infinity;
 
@@ -56,21 +60,31 @@ export class SpacePeers {
       const before = this.#peers.find((peer) => peer.id === id);
       return { ...place, silentMs: (before?.silentMs ?? 0) + passedMs, hasLeader: false, space: before?.space };
     });
+    const missesOf = ({ id, silentMs }: SpacePeer): number => (silentMs === 0 ? 0 : (this.#misses.get(id) ?? 0) + 1);
+    this.#misses = new Map(this.#peers.map((peer) => [peer.id, missesOf(peer)]));
     const expected = this.#peers.filter(({ silentMs }) => silentMs < this.#run.context.timing.catchUpMs);
     this.quotaBytesMin = Math.min(...expected.map(({ space }) => space?.quotaBytes ?? Infinity));
     return this.#peers;
   }
 
-  /** The oldest revision that the watchers of each member need now. Members that are silent would only cost time. */
-  async askForWatchers(): Promise<number[]> {
+  /**
+   * The oldest revision that the watchers of each member need now. Members that stay silent would only cost time.
+   *
+   * @returns `isComplete` is false if a member should be asked again
+   */
+  async askForWatchers(): Promise<{ readonly revisions: number[]; readonly isComplete: boolean }> {
     const { memberId, clusterId } = this.#member;
-    const { silentMs } = this.#run.context.timing;
-    const asked = this.#peers.filter((peer) => peer.space !== undefined && peer.silentMs <= 2 * silentMs);
+    const isAsked = ({ id, space, silentMs }: SpacePeer): boolean =>
+      (space !== undefined || silentMs > 0) && (this.#misses.get(id) ?? 0) < MISSES_MAX;
+    const asked = this.#peers.filter(isAsked);
     const answers = await this.#run.ask(asked, () => ({ id: memberId }));
-    return answers.flatMap((answer, at) => {
+    const revisions = answers.flatMap((answer, at) => {
+      const { id, space } = asked[at]!;
       const running = runningOf(answer);
-      const space = running?.clusterId === clusterId ? running.space : asked[at]!.space;
-      return space?.watchedRevision ?? [];
+      const hasAnswered = running?.clusterId === clusterId;
+      this.#misses.set(id, hasAnswered ? 0 : (this.#misses.get(id) ?? 0) + 1);
+      return (hasAnswered ? running.space : space)?.watchedRevision ?? [];
     });
+    return { revisions, isComplete: asked.every((peer) => this.#misses.get(peer.id) === 0 || !isAsked(peer)) };
   }
 }

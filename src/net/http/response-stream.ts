@@ -1,11 +1,9 @@
 /**
  * The body of an answer without an end: small parts that are sent immediately, as long as the connection lasts.
  *
- * Parts are passed to the socket without copying, between the two lines of their chunk. All writes of one turn of the
- * event loop are sent together.
+ * A small part is copied between the two lines of its chunk, because one write costs less than three. A large one is passed on as it is.
  */
 import type { Duplex } from "node:stream";
-import { nextTick } from "../../base/platform/node/real-time.js";
 
 export interface ResponseStreamListener {
   /** Called when there is space again after `write` has returned false. */
@@ -15,11 +13,12 @@ export interface ResponseStreamListener {
 }
 
 const CRLF = Buffer.from("\r\n");
+/** Up to this size, Node takes a buffer from its pool. */
+const COPIED_BYTES_MAX = 4_000;
 
 export class ResponseStream {
   readonly #socket: Duplex;
   readonly #isChunked: boolean;
-  #isCorked = false;
 
   constructor(socket: Duplex, isChunked: boolean) {
     this.#socket = socket;
@@ -37,25 +36,28 @@ export class ResponseStream {
    * @returns false when the socket's buffer is full; `onDrain` is called later
    */
   write(piece: Uint8Array, onSent: () => void): boolean {
-    this.#cork();
-    if (!this.#isChunked) return this.#socket.write(piece, onSent);
-    this.#socket.write(`${piece.length.toString(16)}\r\n`, "latin1");
-    this.#socket.write(piece);
-    return this.#socket.write(CRLF, onSent);
-  }
-
-  #cork(): void {
-    if (this.#isCorked) return;
-    this.#isCorked = true;
-    this.#socket.cork();
-    nextTick(() => {
-      this.#isCorked = false;
-      this.#socket.uncork();
-    });
+    const socket = this.#socket;
+    if (!this.#isChunked) return socket.write(piece, onSent);
+    const head = `${piece.length.toString(16)}\r\n`;
+    if (piece.length <= COPIED_BYTES_MAX) return socket.write(chunkOf(head, piece), onSent);
+    socket.cork();
+    socket.write(head, "latin1");
+    socket.write(piece);
+    const hasRoom = socket.write(CRLF, onSent);
+    socket.uncork();
+    return hasRoom;
   }
 
   /** Closes the connection immediately; buffered data is lost. */
   destroy(): void {
     this.#socket.destroy();
   }
+}
+
+function chunkOf(head: string, piece: Uint8Array): Buffer {
+  const chunk = Buffer.allocUnsafe(head.length + piece.length + CRLF.length);
+  for (let at = 0; at < head.length; at++) chunk[at] = head.charCodeAt(at);
+  chunk.set(piece, head.length);
+  chunk.set(CRLF, head.length + piece.length);
+  return chunk;
 }

@@ -403,7 +403,7 @@ export class Member implements MemberServices, FailureHandler {
   }
 
   async #stop(): Promise<void> {
-    const { lifecycle, links, loop, exchange, snapshotter, current } = this.#parts;
+    const { lifecycle, links, loop, snapshotter, current } = this.#parts;
     await this.resign();
     const { hasFailed } = lifecycle;
     lifecycle.stop();
@@ -411,7 +411,6 @@ export class Member implements MemberServices, FailureHandler {
     await links.stop();
     await loop.stop();
     links.catchUp.dropAll();
-    exchange.stop();
     await snapshotter.stop();
     await current.tables.store.close();
     // Close both even if the first one fails. After a failure nothing more is written.

@@ -275,7 +275,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
   );
   const publication = new Publication({ clock, log, local, options, lifecycle, leadership, requests });
   const corruption = new CorruptionCheck({ local, transport, log, membership, own, current, reads, maintenance });
-  const exchange = new SnapshotExchange({ platform, snapshots, data, membership, current, links });
+  const exchange = new SnapshotExchange({ platform, snapshots, data, membership, current, links, steering });
   const snapshotter = new Snapshotter(
     { snapshots, wal, storage, data, log, membership, own, lifecycle, current, exchange, member },
     options,

@@ -4,6 +4,7 @@ import type { Membership } from "../../../storage/membership/membership.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { type ConfChange, type Message, MessageType } from "../../../base/proto/raft.js";
 import { CatchUpThrottle } from "./catch-up-throttle.js";
+import { CommitNotices } from "./commit-notices.js";
 import type { DiskStall } from "../stalls/disk-stall.js";
 import { withDiskWait } from "../stalls/handover.js";
 import { RepeatedAppends } from "./repeated-appends.js";
@@ -38,6 +39,7 @@ export class PeerLinks {
   readonly #d: PeerLinksDependencies;
   /** Limits the rate of missing entries to learners, so that they do not delay other members. */
   readonly catchUp: CatchUpThrottle;
+  readonly notices: CommitNotices;
   readonly #repeated: RepeatedAppends;
   #peers = NO_PEERS;
 
@@ -45,6 +47,7 @@ export class PeerLinks {
     this.#d = d;
     const { clock, membership, abstention } = d;
     this.#repeated = new RepeatedAppends(() => clock.now());
+    this.notices = new CommitNotices(clock, (messages) => this.catchUp.send(messages));
     this.catchUp = new CatchUpThrottle({
       clock,
       isLearner: (id) => membership.member(id)?.isLearner ?? false,
@@ -66,7 +69,8 @@ export class PeerLinks {
   }
 
   send(all: readonly Message[]): void {
-    const messages = all.filter((message) => this.#repeated.maySend(message));
+    const messages = all.filter((message) => this.#repeated.maySend(message) && this.notices.maySend(message));
+    if (messages.length === 0) return;
     const waitMs = this.#d.stall.recentWaitMs;
     this.catchUp.send(
       waitMs === 0
@@ -102,6 +106,7 @@ export class PeerLinks {
     const member = this.#d.membership.member(nodeId);
     if (member === undefined) {
       this.catchUp.drop(nodeId);
+      this.notices.forget(nodeId);
       this.#peers.remove(nodeId);
       return;
     }
@@ -115,6 +120,7 @@ export class PeerLinks {
   }
 
   async stop(): Promise<void> {
+    this.notices.stop();
     await this.#peers.stop();
     if (this.#peers === NO_PEERS) await this.#d.transport?.close();
   }

@@ -64,6 +64,8 @@ export class PeerMessages implements PeerReceiver {
       handover.onHeartbeatResponse(message);
       this.#d.steering.onHeartbeatResponse(message.from);
     }
+    if (message.type === MessageType.propose || message.type === MessageType.readIndex)
+      this.#d.links.notices.onRequest(message.from);
     const why = invalidProposalReason(message);
     if (why !== undefined) {
       log.warn("dropped an invalid proposal from another member", {
@@ -100,7 +102,7 @@ export class PeerMessages implements PeerReceiver {
   }
 
   onSnapshotSent(id: bigint, delivered: boolean): void {
-    this.#d.exchange.onSent();
+    this.#d.exchange.onSent(id);
     this.#callRaft(() => this.#d.node.reportSnapshot(id, delivered));
   }
 

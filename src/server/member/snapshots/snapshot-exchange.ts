@@ -10,17 +10,16 @@ import { describeError, invariant } from "../../../base/errors.js";
 import { memberIdText } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { BackendSnapshot } from "../../../storage/mvcc/index.js";
-import type { Platform, Timer } from "../../../base/platform/index.js";
+import type { Platform } from "../../../base/platform/index.js";
 import type { Message, Snapshot } from "../../../base/proto/raft.js";
 import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { DatabaseStream } from "../contract.js";
+import { CatchingUp } from "./catching-up.js";
+import type { Steering } from "../cluster/steering.js";
 import { checkReceivedDatabase } from "./received-database.js";
 import type { SnapshotData } from "./snapshot-data.js";
 import type { PeerLinks } from "../peers/peer-links.js";
 import type { CurrentTables } from "../tables/current-tables.js";
-
-/** How long entries stay in memory after a snapshot was sent: its receiver needs them once it has loaded the snapshot (etcd's value). */
-const HOLD_AFTER_SENT_MS = 30_000;
 
 export interface SnapshotExchangeDependencies {
   readonly platform: Platform;
@@ -29,26 +28,27 @@ export interface SnapshotExchangeDependencies {
   readonly membership: Membership;
   readonly current: CurrentTables;
   readonly links: PeerLinks;
+  readonly steering: Pick<Steering, "followers">;
 }
 
 export class SnapshotExchange {
   readonly #d: SnapshotExchangeDependencies;
-  #sending = 0;
-  readonly #holds = new Set<Timer>();
+  readonly #catchingUp = new CatchingUp();
 
   constructor(d: SnapshotExchangeDependencies) {
     this.#d = d;
   }
 
-  /** Whether a member may soon need the entries after a snapshot. */
-  get isSending(): boolean {
-    return this.#sending > 0 || this.#holds.size > 0;
+  /** The last entry that no receiver of a snapshot needs, at most `wanted`. */
+  droppableUpTo(wanted: number): number {
+    return this.#catchingUp.limit(wanted, this.#d.steering.followers(), this.#d.platform.clock.now());
   }
 
   /** Sends the current state instead of the snapshot that raft selected. `onSnapshotSent` reports the result. */
   async send(message: Message): Promise<void> {
     const { current, membership, data, links } = this.#d;
-    this.#sending++;
+    // raft knows only the index of its own snapshot, and continues from there if the answer is late.
+    this.#catchingUp.onSending(message.to, message.snapshot!.metadata.index, this.#d.platform.clock.now());
     let snapshot: Snapshot | undefined;
     try {
       const database = await current.tables.backend.snapshot(() => {
@@ -68,15 +68,13 @@ export class SnapshotExchange {
         "remote-peer-id": memberIdText(message.to),
         error: describeError(error),
       });
-      this.onSent();
+      this.onSent(message.to);
     }
   }
 
   /** Called when a snapshot was delivered or has failed. */
-  onSent(): void {
-    this.#sending--;
-    const hold = this.#d.platform.clock.after(HOLD_AFTER_SENT_MS, () => this.#holds.delete(hold));
-    this.#holds.add(hold);
+  onSent(to: bigint): void {
+    this.#catchingUp.onSent(to, this.#d.platform.clock.now());
   }
 
   /**
@@ -100,11 +98,6 @@ export class SnapshotExchange {
       await snapshots.removeDatabase(index);
       throw error;
     }
-  }
-
-  stop(): void {
-    for (const hold of this.#holds) hold.cancel();
-    this.#holds.clear();
   }
 }
 

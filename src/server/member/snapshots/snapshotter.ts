@@ -101,9 +101,12 @@ export class Snapshotter {
     await wal.saveSnapshot({ index, term, confState }); // ... then the record that makes it valid
     wal.releaseTo(index); // only now may older segments be deleted
     log.info(own.behaviour.snapshotSavedMessage, { "snapshot-index": index });
-    if (exchange.isSending) return; // its receiver needs the entries after the snapshot that is being sent
     // Entries that slow followers may still need stay in memory.
-    const compactTo = Math.max(1, index - this.#options.catchUpEntries, Math.min(index, this.#privateUpTo));
+    const compactTo = Math.max(
+      1,
+      exchange.droppableUpTo(index - this.#options.catchUpEntries),
+      Math.min(index, this.#privateUpTo),
+    );
     if (compactTo >= storage.firstIndex()) {
       storage.compact(compactTo);
       log.info("compacted Raft logs", { "compact-index": compactTo });

@@ -37,6 +37,8 @@ export interface RaftConfig {
   readonly preVote?: boolean;
   /** Default: `safe`. */
   readonly readOnlyOption?: ReadOnlyOption;
+  /** A leader confirms the read of a follower at once if the two are a quorum. */
+  readonly countsReader?: boolean;
   /** A follower drops proposals instead of forwarding them to the leader. */
   readonly disableProposalForwarding?: boolean;
   /** A leader accepts configuration changes that are invalid for the applied configuration; the application must ensure that they are valid later. */
@@ -90,6 +92,7 @@ export function completeConfig(config: RaftConfig): CompleteConfig {
     disableProposalForwarding: config.disableProposalForwarding ?? false,
     disableConfChangeValidation: config.disableConfChangeValidation ?? false,
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
+    countsReader: config.countsReader ?? false,
   };
 }
 

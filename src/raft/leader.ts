@@ -250,7 +250,9 @@ function acceptRead(core: RaftState, message: Message): void {
 
 function queueRead(core: RaftState, message: Message): void {
   const index = core.log.committed;
-  if (core.config.readOnlyOption === "lease-based" || core.tracker.isOnlyVoter(core.id)) {
+  // A follower ignores an answer from an earlier term. So if it takes this one, neither of the two had voted in a later term when the read began.
+  const isConfirmed = core.config.countsReader && core.tracker.isQuorumOf(core.id, message.from);
+  if (isConfirmed || core.config.readOnlyOption === "lease-based" || core.tracker.isOnlyVoter(core.id)) {
     answerRead(core, message, index);
     return;
   }

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeMessage, MessageType } from "../base/proto/raft.js";
 import { ReadQueue } from "./read-index.js";
+import { memberOf } from "./testing/member.js";
+import { entry } from "./testing/messages.js";
 
 const VOTERS = { incoming: [1n, 2n, 3n], outgoing: [] };
 
@@ -63,4 +65,34 @@ test("a new term starts without reads and acknowledgements", () => {
   queue.add(20, makeMessage({ type: MessageType.readIndex }));
   queue.receiveAck(2n, queue.heartbeatContext());
   assert.deepEqual(queue.takeConfirmed(VOTERS), []);
+});
+
+test("a leader confirms a follower's read at once only if the two are a quorum", () => {
+  const answers = (count: number, from: bigint): MessageType[] => {
+    const member = memberOf(count, [], { countsReader: true });
+    const { term, entries } = member.lead().at(-1)!;
+    for (const other of [2n, 3n])
+      member.receive({ type: MessageType.appendResponse, from: other, term, index: entries.at(-1)!.index });
+    const sent = member.receive({ type: MessageType.readIndex, from, term: 0, entries: [entry(0, 0, "read")] });
+    assert.ok(
+      sent.every((message) => message.term === term),
+      "a follower in a later term ignores them",
+    );
+    return [...new Set(sent.map(({ type }) => type))];
+  };
+  assert.deepEqual(answers(3, 2n), [MessageType.readIndexResponse]);
+  assert.deepEqual(answers(4, 2n), [MessageType.heartbeat]);
+  assert.deepEqual(answers(3, 9n), [MessageType.heartbeat]);
+});
+
+test("a follower ignores the answer of a leader from an earlier term", () => {
+  const member = memberOf(3);
+  member.receive({ type: MessageType.heartbeat, from: 3n, term: 5 });
+  const answer = { type: MessageType.readIndexResponse, to: 1n, index: 1, entries: [entry(0, 0, "read")] };
+  member.node.step(makeMessage({ ...answer, from: 2n, term: 4 }));
+  member.node.step(makeMessage({ ...answer, from: 3n, term: 5, index: 2 }));
+  assert.deepEqual(
+    member.node.ready().readStates.map(({ index }) => index),
+    [2],
+  );
 });

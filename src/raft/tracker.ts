@@ -45,6 +45,18 @@ export class Tracker implements Membership {
     return incoming.length === 1 && incoming[0] === id && outgoing.length === 0;
   }
 
+  /** Whether these two members alone are a quorum. */
+  isQuorumOf(one: bigint, other: bigint): boolean {
+    const { incoming, outgoing } = this.configuration.voters;
+    return (
+      incoming.length <= 3 &&
+      outgoing.length === 0 &&
+      one !== other &&
+      incoming.includes(one) &&
+      incoming.includes(other)
+    );
+  }
+
   /** The highest index acknowledged by the majorities of the configuration. */
   committedIndex(): number {
     return jointCommittedIndex(this.configuration.voters, (id) => this.progress.get(id)?.match);

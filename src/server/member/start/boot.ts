@@ -631,6 +631,7 @@ function makeNode(platform: Platform, options: MemberOptions, id: bigint, storag
     maxInflightMessages: MESSAGES_IN_FLIGHT_MAX,
     checkQuorum: true,
     preVote: options.preVote,
+    countsReader: true,
     readOnlyOption: options.leaseReads ? "lease-based" : "safe",
     log: raftLogger(platform.log),
     random: platform.random,

@@ -81,13 +81,13 @@ export const CATCH_UP_ENTRIES = 5_000;
 
 /**
  * Rate at which missing entries are sent to a learner when one turn sends more than this size, so that other users of the machine or the network
- * are not delayed. No message is delayed for longer than the maximum, because the entries after a snapshot stay in memory for 30 s only.
+ * are not delayed. No message is delayed for longer than the maximum, because the leader keeps the entries in memory meanwhile.
  */
 export const CATCH_UP_BYTES_PER_SECOND = mebibytes(4);
 export const CATCH_UP_THROTTLED_BYTES_MIN = mebibytes(8);
 export const CATCH_UP_DELAY_MS_MAX = 10_000;
 
-/** Total pauses in the verification of a received database and in its installation: together well below those 30 s. */
+/** Total pauses in the verification of a received database, and in its installation. */
 export const SNAPSHOT_PAUSES_MS_MAX = 4_000;
 
 /** etcd's default `--quota-backend-bytes`, and the maximum that etcd recommends. */
@@ -98,8 +98,11 @@ export const QUOTA_BYTES_SUGGESTED_MAX = gibibytes(8);
 export const BATCH_INTERVAL_MS = 100;
 export const BATCH_WRITES_MAX = 10_000;
 
+/** The time under steady writes, unless one was chosen. */
+export const BUSY_BATCH_INTERVAL_MS = 1_000;
+
 /** A batch is also committed at this size: etcd counts only writes, but 10,000 large ones would take gigabytes of memory. */
-export const BATCH_BYTES_MAX = mebibytes(16);
+export const BATCH_BYTES_MAX = mebibytes(4);
 
 /**
  * Full batches that may wait for a running commit. Above that entries are not applied: when `db` is slower than the log, or a long log is

@@ -17,8 +17,8 @@ export async function runInSlices<Result>(
   for (let until = clock.now() + REQUEST_SLICE_MS; ;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    if (++taken < stepsMax && clock.now() < until) continue;
-    await clock.yield();
+    if (step.value === undefined && ++taken < stepsMax && clock.now() < until) continue;
+    await (step.value ?? clock.yield());
     taken = 0;
     until = clock.now() + REQUEST_SLICE_MS;
   }

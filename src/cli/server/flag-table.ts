@@ -84,7 +84,7 @@ const MEMBER = {
   "backend-batch-interval": {
     kind: "duration",
     default: "",
-    help: "Longest time between two commits to the database file; 100ms if empty.",
+    help: "Longest time between two commits to the database file; if empty, 100ms, and 1s under steady writes.",
   },
   "backend-batch-limit": {
     kind: "integer",

@@ -5,7 +5,6 @@
 import {
   APPLIED_KEYS_PER_TURN_MAX,
   APPLY_BACKLOG_MAX,
-  BATCH_INTERVAL_MS,
   BATCH_WRITES_MAX,
   CATCH_UP_ENTRIES,
   COMPACTION_BATCH_MAX,
@@ -81,8 +80,8 @@ export interface MemberOptions {
   readonly prioritizeRevocations: boolean;
   /** Keys that an entry may delete, read or compare in one turn of the event loop. Larger entries are applied in steps of at most this many. */
   readonly appliedKeysPerTurnMax: number;
-  /** Writes to `db` are committed after this time, or after this number of writes. */
-  readonly batchIntervalMs: number;
+  /** Writes to `db` are committed after this time (by default 100 ms, and 1 s under steady writes), or after this number of writes. */
+  readonly batchIntervalMs: number | undefined;
   readonly batchWritesMax: number;
   /** Mode and retention of auto-compaction; undefined disables it (etcd's default). */
   readonly autoCompaction: AutoCompaction | undefined;
@@ -165,7 +164,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     applyBacklogMax: APPLY_BACKLOG_MAX,
     prioritizeRevocations: false,
     appliedKeysPerTurnMax: APPLIED_KEYS_PER_TURN_MAX,
-    batchIntervalMs: BATCH_INTERVAL_MS,
+    batchIntervalMs: undefined,
     batchWritesMax: BATCH_WRITES_MAX,
     autoCompaction: undefined,
     compactionBatchMax: COMPACTION_BATCH_MAX,

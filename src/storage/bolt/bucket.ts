@@ -198,6 +198,29 @@ export class Bucket implements CursorTarget {
     }
   }
 
+  /** Reads the first missing page on the way to each key in the background, for `visitValues`. Undefined if none is missing. Never rejects. */
+  fetch(keys: Iterable<Uint8Array>): Promise<void> | undefined {
+    const missing = new Set<number>();
+    for (const key of keys) {
+      const id = this.#missingPageOf(key);
+      if (id !== undefined) missing.add(id);
+    }
+    return missing.size === 0 ? undefined : this.pages.fetch(missing);
+  }
+
+  #missingPageOf(key: Uint8Array): number | undefined {
+    let page = this.rootPage();
+    for (let depth = 0; !page.leaf; depth++) {
+      this.pages.checkDepth(depth, page);
+      const index = branchIndex(page.search(key));
+      const child = page.childAt(index);
+      if (typeof child === "number" && this.pages.isFetchedLeaf(child)) return undefined;
+      if (typeof child === "number" && !this.pages.has(child)) return child;
+      page = this.pages.lendChildOf(page, index);
+    }
+    return undefined;
+  }
+
   #lentLeafOf(key: Uint8Array): TreePage {
     let page = this.rootPage();
     for (let depth = 0; !page.leaf; depth++) {

@@ -154,7 +154,14 @@ export class BoltDatabase implements TransactionHost {
     this.#fileBytes = opened.fileBytes;
     this.#mappedBytes = mapBytes(Math.max(opened.fileBytes, settings.initialMapBytes));
     const { highWater } = opened.state.meta;
-    this.pages = new PageStore(opened.file, opened.path, this.pageSize, highWater, settings.cacheBytes);
+    this.pages = new PageStore(
+      opened.file,
+      opened.path,
+      this.pageSize,
+      highWater,
+      settings.cacheBytes,
+      dependencies.clock,
+    );
     this.pages.isFree = (id) => this.#freeList.isFree(id);
   }
 
@@ -176,6 +183,11 @@ export class BoltDatabase implements TransactionHost {
   /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write or a sync is completed. */
   get pendingWrite(): number | undefined {
     return this.#writing === undefined ? undefined : this.#completedWrites;
+  }
+
+  /** Whether a read of the file has blocked lately. */
+  get isCold(): boolean {
+    return this.pages.isCold;
   }
 
   /** The error of a failed write or sync, after which nothing more is written. */

@@ -10,12 +10,17 @@
  * read ahead (`read-ahead.ts`), and its leaves are not cached, because they would evict pages that are read repeatedly. Such a
  * traversal either keeps views of what it reads, and gets new buffers, or copies what it needs, and then all its leaves are read into
  * the same buffer (`lendChildOf`).
+ *
+ * A synchronous read is fast only if the system has cached the page. After a slow one the file counts as cold for a while, and large reads
+ * `fetch` their pages in the background first.
  */
 import type { DiskFile } from "../../base/platform/disk.js";
+import type { Clock } from "../../base/platform/clock.js";
 import { invariant } from "../../base/errors.js";
 import type { KeyPositionCache } from "../../base/key-position-cache.js";
 import { BoltError } from "./errors.js";
-import { DEPTH_MAX } from "./format.js";
+import { FetchedPages } from "./fetched-pages.js";
+import { DEPTH_MAX, PageKind, readUint16LE } from "./format.js";
 import { compareKeysAt, damage, parseHeader, parsePage, type Page, type PageOrigin, type TreePage } from "./page.js";
 import { PageTable } from "./page-table.js";
 import { ReadAhead } from "./read-ahead.js";
@@ -24,6 +29,11 @@ import { ReadAhead } from "./read-ahead.js";
 const EVICTION_STEPS_MAX = 256;
 /** Largest buffer that is kept for lent pages. */
 const LENT_BYTES_MAX = 256 * 1024;
+/** A read that takes longer has waited for the disk. Then the file counts as cold for this time. */
+const SLOW_READ_MS = 1;
+const COLD_MS = 2_000;
+/** Position of the kind in a page's header. */
+const KIND_AT = 8;
 
 export class PageStore {
   readonly path: string;
@@ -35,6 +45,9 @@ export class PageStore {
   #hand = 0;
   #bytes = 0;
   #misses = 0;
+  readonly #clock: Pick<Clock, "now">;
+  #slowReadAt = -Infinity;
+  readonly #fetched: FetchedPages;
   readonly #ahead: ReadAhead;
   /** For lent pages. */
   readonly #lentAhead: ReadAhead;
@@ -45,7 +58,16 @@ export class PageStore {
   /** Returns whether a page is free; a pointer to such a page means corruption. */
   isFree: (id: number) => boolean = () => false;
 
-  constructor(file: DiskFile, path: string, pageSize: number, highWater: number, budgetBytes: number) {
+  constructor(
+    file: DiskFile,
+    path: string,
+    pageSize: number,
+    highWater: number,
+    budgetBytes: number,
+    clock: Pick<Clock, "now">,
+  ) {
+    this.#clock = clock;
+    this.#fetched = new FetchedPages(file, pageSize);
     this.#file = file;
     this.path = path;
     this.pageSize = pageSize;
@@ -64,6 +86,27 @@ export class PageStore {
   /** Number of pages that had to be read from the file. */
   get misses(): number {
     return this.#misses;
+  }
+
+  /** Whether a read has blocked lately. */
+  get isCold(): boolean {
+    return this.#clock.now() - this.#slowReadAt < COLD_MS;
+  }
+
+  /** Whether `lendChildOf` can return this page without the file. */
+  has(id: number): boolean {
+    return this.#pages.get(id) !== undefined || this.#fetched.get(id) !== undefined;
+  }
+
+  /** Such a page can be lent only once. */
+  isFetchedLeaf(id: number): boolean {
+    const bytes = this.#fetched.get(id);
+    return bytes !== undefined && readUint16LE(bytes, KIND_AT) !== PageKind.branch;
+  }
+
+  /** Reads pages for `lendChildOf` in the background. Never rejects. @param ids of pages in use that it does not have */
+  fetch(ids: ReadonlySet<number>): Promise<void> {
+    return this.#fetched.fetch(ids, this.highWater);
   }
 
   /**
@@ -140,6 +183,7 @@ export class PageStore {
   /** Caches a page that is not in the file yet. */
   pin(id: number, page: TreePage): void {
     this.#dropAhead();
+    this.#fetched.forget(id);
     page.pinned = true;
     this.#put(id, page);
   }
@@ -205,7 +249,10 @@ export class PageStore {
   #load(id: number): TreePage {
     const origin = this.#mustBeInUse(id);
     this.#misses++;
-    const page = parsePage(origin, readWhole(this.#file, origin, this.highWater), this.highWater);
+    const began = this.#clock.now();
+    const bytes = readWhole(this.#file, origin, this.highWater);
+    this.#noteRead(began);
+    const page = parsePage(origin, bytes, this.highWater);
     this.#put(id, page);
     return page;
   }
@@ -225,11 +272,8 @@ export class PageStore {
   #lend(id: number): TreePage {
     const origin = this.#mustBeInUse(id);
     this.#misses++;
-    const page = parsePage(
-      origin,
-      this.#lentAhead.pageAt(origin, this.highWater) ?? this.#readLent(origin),
-      this.highWater,
-    );
+    const page = parsePage(origin, this.#fetched.get(id) ?? this.#readLent(origin), this.highWater);
+    this.#fetched.forget(id);
     this.#lentAhead.noteRead(page);
     if (page.leaf) return page;
     const branch = page.copy();
@@ -238,6 +282,18 @@ export class PageStore {
   }
 
   #readLent(origin: PageOrigin): Uint8Array {
+    const began = this.#clock.now();
+    const whole = this.#lentAhead.pageAt(origin, this.highWater) ?? this.#readAlone(origin);
+    this.#noteRead(began);
+    return whole;
+  }
+
+  #noteRead(began: number): void {
+    const now = this.#clock.now();
+    if (now - began >= SLOW_READ_MS) this.#slowReadAt = now;
+  }
+
+  #readAlone(origin: PageOrigin): Uint8Array {
     const whole = readWhole(this.#file, origin, this.highWater, this.#lentBytes);
     // A page with many overflow pages must not keep its memory allocated.
     if (whole.length > this.#lentBytes.length && whole.length <= LENT_BYTES_MAX) this.#lentBytes = whole;

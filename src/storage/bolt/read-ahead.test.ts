@@ -22,7 +22,7 @@ test("leaves of ten pages each are read ahead, several with one system call", as
   const file = await d.disk.open(PATH, "read");
   t.after(() => file.close());
   const reads = t.mock.method(file, "readNow");
-  const pages = new PageStore(file, PATH, db.pageSize, db.pages.highWater, 0);
+  const pages = new PageStore(file, PATH, db.pageSize, db.pages.highWater, 0, { now: () => 0 });
   for (let i = 10; i < LEAVES; i++) assert.deepEqual(pages.lendChildOf(root, i).keyAt(0), Uint8Array.of(i));
   assert.ok(reads.mock.callCount() < LEAVES / 4, `${reads.mock.callCount()} reads`);
   reads.mock.resetCalls();

@@ -1,5 +1,5 @@
 /**
- * The batch layer over `db`: many changes in one bolt transaction, committed every 100 ms, 10,000 writes or 16 MiB.
+ * The batch layer over `db`: many changes in one bolt transaction, committed after 100 ms to 1 s (`commit-pace.ts`), 10,000 writes or 4 MiB.
  *
  * There is one open write transaction. All changes and reads use it, so that a read sees what was written a moment ago and is not
  * on disk yet. A commit passes the transaction to bolt, which writes it while the next transaction is already open: neither reads nor
@@ -20,7 +20,7 @@
 import type { BucketTable } from "../../base/bucket-table.js";
 import { describeError, invariant } from "../../base/errors.js";
 import { crc32c } from "../../base/crc32c.js";
-import { BATCH_BYTES_MAX, BATCH_INTERVAL_MS, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../base/limits.js";
+import { BATCH_BYTES_MAX, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../base/limits.js";
 import type { KeyPositionCache } from "../../base/key-position-cache.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { Clock, Disk, DiskFile, Log, Timer } from "../../base/platform/index.js";
@@ -35,6 +35,7 @@ import type {
   PruneAction,
 } from "./bolt-interface.js";
 import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
+import { CommitPace } from "./commit-pace.js";
 import type { DefragmentationLimits } from "./defragmentation.js";
 import { type BatchControl, defragmentationPath, Defragmenter } from "./defragmenter.js";
 import { BackendError } from "./errors.js";
@@ -70,7 +71,8 @@ export interface BackendDependencies {
 export interface BackendOptions {
   /** The storage engine. */
   readonly engine: BoltEngine;
-  readonly batchIntervalMs?: number;
+  /** By default it depends on the load. */
+  readonly batchIntervalMs?: number | undefined;
   readonly batchWritesMax?: number;
   readonly batchBytesMax?: number;
   readonly defragmentation?: DefragmentationLimits;
@@ -109,7 +111,7 @@ export class Backend implements BucketWriter {
 
   readonly #d: BackendDependencies;
   readonly #options: BackendOptions;
-  readonly #batchIntervalMs: number;
+  readonly #pace = new CommitPace();
   readonly #batchWritesMax: number;
   readonly #batchBytesMax: number;
   #database: BoltDatabase;
@@ -139,7 +141,6 @@ export class Backend implements BucketWriter {
     this.#d = d;
     this.path = path;
     this.#options = options;
-    this.#batchIntervalMs = options.batchIntervalMs ?? BATCH_INTERVAL_MS;
     this.#batchWritesMax = options.batchWritesMax ?? BATCH_WRITES_MAX;
     this.#batchBytesMax = options.batchBytesMax ?? BATCH_BYTES_MAX;
     this.onFailure = options.onFailure ?? (() => undefined);
@@ -240,6 +241,16 @@ export class Backend implements BucketWriter {
     visit: (value: Uint8Array | undefined) => void,
   ): void {
     this.#bucket(bucket)?.visitValues(next, visit);
+  }
+
+  /** Whether reads of the file have been slow lately, so that a reader of many values should `fetch` them first. */
+  get isCold(): boolean {
+    return this.#database.isCold === true;
+  }
+
+  /** See `BoltBucket.fetch`. */
+  fetch(bucket: string, keys: Iterable<Uint8Array>): Promise<void> | undefined {
+    return this.#bucket(bucket)?.fetch?.(keys);
   }
 
   /** Puts into the open transaction; creates a missing bucket. Key and value are copied. */
@@ -581,7 +592,8 @@ export class Backend implements BucketWriter {
 
   #armTimer(): void {
     if (this.#timer !== undefined) return;
-    this.#timer = this.#d.clock.after(this.#batchIntervalMs, () => {
+    const { clock } = this.#d;
+    this.#timer = clock.after(this.#options.batchIntervalMs ?? this.#pace.nextIntervalMs(clock.now()), () => {
       this.#timer = undefined;
       this.#commitInBackground();
     });

@@ -22,6 +22,8 @@ export interface BoltDatabase {
   readonly pendingBytes?: number;
   /** Undefined if no commit waits for the disk; otherwise a number that changes whenever a write is completed. */
   readonly pendingWrite?: number | undefined;
+  /** Whether a read of the file has blocked lately. */
+  readonly isCold?: boolean;
   beginWrite(): BoltWrite;
   /** Sees the last transaction passed to `commit`; with `durable`, the last one whose commit is durable. */
   beginRead(options?: { readonly durable?: boolean }): BoltRead;
@@ -75,6 +77,11 @@ export interface BoltBucket {
    * only until `visit` returns. For ascending keys each page is read once.
    */
   visitValues(next: () => Uint8Array | undefined, visit: (value: Uint8Array | undefined) => void): void;
+  /**
+   * Reads the next missing page on the way to each key without blocking, for `visitValues`. Undefined if none is missing. Never rejects: a
+   * failure is met again by the read itself.
+   */
+  fetch?(keys: Iterable<Uint8Array>): Promise<void> | undefined;
   /** Copies key and value. */
   put(key: Uint8Array, value: Uint8Array): void;
   /** Puts a value of this size, which the caller writes within the same turn. */

@@ -20,11 +20,18 @@ const PART_BYTES = 64 * 1024;
 /** A place is the number of a block times this unit, plus the offset in the block. */
 const PLACE_UNIT = 2 ** 32;
 
+/** Blocks of this size are used again after they were sent: the system takes longer to provide new memory than a range needs to fill it. */
+const SPARE_BYTES = 128 * 1024;
+const SPARES_MAX = 16;
+const spares: Uint8Array[] = [];
+
 export class PairBlocks {
   readonly #blocks: Uint8Array[] = [];
   /** Bytes used of each block. */
   readonly #used: number[] = [];
   #bytes = 0;
+  /** Then no block may be used again. */
+  #hasViews = false;
   /** Bytes that `compareValues` has compared since the owner set this to 0. */
   comparedBytes = 0;
 
@@ -53,10 +60,7 @@ export class PairBlocks {
     const whole = 1 + varintSize(size) + size;
     let last = this.#blocks.length - 1;
     if (last < 0 || this.#used[last]! + whole > this.#blocks[last]!.length) {
-      // Unused space counts towards the next garbage collection, too: so blocks grow slowly, and fit pairs of this size.
-      const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
-      const wanted = Math.floor(room / whole) * whole;
-      this.#blocks.push(new Uint8Array(Math.max(wanted, whole)));
+      this.#blocks.push(this.#blockFor(whole));
       this.#used.push(0);
       last++;
     }
@@ -69,8 +73,17 @@ export class PairBlocks {
     return last * PLACE_UNIT + start;
   }
 
+  /** Unused space counts towards the next garbage collection, too: so blocks grow slowly, and fit pairs of this size. */
+  #blockFor(fieldBytes: number): Uint8Array {
+    const isMedium = this.#bytes >= SPARE_BYTES / 4 && this.#bytes < SPARES_MAX * SPARE_BYTES;
+    if (isMedium && fieldBytes <= SPARE_BYTES / 4) return spares.pop() ?? new Uint8Array(SPARE_BYTES);
+    const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
+    return new Uint8Array(Math.max(Math.floor(room / fieldBytes), 1) * fieldBytes);
+  }
+
   /** The encoded `KeyValue` at a place, as a view. */
   pairAt(place: number): Uint8Array {
+    this.#hasViews = true;
     const number = Math.floor(place / PLACE_UNIT);
     const block = this.#blocks[number]!;
     const start = place - number * PLACE_UNIT + 1;
@@ -121,10 +134,11 @@ export class PairBlocks {
       const part = block.subarray(0, this.#used[at]);
       this.#blocks[at] = EMPTY_BYTES;
       yield part;
+      this.#keepSpare(block);
     }
   }
 
-  /** The pairs `places[order[0]]`, `places[order[1]]` and so on. A part is valid until the next one is requested. */
+  /** The pairs `places[order[0]]`, `places[order[1]]` and so on. Can be read only once; a part is valid until the next one is requested. */
   *partsOf(order: Uint32Array, places: Float64Array): Generator<Uint8Array> {
     const part = new Uint8Array(PART_BYTES);
     let size = 0;
@@ -146,5 +160,10 @@ export class PairBlocks {
       }
     }
     if (size > 0) yield part.subarray(0, size);
+    for (const block of this.#blocks.splice(0)) this.#keepSpare(block);
+  }
+
+  #keepSpare(block: Uint8Array): void {
+    if (block.length === SPARE_BYTES && spares.length < SPARES_MAX && !this.#hasViews) spares.push(block);
   }
 }

@@ -33,7 +33,7 @@ import type { KeyIndex, KeySpan } from "./key-index.js";
 import type { LeaseAttacher } from "./lease-attacher.js";
 import { PairBlocks } from "./pair-blocks.js";
 import type { RangeRead } from "./request-rules.js";
-import { REVISION_BYTES, writeRevision } from "./revision.js";
+import { REVISION_BYTES, revisionBytes, writeRevision } from "./revision.js";
 
 /** Keys of the index that one step scans, and keys that are read between two checks of the clock. */
 const KEYS_PER_STEP = 512;
@@ -47,6 +47,9 @@ const COMPARISON_BYTES = 128;
 const READING_MS_MAX = 1;
 /** Bytes that one step reads at most, except for the last pair. */
 const READING_BYTES_MAX = 512 * 1024;
+/** On a cold file: keys whose pages are read together, and attempts after which they are read synchronously. */
+const FETCHED_KEYS = 64;
+const FETCH_ROUNDS_MAX = 6;
 
 const TAG_PAIR_KEY = 0x0a;
 
@@ -265,19 +268,28 @@ class RangeReader {
     const unread = yield* keysOnly ? this.#readFromIndex(blocks, found, order, places) : positions(order.length);
     const revisions = yield* revisionsOf(found, order, unread);
     const turns = yield* orderInSteps(revisions, unread.length);
+    const positionOf = (turn: number): number => order[unread[turns === undefined ? turn : turns[turn]!]!]!;
     for (let next = 0; next < unread.length;) {
       const first = next;
+      const isCold = backend.isCold;
+      const end = isCold ? Math.min(next + FETCHED_KEYS, unread.length) : unread.length;
+      if (isCold)
+        yield* this.#fetch(
+          found,
+          Array.from({ length: end - first }, (_, at) => positionOf(first + at)),
+        );
       const until = clock.now() + READING_MS_MAX;
       const bytesMax = blocks.bytes + READING_BYTES_MAX;
       const isStepOver = (): boolean =>
         blocks.bytes >= bytesMax ||
+        (!isCold && next > first && backend.isCold) ||
         (next > first && (next - first) % KEYS_PER_CLOCK_CHECK === 0 && clock.now() >= until);
       let at = 0;
       let position = 0;
       backend.visitValues(
         BUCKETS.key,
         () => {
-          if (next === unread.length || isStepOver()) return undefined;
+          if (next === end || isStepOver()) return undefined;
           at = unread[turns === undefined ? next : turns[next]!]!;
           position = order[at]!;
           writeRevision(this.#key, mains[position]!, subs[position]!);
@@ -292,6 +304,16 @@ class RangeReader {
       yield;
     }
     return places;
+  }
+
+  /** Reads the pages of these keys in the background: one level of the tree after the other, and again if a commit has moved them. */
+  *#fetch({ mains, subs }: FoundKeys, positions: readonly number[]): Steps<void> {
+    const keys = positions.map((position) => revisionBytes(mains[position]!, subs[position]!));
+    for (let round = 0; round < FETCH_ROUNDS_MAX; round++) {
+      const reading = this.#source.backend.fetch(BUCKETS.key, keys);
+      if (reading === undefined) return;
+      yield reading;
+    }
   }
 
   /** Creates the pairs without values that the index and the leases have all data of; returns the positions of the others in the response. */

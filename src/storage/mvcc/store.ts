@@ -157,7 +157,9 @@ export interface ReadView {
 const KEYS_AT_ONCE = 2_000;
 const BYTES_AT_ONCE = 1024 * 1024;
 /** Keys that `pairs` reads between two checks of the clock: each may be on a page that is not in memory. */
-const KEYS_PER_CLOCK_CHECK = 128;
+const KEYS_PER_CLOCK_CHECK = 2;
+/** After this many keys, their size tells that of all. */
+const SAMPLE_KEYS = 16;
 /** Revisions restored between two checks of the clock. */
 const REVISIONS_PER_CLOCK_CHECK = 256;
 /** Keys that a long deletion deletes in one step, at some 5 us each. */
@@ -326,7 +328,7 @@ export class Store implements ReadView {
   pairs(span: KeySpan, limit: number): StoredPairs | undefined {
     const count = this.#index.countAt(span, this.#revision, true);
     const wanted = limit > 0 && limit < count ? limit : count;
-    if (wanted > KEYS_AT_ONCE) return undefined;
+    if (wanted > KEYS_AT_ONCE || (wanted > 1 && this.#backend.isCold)) return undefined;
     const pairs: Uint8Array[] = [];
     let bytes = 0;
     const until = this.#d.clock.now() + SLICE_MS_MAX / 2;
@@ -335,6 +337,7 @@ export class Store implements ReadView {
         const pair = this.#pairOf(row, main, sub, true);
         bytes += pair.length;
         if (bytes > BYTES_AT_ONCE) return false;
+        if (pairs.length === SAMPLE_KEYS && bytes * wanted > BYTES_AT_ONCE * (SAMPLE_KEYS + 1)) return false;
         return pairs.push(pair) < wanted && (pairs.length % KEYS_PER_CLOCK_CHECK !== 0 || this.#d.clock.now() < until);
       });
     }

@@ -6,12 +6,11 @@ export const ROLES = ["server", "commands"] as const;
 export type Role = (typeof ROLES)[number];
 
 /**
- * Flags that V8 reads only at its start (`restart.ts`). The young generation of a server's heap has 32 MB instead of Node's 16: under load fewer
- * objects of calls in progress survive a collection. It takes about 30 MB more memory for it (`docs/performance.md`). Commands have 8 MB, which
- * saves up to 100 MB of memory.
+ * Flags that V8 reads only at its start (`restart.ts`). The young generation of a server's heap has 16 MB in each half, as on Node 20;
+ * later versions would take more memory for it (`docs/performance.md`). Commands have 8 MB, which saves up to 100 MB of memory.
  */
 export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
-  server: ["--max-semi-space-size=32"],
+  server: ["--max-semi-space-size=16"],
   commands: ["--max-semi-space-size=8"],
 };
 

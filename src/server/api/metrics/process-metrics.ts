@@ -68,6 +68,14 @@ function networkBytes(column: string): number {
 /** Loading prom-client would make the start of a server a twentieth longer. */
 const NODE_METRICS_AFTER_MS = 1_000;
 
+/**
+ * The delay of the event loop is sampled at this interval: prom-client's own 10 ms were most of the CPU time of an idle member. A sample includes
+ * the interval, so the difference is subtracted, and alerts keep their meaning.
+ */
+const LAG_INTERVAL_MS = 100;
+const LAG_EXCESS_SECONDS = (LAG_INTERVAL_MS - 10) / 1000;
+const LAG_METRIC = /^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/;
+
 /** Keeps timers running, which measure the event loop and the garbage collector. */
 export class ProcessMetrics {
   #node: NodeRegistry | undefined;
@@ -80,7 +88,7 @@ export class ProcessMetrics {
   #nodeMetrics(): NodeRegistry {
     if (this.#node === undefined) {
       this.#node = new NodeRegistry();
-      collectDefaultMetrics({ register: this.#node });
+      collectDefaultMetrics({ register: this.#node, eventLoopMonitoringPrecision: LAG_INTERVAL_MS });
     }
     return this.#node;
   }
@@ -114,7 +122,9 @@ function addNodeMetric(registry: Registry, { name, help, type, values }: NodeMet
   if (String(type) === "histogram") addHistogram(registry, { name, help, labels }, values);
   else {
     const family = registry.samples({ name, help, kind: String(type) === "counter" ? "counter" : "gauge", labels });
-    for (const value of values) family.with(textLabels(value)).value = value.value;
+    const excess = LAG_METRIC.test(name) ? LAG_EXCESS_SECONDS : undefined;
+    for (const value of values)
+      family.with(textLabels(value)).value = excess === undefined ? value.value : Math.max(0, value.value - excess);
   }
 }
 

@@ -1,13 +1,13 @@
 /**
  * Process statistics from Linux's `/proc`: CPU time, memory, and bytes written.
  */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 
 /** Unit of CPU times in `/proc`: always hundredths of a second, whatever the kernel's tick rate is. */
 const TICKS_PER_SECOND = 100;
-/** A server that has written nothing for this long is idle: commits come every 100 ms. */
-const QUIET_MS = 1_000;
+/** A server that has written nothing for this long is idle: commits come at least once a second. */
+const QUIET_MS = 2_000;
 const LOOK_MS = 50;
 /** Indexes of fields in `stat`, counted after the process name, which is in parentheses and may contain anything. */
 const USER_TICKS = 11;
@@ -22,6 +22,13 @@ export function cpuSeconds(pid: number): number {
   return (Number(fields[USER_TICKS]) + Number(fields[SYSTEM_TICKS])) / TICKS_PER_SECOND;
 }
 
+/** The same to the nanosecond, but only of the threads that still exist. */
+export function exactCpuSeconds(pid: number): number {
+  const nanoseconds = (thread: string): number =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10);
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanoseconds(thread), 0) / 1e9;
+}
+
 /** CPU time of the processes that this one has started and that have ended, in seconds. */
 export function childrenCpuSeconds(): number {
   const text = readFileSync("/proc/self/stat", "latin1");
@@ -34,6 +41,8 @@ export interface ProcessMemory {
   readonly residentBytes: number;
   /** Resident memory without mapped files. */
   readonly anonymousBytes: number;
+  /** The most resident memory so far. */
+  readonly peakBytes: number;
 }
 
 export function memoryOf(pid: number): ProcessMemory {
@@ -43,7 +52,7 @@ export function memoryOf(pid: number): ProcessMemory {
     if (kibibytes === undefined) throw new Error(`/proc/${pid}/status has no ${field}`);
     return Number(kibibytes) * 1024;
   };
-  return { residentBytes: bytes("VmRSS"), anonymousBytes: bytes("RssAnon") };
+  return { residentBytes: bytes("VmRSS"), anonymousBytes: bytes("RssAnon"), peakBytes: bytes("VmHWM") };
 }
 
 export interface WrittenBytes {

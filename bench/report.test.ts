@@ -1,11 +1,10 @@
-/** The report of a benchmark run, as Markdown and as a chart. */
+/** The report of a benchmark run, as Markdown. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { ratio } from "./comparison.js";
 import { describeSpread, median, readable, spread } from "./figures.js";
 import type { LoadFigures } from "./load-runner.js";
-import { drawBarChart } from "./bar-chart.js";
-import { BEGIN_MARK, END_MARK, markdown, placeReport, type Report } from "./report.js";
+import { markdown, placeReport, type Report } from "./report.js";
 
 const figures = (perSecond: number): LoadFigures => ({
   perSecond: spread([perSecond, perSecond * 1.1, perSecond * 0.9]),
@@ -48,9 +47,8 @@ test("a ratio compares with the best of the other servers", () => {
 });
 
 test("the tables contain every figure", () => {
-  const text = markdown(report, "bench.svg");
+  const text = markdown(report);
   for (const line of [
-    "![Walnut compared with etcd](bench.svg)",
     "| put <one key> | 20,000 (18,000 to 22,000) | 10,000 (9,000 to 11,000) | 50,000 (45,000 to 55,000) | 2.50 |",
     "| put <one key> | 1.50 / 9.00 / 31.0 | 1.50 / 9.00 / 31.0 | 1.50 / 9.00 / 31.0 |",
     "| put <one key> | 4.25 | 4.25 | 4.25 | 0.500 |",
@@ -62,30 +60,11 @@ test("the tables contain every figure", () => {
   }
 });
 
-test("the chart is well-formed and has a bar for each server in each row, cut off at the end of the scale", () => {
-  const svg = drawBarChart(report);
-  const bars = [...svg.matchAll(/<rect x="326" y="[\d.]+" width="([\d.]+)"/g)].map((match) => Number(match[1]));
-  assert.equal(bars.length, 6);
-  const [one, half, tested, slower, base, cut] = bars;
-  const close = (a: number, b: number): void => assert.ok(Math.abs(a - b) <= 0.2, `${a} is not about ${b}`);
-  close(half!, one! / 2);
-  close(tested!, one! * 2.5);
-  close(base!, one!);
-  close(slower!, base! * 2);
-  close(cut!, base! * 4);
-  assert.match(svg, /put &lt;one key&gt;/);
-  const open: string[] = [];
-  for (const [, closing, name, , alone] of svg.matchAll(/<(\/?)([a-z]+)([^>]*?)(\/?)>/g)) {
-    if (closing === "/") assert.equal(open.pop(), name);
-    else if (alone !== "/") open.push(name!);
-  }
-  assert.deepEqual(open, []);
-});
-
 test("a new report replaces the previous one and leaves the rest of the page unchanged", () => {
-  const page = `# Title\n\n${BEGIN_MARK}\n\nold\n\n${END_MARK}\n\n## After\n`;
-  assert.equal(placeReport(page, "new\n"), page.replace("old", "new"));
-  assert.throws(() => placeReport("# Title\n", "new\n"), /the page must contain the lines/);
+  const marks = { begin: "<!-- begin -->", end: "<!-- end -->" };
+  const page = `# Title\n\n${marks.begin}\n\nold\n\n${marks.end}\n\n## After\n`;
+  assert.equal(placeReport(page, "new\n", marks), page.replace("old", "new"));
+  assert.throws(() => placeReport("# Title\n", "new\n", marks), /the page must contain the lines/);
 });
 
 test("figures have three significant digits", () => {

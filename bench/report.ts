@@ -1,5 +1,5 @@
 /**
- * Formats the results of a benchmark run as Markdown: the tables in `docs/performance.md`, between two marker comments.
+ * Formats the results of a benchmark run as Markdown, and places a report in a page between two marker comments.
  */
 import type { LoadFigures } from "./load-runner.js";
 import type { Ceiling } from "./load/ceiling.js";
@@ -35,23 +35,22 @@ export interface Report {
   readonly sizes: readonly SizeRow[];
 }
 
-export const BEGIN_MARK = "<!-- bench: what follows is written by `npm run bench -- --write` -->";
-export const END_MARK = "<!-- bench: end -->";
-
 /** Replaces the previous report in `page`. @throws when the page lacks the markers */
-export function placeReport(page: string, report: string, marks = { begin: BEGIN_MARK, end: END_MARK }): string {
+export function placeReport(
+  page: string,
+  report: string,
+  marks: { readonly begin: string; readonly end: string },
+): string {
   const begin = page.indexOf(marks.begin);
   const end = page.indexOf(marks.end);
   if (begin < 0 || end < begin) throw new Error(`the page must contain the lines '${marks.begin}' and '${marks.end}'`);
   return `${page.slice(0, begin + marks.begin.length)}\n\n${report}\n${page.slice(end)}`;
 }
 
-/** @param picture path of the picture, relative to the page */
-export function markdown(report: Report, picture: string): string {
+export function markdown(report: Report): string {
   const { machine, rounds, seconds, settleSeconds, ceilings, loads, h2loads, sizes } = report;
   const parts = [
     `${machine}. ${rounds === 1 ? "One round" : `Medians (lowest to highest) of ${rounds} rounds`} of ${seconds} s, after ${settleSeconds} s that are not measured. The servers take turns.`,
-    `![Walnut compared with etcd](${picture})`,
   ];
   if (loads.length > 0) {
     parts.push("Calls per second:", throughput(report));
@@ -124,7 +123,7 @@ function spreads(
 }
 
 /** Selects one figure of each server. */
-export function pick<T>(of: Readonly<Record<string, T>>, figure: (of: T) => Spread): Readonly<Record<string, Spread>> {
+function pick<T>(of: Readonly<Record<string, T>>, figure: (of: T) => Spread): Readonly<Record<string, Spread>> {
   return Object.fromEntries(Object.entries(of).map(([server, figures]) => [server, figure(figures)]));
 }
 

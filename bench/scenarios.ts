@@ -1,5 +1,5 @@
 /**
- * The load scenarios of `npm run bench`. A scenario defines the initial content of the store, the calls, and how many are in flight. What is
+ * The load scenarios of `npm run bench:calls`. A scenario defines the initial content of the store, the calls, and how many are in flight. What is
  * measured and checked is the same for all.
  *
  * Watches and lease renewals are not included: they are streaming calls, which the load generator's connection does not support (see `watch.ts`).
@@ -103,6 +103,18 @@ export const valuePut = (): ScenarioCall => put({ kind: "random", count: MANY_KE
 
 /** A put with a value of the given size to a random key. */
 export const randomPut = (valueBytes: number): ScenarioCall => put({ kind: "random", count: MANY_KEYS }, valueBytes);
+
+/** The same to the keys 0, 1, 2 and so on. */
+export const consecutivePut = (valueBytes: number): ScenarioCall => put({ kind: "sequence", step: 1 }, valueBytes);
+
+export const PAGE_OBJECTS = 500;
+
+/** The pages of a list of what `consecutivePut` has written, at one revision, as the API server of Kubernetes requests them. Key 0 may be small. */
+export function listPages(objects: number, objectBytes: number, revision: number): RequestKind {
+  const message = { key: keyOf(0), range_end: Buffer.from("bench0"), limit: PAGE_OBJECTS, revision };
+  const pages: KeyChoice = { kind: "cycle", count: objects / PAGE_OBJECTS, step: PAGE_OBJECTS };
+  return kvRequest("Range", message, pages, { answerBytesMin: (PAGE_OBJECTS - 1) * objectBytes });
+}
 
 const KEYS = {
   fixed: { title: "one key", choice: { kind: "fixed" } },

@@ -25,8 +25,8 @@ export type KeyChoice =
   | { readonly kind: "random"; readonly count: number }
   /** 0, `step`, `2 * step`, ... */
   | { readonly kind: "sequence"; readonly step: number }
-  /** 0, 1, ..., `count - 1`, and again from 0. */
-  | { readonly kind: "cycle"; readonly count: number }
+  /** 0, 1, ..., `count - 1`, and again from 0; each times `step`. */
+  | { readonly kind: "cycle"; readonly count: number; readonly step?: number }
   /** Consecutive numbers that no earlier run has used, as long as it sent fewer than a million requests a second. */
   | { readonly kind: "new" };
 
@@ -92,7 +92,7 @@ export class RequestMaker {
       case "sequence":
         return this.#keys.step * this.#sequence++;
       case "cycle":
-        return this.#sequence++ % this.#keys.count;
+        return (this.#keys.step ?? 1) * (this.#sequence++ % this.#keys.count);
       case "new":
         return this.#firstNew + this.#sequence++;
     }

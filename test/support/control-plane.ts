@@ -1,4 +1,4 @@
-/** A real API server and controller manager of Kubernetes on loopback, with a given etcd. Secrets are encrypted. There are no nodes. */
+/** A real API server and controller manager of Kubernetes on loopback, with a given etcd. Secrets are encrypted. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -6,6 +6,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { makeCertificate } from "../../src/net/tls/certificates.js";
+import type { PeerTls } from "./peer-tls.js";
 import { freePort } from "./ports.js";
 import { run } from "./tools.js";
 
@@ -22,6 +23,18 @@ export interface ControlPlaneOptions {
   readonly etcdUrl: string;
   /** The API server's `--etcd-compaction-interval`, such as `5m`. */
   readonly compactionInterval: string;
+  /** The client certificate for `etcdUrl`, and the authority of the server's. */
+  readonly etcdTls?: PeerTls;
+  /** Also runs a scheduler, without rate limits that would hide the store. The caller stands in for the kubelets. */
+  readonly hasNodes?: boolean;
+}
+
+/** What a client of the API server needs. */
+export interface ApiAccess {
+  readonly server: string;
+  /** In PEM. */
+  readonly authority: string;
+  readonly token: string;
 }
 
 /** The names of the programs that a folder lacks. */
@@ -32,6 +45,8 @@ export function missingPrograms(folder: string): string[] {
 export class ControlPlane {
   readonly #options: ControlPlaneOptions;
   readonly #children = new Map<string, ChildProcess>();
+  /** Set by `start`. */
+  access!: ApiAccess;
 
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
@@ -39,7 +54,7 @@ export class ControlPlane {
 
   /** Waits until the controllers work. Call `stop` afterwards, also if this fails. */
   async start(): Promise<void> {
-    const { folder, etcdUrl, compactionInterval } = this.#options;
+    const { folder, etcdUrl, compactionInterval, etcdTls, hasNodes = false } = this.#options;
     mkdirSync(folder);
     const port = await freePort();
     this.#writeConfiguration(`https://127.0.0.1:${port}`);
@@ -49,7 +64,13 @@ export class ControlPlane {
       "secure-port": port,
       "endpoint-reconciler-type": "none", // it rejects a loopback address
       "etcd-servers": etcdUrl,
+      ...(etcdTls && {
+        "etcd-cafile": etcdTls.authority,
+        "etcd-certfile": etcdTls.certificate,
+        "etcd-keyfile": etcdTls.key,
+      }),
       "etcd-compaction-interval": compactionInterval,
+      "delete-collection-workers": hasNodes ? 16 : 1, // or most of a run is the deletion of events, one by one
       "encryption-provider-config": "encryption.json",
       "tls-cert-file": "server.crt",
       "tls-private-key-file": "server.key",
@@ -62,11 +83,16 @@ export class ControlPlane {
       profiling: false,
     });
     await this.until("the API server is ready", () => this.succeeds("get", "--raw", "/readyz"));
-    this.#launch("kube-controller-manager", {
+    const common = {
       kubeconfig: "kubeconfig.json",
       "secure-port": 0,
       "leader-elect-lease-duration": "120s", // outlasts a loaded machine
       "leader-elect-renew-deadline": "90s",
+      ...(hasNodes && { "kube-api-qps": 500, "kube-api-burst": 1000 }),
+    };
+    if (hasNodes) this.#launch("kube-scheduler", common);
+    this.#launch("kube-controller-manager", {
+      ...common,
       "service-account-private-key-file": "accounts.key",
       "root-ca-file": "authority.crt",
       "flex-volume-plugin-dir": join(folder, "volume-plugins"),
@@ -123,6 +149,7 @@ export class ControlPlane {
     const own = makeCertificate({ hosts: ["127.0.0.1"], uses: ["server"], issuer: authority.issuer, ...validity });
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
     const token = randomBytes(16).toString("hex");
+    this.access = { server, authority: authority.certificatePem, token };
     const provider = { aescbc: { keys: [{ name: "key1", secret: randomBytes(32).toString("base64") }] } };
     const files = {
       "authority.crt": authority.certificatePem,

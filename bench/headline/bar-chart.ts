@@ -1,90 +1,77 @@
 /**
- * Draws the results of a benchmark run as an SVG bar chart, with one row per scenario and one bar per server.
- *
- * The length of a bar is the ratio of the server's figure to that of the better etcd, so rows with different units can be compared; the
- * line at 1 is that etcd. The scale is linear and ends at 4; longer bars are cut off. Why no charting library is used:
- * docs/decisions/bench-picture.md.
+ * Draws the table as an SVG bar chart. The length of a bar is the ratio of a server's figure to etcd's, so rows with different units can be
+ * compared. The scale is linear and ends at 4; longer bars are cut off. Why no charting library is used: docs/decisions/bench-picture.md.
  */
-import { readable, type Spread } from "./figures.js";
-import { pick, type Report } from "./report.js";
-
-interface Row {
-  readonly title: string;
-  readonly of: Readonly<Record<string, Spread>>;
-  readonly unit: string;
-}
-
-interface Panel {
-  readonly title: string;
-  readonly rows: readonly Row[];
-  readonly best: (...values: number[]) => number;
-}
+import { readable } from "../figures.js";
+import type { Row } from "./rows.js";
 
 const WIDTH = 960;
 const MARGIN = 16;
-const TITLE_WIDTH = 310;
+const TITLE_WIDTH = 330;
 const FIGURE_WIDTH = 130;
-const BAR_HEIGHT = 9;
+const BAR_HEIGHT = 12;
 const ROW_GAP = 9;
 const RATIO_MAX = 4;
-const COLORS = ["#9db4c8", "#5a7fa0", "#b5651d", "#6b8e4e"];
+const PANELS = [
+  ["more", "Speed: longer is better"],
+  ["less", "Cost: shorter is better"],
+] as const;
+const COLORS = ["#9db4c8", "#b5651d"];
 const PAPER = "#ffffff";
 const TEXT = "#24292f";
 const LINE = "#c8ccd0";
 
 /** @returns the text of an SVG file */
-export function drawBarChart(report: Report): string {
-  const { servers, tested } = report;
-  const others = servers.filter((server) => server !== tested);
-  const panels: Panel[] = [
-    { title: "Calls per second: longer is better", best: Math.max, rows: loadRows(report) },
-    { title: "Time and space: shorter is better", best: Math.min, rows: report.sizes },
-  ].filter(({ rows }) => rows.length > 0);
+export function drawBarChart(rows: readonly Row[], etcdName: string): string {
+  const servers = [etcdName, "Walnut"];
   const canvas = new Canvas();
-  canvas.text(MARGIN, 24, `${tested} compared with ${others.join(" and ")}`, { size: 16, bold: true });
-  canvas.text(MARGIN, 42, report.machine);
+  canvas.text(MARGIN, 24, `Walnut compared with ${etcdName}`, { size: 16, bold: true });
   drawLegend(canvas, servers);
-  for (const panel of panels) drawPanel(canvas, panel, servers, others.length > 0 ? others : servers);
+  for (const [better, title] of PANELS)
+    drawPanel(
+      canvas,
+      title,
+      rows.filter((row) => row.better === better),
+      servers,
+    );
   return canvas.svg();
-}
-
-function loadRows({ loads }: Report): Row[] {
-  return loads.map(({ title, of }) => ({ title, unit: "/s", of: pick(of, ({ perSecond }) => perSecond) }));
 }
 
 function drawLegend(canvas: Canvas, servers: readonly string[]): void {
   for (const [i, server] of servers.entries()) {
     const left = MARGIN + i * 140;
-    canvas.bar(left, 54, 12, 10, colorOf(i), server);
-    canvas.text(left + 18, 63, server);
+    canvas.bar(left, 38, 12, 10, colorOf(i), server);
+    canvas.text(left + 18, 47, server);
   }
-  canvas.below = 84;
+  canvas.below = 64;
 }
 
 const BARS_LEFT = MARGIN + TITLE_WIDTH;
 const BARS_WIDTH = WIDTH - BARS_LEFT - FIGURE_WIDTH - MARGIN;
 const xOf = (ratio: number): number => BARS_LEFT + (Math.min(ratio, RATIO_MAX) / RATIO_MAX) * BARS_WIDTH;
 
-function drawPanel(canvas: Canvas, panel: Panel, servers: readonly string[], others: readonly string[]): void {
-  canvas.text(MARGIN, canvas.below + 12, panel.title, { bold: true });
+function drawPanel(canvas: Canvas, title: string, rows: readonly Row[], servers: readonly string[]): void {
+  canvas.text(MARGIN, canvas.below + 12, title, { bold: true });
   for (let ratio = 0; ratio <= RATIO_MAX; ratio++)
     canvas.text(xOf(ratio), canvas.below + 12, `${ratio}×`, { anchor: "middle" });
   const top = canvas.below + 20;
   const height = servers.length * BAR_HEIGHT;
-  const bottom = top + panel.rows.length * (height + ROW_GAP);
+  const bottom = top + rows.length * (height + ROW_GAP);
   for (let ratio = 0; ratio <= RATIO_MAX; ratio++) canvas.line(xOf(ratio), top, bottom, ratio === 1);
   let y = top + 4;
-  for (const row of panel.rows) {
-    const base = panel.best(...others.map((server) => row.of[server]!.median));
-    canvas.text(MARGIN, y + height / 2 + 4, row.title.replaceAll("`", ""));
+  for (const row of rows) {
+    canvas.text(MARGIN, y + height / 2 + 4, row.title);
     for (const [i, server] of servers.entries()) {
-      const { median } = row.of[server]!;
-      const ratio = median / base;
+      const median = i === 0 ? row.etcd : row.walnut;
+      const ratio = median / row.etcd;
       const figure = `${readable(median)} ${row.unit}`;
       const bar = y + i * BAR_HEIGHT;
       const right = xOf(ratio);
       canvas.bar(BARS_LEFT, bar, right - BARS_LEFT, BAR_HEIGHT - 1, colorOf(i), `${server}: ${figure}`);
-      canvas.text(right + 4, bar + BAR_HEIGHT - 1, `${figure}  ${ratio.toFixed(2)}×`, { size: 8, halo: true });
+      canvas.text(right + 4, bar + BAR_HEIGHT - 2, i === 0 ? figure : `${figure}, ${ratio.toFixed(2)}×`, {
+        size: 10,
+        halo: true,
+      });
     }
     y += height + ROW_GAP;
   }

@@ -1,44 +1,30 @@
 /**
- * Compares Walnut with real etcd on the same machine in the same run: `npm run bench`.
+ * Compares single kinds of calls on one member of Walnut and of real etcd, in the same run: `npm run bench:calls`.
  *
- *     node dist/bench/bench.js [--scenarios put,get,txn] [--rounds 3] [--seconds 2] [--settle 0.2] [--servers 3.5.16,3.5.30,walnut]
- *         [--tested walnut] [--keys 1000000] [--entries 1000000] [--json FILE] [--from FILE] [--write] [--list]
- *     node dist/bench/bench.js --against etcd [--rounds 5] [--write]
+ *     node dist/bench/calls.js [--scenarios put,get,txn] [--rounds 3] [--seconds 2] [--settle 0.2] [--servers 3.5.16,3.5.30,walnut]
+ *         [--tested walnut] [--keys 1000000] [--entries 1000000] [--json FILE] [--from FILE] [--list]
  *
  * The servers run one at a time and take turns in every round. The report compares medians with the better etcd and gives the spread.
  * The load comes from the project's own generator (`load/`); the report also gives the maximum throughput of the generator and of `h2load`.
  *
  * - `--scenarios`: names of scenarios, or prefixes of names; `--list` prints all names
  * - `--settle`: seconds at the start of each round that are not measured
- * - `--write`: write the tables and the chart to `docs/`
- * - `--against etcd`: instead of the scenarios, what users meet in the first seconds, with Kubernetes and in clusters (`everyday/`)
  * - `--json`: save the results; `--from`: make the report from saved results, without running anything
  */
 import { readFileSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { format, resolveConfig } from "prettier";
-import { PROJECT, reference, serverNamed, type ServerBinary } from "../test/support/binaries.js";
+import { reference, serverNamed, type ServerBinary } from "../test/support/binaries.js";
 import { TestServers } from "../test/support/servers.js";
 import { measureInTurns, ServerTarget } from "./comparison.js";
-import { compareEveryday } from "./everyday/table.js";
 import { describeMachine, describeSpread, readable, spread } from "./figures.js";
 import { H2loadBenchmark, putBody } from "./h2load.js";
 import { measureEntries, measureKeys, type SizeRow } from "./large-stores.js";
 import { BENCH_FLAGS, ScenarioRunner, SETTLE_SECONDS, type LoadFigures } from "./load-runner.js";
 import { measureCeiling, type Ceiling } from "./load/ceiling.js";
 import { LoadGenerator } from "./load/generator.js";
-import { drawBarChart } from "./bar-chart.js";
-import { markdown, placeReport, type H2loadRow, type LoadRow, type Report } from "./report.js";
+import { markdown, type H2loadRow, type LoadRow, type Report } from "./report.js";
 import { LOAD_SCENARIOS } from "./scenarios.js";
 
-const PAGE = join(PROJECT, "docs", "performance.md");
-const PICTURE = "bench.svg";
-const EVERYDAY_MARKS = {
-  begin: "<!-- everyday: what follows is written by `npm run bench -- --against etcd --write` -->",
-  end: "<!-- everyday: end -->",
-};
 const WARM_UP_SECONDS = 1;
 const CEILING_IN_FLIGHT = [1, 100, 1_000];
 const H2LOAD_IN_FLIGHT = 100;
@@ -150,14 +136,6 @@ async function measureH2load(testServers: TestServers, { servers, rounds, second
   return { title: title.replace(", by h2load", ""), of: Object.fromEntries(of) };
 }
 
-/** Writes the report to `docs/`. */
-async function write(report: Report): Promise<void> {
-  writeFileSync(join(PROJECT, "docs", PICTURE), drawBarChart(report));
-  const text = placeReport(readFileSync(PAGE, "utf8"), markdown(report, PICTURE));
-  writeFileSync(PAGE, await format(text, { ...(await resolveConfig(PAGE)), filepath: PAGE }));
-  console.log(`\nwritten: docs/performance.md, docs/${PICTURE}`);
-}
-
 /** Selects benchmarks by name or prefix; by default, all that do not have to be requested. @throws when a name matches nothing */
 function selectScenarios(words: readonly string[] | undefined): BenchOptions["isSelected"] {
   if (words === undefined) return (_, onRequest = false) => !onRequest;
@@ -209,12 +187,9 @@ async function main(): Promise<void> {
       entries: { type: "string", default: "1000000" },
       json: { type: "string" },
       from: { type: "string" },
-      write: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
-      against: { type: "string" },
     },
   });
-  if (values.against !== undefined) return runEveryday(values.against, Number(values.rounds), values.write);
   if (values.list) {
     for (const [name, title] of Object.entries(OTHERS)) console.log(`${name.padEnd(24)} ${title}`);
     for (const { name, title, onRequest } of LOAD_SCENARIOS)
@@ -226,26 +201,7 @@ async function main(): Promise<void> {
       ? await runAll(optionsOf(values))
       : (JSON.parse(readFileSync(values.from, "utf8")) as Report);
   if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(report, null, 2)}\n`);
-  if (values.write) await write(report);
-  else console.log(`\n${markdown(report, PICTURE)}`);
-}
-
-/** Prints the table of `everyday/`, or writes it to `docs/`. */
-async function runEveryday(against: string, rounds: number, writes: boolean): Promise<void> {
-  if (against !== "etcd") throw new Error(`--against ${against}: only etcd is supported`);
-  if (writes) placeReport(readFileSync(PAGE, "utf8"), "", EVERYDAY_MARKS); // missing markers are reported before the run
-  const generator = new LoadGenerator();
-  try {
-    const machine = describeMachine(tmpdir());
-    const table = await compareEveryday(generator, rounds, (text) => console.error(text));
-    const report = `${machine}. ${rounds === 1 ? "One round" : `Medians of ${rounds} rounds`}; the servers take turns.\n\n${table}`;
-    console.log(report);
-    if (!writes) return;
-    const text = placeReport(readFileSync(PAGE, "utf8"), report, EVERYDAY_MARKS);
-    writeFileSync(PAGE, await format(text, { ...(await resolveConfig(PAGE)), filepath: PAGE }));
-  } finally {
-    await generator.stop();
-  }
+  console.log(`\n${markdown(report)}`);
 }
 
 async function runAll(options: BenchOptions): Promise<Report> {

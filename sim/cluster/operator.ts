@@ -103,15 +103,16 @@ export class Operator {
   async #remove(machine: Machine): Promise<boolean> {
     const { memberId } = machine;
     const voters = this.#cluster.serving[0]?.process?.member?.observe().confState.voters.length ?? 0;
-    // The number of voters is not reduced from two to one: raft does not sync the commit index alone, so when the remaining member loses power before
-    // that, it requests the vote of the removed one indefinitely.
+    // Two voters become one only by an earlier change that arrives late. `last-voter.test.ts` and the runs with autopilot do it on purpose.
     if (memberId === undefined || voters < 3) return false;
     // A member with a corrupted disk counts as lost: no intact one is removed before it is replaced.
     if (machine.damaged === undefined && this.#cluster.machines.some(({ damaged }) => damaged !== undefined))
       return false;
     machine.mayBeRemoved = true;
     const members = await this.#ask((member) => member.cluster.memberRemove(memberId).then((answer) => answer.members));
-    if (members === undefined || members.some(({ id }) => id === memberId)) {
+    // The last voter may still need the removed one, which is left to end by itself (docs/cluster.md).
+    const isNeeded = members?.filter(({ isLearner }) => !isLearner).length === 1;
+    if (members === undefined || isNeeded || members.some(({ id }) => id === memberId)) {
       this.#unanswered = true;
       return false;
     }

@@ -75,6 +75,13 @@ await TestServers.with(async (testServers) => {
       WITHIN_MS,
       async () => (await learner.client.status()).revision >= revision || "not applied",
     );
+    const { memberId } = await learner.client.status();
+    await leader.client.call("MemberPromote", { ID: memberId }); // a learner refuses HashKV
+    await eventually(
+      "the promotion",
+      WITHIN_MS,
+      async () => !(await learner.client.status()).isLearner || "not applied",
+    );
     const [ours, theirs] = await Promise.all([leader, learner].map((each) => each.client.hashKV(revision)));
     if (ours!.hash !== theirs!.hash) throw new Error(`the hashes differ: ${ours!.hash} and ${theirs!.hash}`);
     console.log("the hashes are equal");

@@ -122,6 +122,9 @@ const LINES: readonly CommandLine[] = [
   line("check perf --load=nut"),
 ];
 
+/** A loaded machine can exceed the defaults of 2 and 5 s. */
+const TIMEOUTS = ["--dial-timeout=60s", "--command-timeout=60s"];
+
 for (const version of ["3.5.16", "newest"] as const) {
   test(`etcdctl ${version} prints the same with Walnut as with etcd`, { skip: skipReason() }, async (t) => {
     await compareOutput(t, etcd(version));
@@ -188,7 +191,7 @@ async function restoredHash(testServers: TestServers, file: string): Promise<num
 
 /** Runs `etcdctl` and returns its output, without what belongs to one member or one moment. */
 async function etcdctl(tool: EtcdRelease, server: Server, args: readonly string[], input?: string): Promise<string> {
-  const output = await run(tool.etcdctl, ["--endpoints", server.address, ...args], {
+  const output = await run(tool.etcdctl, ["--endpoints", server.address, ...TIMEOUTS, ...args], {
     ...(input === undefined ? {} : { input }),
     env: { ETCDCTL_API: "3" },
   });
@@ -199,15 +202,16 @@ function masked({ code, stdout, stderr }: Output, server: Server): string {
   const text = `exit ${code}\n${stdout}${stderr === "" ? "" : `stderr:\n${stderr}`}`;
   return (
     text
-      .replaceAll(String(server.memberConfig.clientPort), "CLIENT")
-      .replaceAll(String(server.memberConfig.peerPort), "PEER")
       .replace(/LocalAddr: '127\.0\.0\.1:\d+'/g, "LocalAddr: LOCAL")
+      // With the colon: the same digits can be part of an ID, a hash or a duration.
+      .replaceAll(`1:${server.memberConfig.clientPort}`, "1:CLIENT")
+      .replaceAll(`1:${server.memberConfig.peerPort}`, "1:PEER")
       .replace(/etcd-endpoints:\/\/0x[0-9a-f]+/g, "etcd-endpoints://POINTER")
       .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b/g, "TIME")
       .replace(/"ts":"[^"]*"/g, '"ts":"TIME"')
       .replace(/\b\d+(\.\d+)? (B|kB|MB)\b/g, "SIZE")
       // IDs: hex in `simple` and `table`, decimal in `json` and `fields`.
-      .replace(/\b[0-9a-f]{13,16}\b/g, "ID")
+      .replace(/\b[0-9a-f]{11,16}\b/g, "ID")
       .replace(/"(cluster_id|member_id|ID|MemberID|ClusterID|Leader|leader|memberID)" ?: ?"?\d+"?/g, '"$1":ID')
       .replace(
         /"(raft_term|RaftTerm|raftTerm|raftIndex|raftAppliedIndex|RaftIndex|RaftAppliedIndex)" ?: ?\d+/g,
@@ -219,7 +223,7 @@ function masked({ code, stdout, stderr }: Output, server: Server): string {
       // `endpoint status`: version, size, leader, learner, raft term, raft index, applied index, errors.
       .replace(/\b3\.5\.\d+\b/g, "3.5.x")
       .replace(
-        /(, |\| +)(true|false)(, | +\| +)(true|false)(, | +\| +)\d+(, | +\| +)\d+(, | +\| +)\d+/g,
+        /(, |[|│] +)(true|false)(, | +[|│] +)(true|false)(, | +[|│] +)\d+(, | +[|│] +)\d+(, | +[|│] +)\d+/g,
         "$1$2$3$4$5N$6N$7N",
       )
       // The widths of table columns depend on the masked values.

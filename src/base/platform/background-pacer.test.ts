@@ -26,6 +26,17 @@ test("pauseAfter pauses in proportion to the time that the work used", async () 
   clock.pass(100);
   await spare.pauseAfter(0.5);
   assert.deepEqual(clock.pauses, [4]);
-  await new BackgroundPacer(clock, 3).pauseAfter(0.5);
+  await new BackgroundPacer(clock, { pausePerMs: 3 }).pauseAfter(0.5);
   assert.deepEqual(clock.pauses, [4, 1.5]);
+});
+
+test("writes that no turn shows lengthen the pause, up to the whole one", async () => {
+  const clock = new PassingClock();
+  let writes = 1_000;
+  const pacer = new BackgroundPacer(clock, { writes: () => writes });
+  for (const more of [0, 1, 10, 500, 0]) {
+    writes += more;
+    await pacer.pauseAfter(2);
+  }
+  assert.deepEqual(clock.pauses, [5, 16]);
 });

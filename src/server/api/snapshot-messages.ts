@@ -21,8 +21,8 @@ export const SNAPSHOT_CHUNK_BYTES = 16 * PIECE_BYTES;
 const REMAINING_BYTES_TAG = 0x10;
 const BLOB_TAG = 0x1a;
 const VERSION_TAG = 0x22;
-/** Encoding, reading and sending a part takes about as long as hashing it. */
-const TIMES_HASHING = 2;
+/** Hashing is a quarter of the work for a part, with reading, encoding and sending. */
+const TIMES_HASHING = 4;
 
 /**
  * Runs only in time that other calls leave free.
@@ -35,10 +35,10 @@ export async function* snapshotMessages(
   version: string,
   clock: Clock,
 ): AsyncGenerator<Uint8Array> {
-  const { totalBytes, chunks } = database;
+  const { totalBytes, chunks, writes } = database;
   const hash = createHash("sha256");
   const memory = new MessageMemory(Buffer.from(version));
-  const pacer = new BackgroundPacer(clock);
+  const pacer = new BackgroundPacer(clock, { writes });
   let sent = 0;
   for await (const chunk of chunks) {
     const began = clock.now();

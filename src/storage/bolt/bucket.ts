@@ -133,8 +133,10 @@ export class Bucket implements CursorTarget {
   /**
    * Like `get`, but faster for keys that are read in order: searches the leaf of the previous call first, starting with the key after
    * the previous one. A key found there is correct, because without a change since then the leaf is still part of the tree.
+   *
+   * @param once for a value that will hardly be read again: its leaf is not added to the cache
    */
-  getNear(key: Uint8Array): Uint8Array | undefined {
+  getNear(key: Uint8Array, once = false): Uint8Array | undefined {
     this.#owner.assertOpen();
     let leaf = this.#near;
     let index = -1;
@@ -143,7 +145,7 @@ export class Bucket implements CursorTarget {
       index = leaf.hasKeyAt(next, key) ? next : leaf.search(key);
     }
     if (leaf === undefined || index < 0) {
-      leaf = this.#leafOf(key);
+      leaf = this.#leafOf(key, once);
       this.#near = leaf;
       this.#nearChanges = this.#changes;
       index = leaf.search(key);
@@ -234,11 +236,12 @@ export class Bucket implements CursorTarget {
     return this.#leafOf(key).search(key) >= 0;
   }
 
-  #leafOf(key: Uint8Array): TreePage {
+  #leafOf(key: Uint8Array, once = false): TreePage {
     let page = this.rootPage();
     for (let depth = 0; !page.leaf; depth++) {
       this.pages.checkDepth(depth, page);
-      page = this.pages.childOf(page, branchIndex(page.search(key)));
+      const index = branchIndex(page.search(key));
+      page = once ? this.pages.childOnceOf(page, index) : this.pages.childOf(page, index);
     }
     return page;
   }

@@ -25,12 +25,16 @@ import { TreeBuilder } from "./tree-builder.js";
 /** Limits of one slice of the work. Its pages are in memory until they are written. */
 const SLICE_MS = 2;
 const SLICE_BYTES = mebibytes(1);
+/** Writing and syncing the pages takes other threads as long as copying them takes this one. */
+const TIMES_COPYING = 2;
 
 /** Options of `compactBolt`. */
 export interface CompactOptions {
   readonly initialMapBytes?: number;
   /** Whether a server is running at the same time: then the copy only uses idle time. */
   readonly beside?: boolean;
+  /** Counts that server's writes. */
+  readonly writes?: (() => number) | undefined;
   /** Called regularly with the number of keys copied so far. */
   readonly onProgress?: (keys: number) => void;
 }
@@ -82,7 +86,7 @@ async function copyInSlices(
 ): Promise<number> {
   const copy = new Copy(pages);
   const steps = copy.run(source);
-  const pacer = new BackgroundPacer(clock);
+  const pacer = new BackgroundPacer(clock, { writes: options.writes });
   for (;;) {
     const began = clock.now();
     do {
@@ -93,7 +97,7 @@ async function copyInSlices(
     options.onProgress?.(copy.keys);
     await pages.written();
     await clock.yield(); // the writes end in this turn, which the pacer would take for the work of requests
-    if (options.beside === true) await pacer.pauseAfter(workedMs);
+    if (options.beside === true) await pacer.pauseAfter(workedMs * TIMES_COPYING);
   }
 }
 

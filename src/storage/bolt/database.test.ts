@@ -303,7 +303,7 @@ test("getNear returns the same as get", async (t) => {
         at = (at + by + 3000) % 3000;
         if (what === "put" && at !== 501) changed.put(key(at), bytesOf(`put ${at}`));
         if (what === "delete" && at !== 501) changed.delete(key(at));
-        assert.deepEqual(changed.getNear(key(at)), changed.get(key(at)));
+        assert.deepEqual(changed.getNear(key(at), at % 3 === 0), changed.get(key(at)));
       }
     }),
     { numRuns: 100 },
@@ -397,6 +397,8 @@ test("four values of 4 KiB share five pages, and leave the cache when the next c
   await put(fixture.db, "z", "");
   assert.ok(fixture.db.stats().cachedBytes < 20 * 4096, `${fixture.db.stats().cachedBytes} bytes stay in memory`);
   const after = fixture.db.beginRead();
+  for (let i = 0; i < 400; i++) assert.deepEqual(after.bucket(bytesOf("key"))!.getNear(key(i), true), value(i));
+  assert.ok(fixture.db.stats().cachedBytes < 20 * 4096, "leaves that are read once are not cached");
   for (const read of [before, after]) {
     for (let i = 0; i < 400; i++) assert.deepEqual(read.bucket(bytesOf("key"))!.get(key(i)), value(i));
     read.end();

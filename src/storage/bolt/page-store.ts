@@ -143,6 +143,15 @@ export class PageStore {
     return this.#checked(parent, index, this.#pages.get(child) ?? this.#lend(child), child);
   }
 
+  /** Like `childOf`, but only a branch is added to the cache. */
+  childOnceOf(parent: TreePage, index: number): TreePage {
+    const child = parent.childAt(index);
+    if (typeof child !== "number") return child;
+    const page = this.#pages.get(child) ?? this.#load(child, false);
+    if (!page.leaf) page.recent = true;
+    return this.#checked(parent, index, page, child);
+  }
+
   #checked(parent: TreePage, index: number, page: TreePage, id: number): TreePage {
     if (page.checkedUnder !== parent.serial) {
       this.#checkRange(parent, index, page, id);
@@ -246,14 +255,14 @@ export class PageStore {
     return { path: this.path, pageSize: this.pageSize, id, offset: id * this.pageSize };
   }
 
-  #load(id: number): TreePage {
+  #load(id: number, cachesLeaf = true): TreePage {
     const origin = this.#mustBeInUse(id);
     this.#misses++;
     const began = this.#clock.now();
     const bytes = readWhole(this.#file, origin, this.highWater);
     this.#noteRead(began);
     const page = parsePage(origin, bytes, this.highWater);
-    this.#put(id, page);
+    if (cachesLeaf || !page.leaf) this.#put(id, page);
     return page;
   }
 

@@ -282,6 +282,31 @@ test("a defragmentation ends even under a load that is faster than it", async (t
   );
 });
 
+test("commits go on while a defragmentation closes the old file", async (t) => {
+  const old = { isClosing: false, release: (): void => undefined };
+  const released = new Promise<void>((resolve) => (old.release = resolve));
+  const open: typeof SMALL_PAGES.open = async (d, path) => {
+    const database = await SMALL_PAGES.open(d, path);
+    if (path !== "/data/db" || opened++ > 0) return database;
+    const close = database.close.bind(database);
+    database.close = () => ((old.isClosing = true), released.then(close));
+    return database;
+  };
+  let opened = 0;
+  const b = await backendFixture(t, { engine: { ...SMALL_PAGES, open } });
+  b.put("before");
+  await b.backend.commitNow();
+  const work = b.backend.defragment();
+  while (!old.isClosing) await b.clock.run(10);
+  b.put("meanwhile");
+  let isCommitted = false;
+  void b.backend.commitNow().then(() => (isCommitted = true));
+  await b.clock.run(10);
+  old.release();
+  assert.ok(isCommitted);
+  await work;
+});
+
 test("a defragmentation without disk space fails and removes its file, and db stays in use", async (t) => {
   const b = await backendFixture(t, { engine: SMALL_PAGES });
   for (let i = 0; i < 500; i++) b.put(`k${i}`, "x".repeat(50));

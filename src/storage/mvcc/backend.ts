@@ -134,6 +134,8 @@ export class Backend implements BucketWriter {
   /** Resolves when a change that takes several turns has ended. */
   #longChange: Promise<void> | undefined;
   #commits = 0;
+  #puts = 0;
+  #putBytes = 0;
   readonly #reads: PinnedReads;
   readonly #defragmenter: Defragmenter;
 
@@ -220,13 +222,23 @@ export class Backend implements BucketWriter {
     return this.#commits;
   }
 
+  /** Number of puts since the start. */
+  get puts(): number {
+    return this.#puts;
+  }
+
+  /** Bytes of their keys and values. */
+  get putBytes(): number {
+    return this.#putBytes;
+  }
+
   get(bucket: string, key: Uint8Array): Uint8Array | undefined {
     return this.#bucket(bucket)?.get(key);
   }
 
-  /** The same; faster for keys that are read in ascending order. */
-  getNear(bucket: string, key: Uint8Array): Uint8Array | undefined {
-    return this.#bucket(bucket)?.getNear(key);
+  /** The same; faster for keys that are read in ascending order. @param once the value is not worth a place in the cache */
+  getNear(bucket: string, key: Uint8Array, once = false): Uint8Array | undefined {
+    return this.#bucket(bucket)?.getNear(key, once);
   }
 
   /** The same for a key that exists and whose value never changes; faster for one that was read before with the same `number`. */
@@ -258,7 +270,7 @@ export class Backend implements BucketWriter {
     this.#assertUsable();
     (this.#bucket(bucket) ?? this.#newBucket(bucket)).put(key, value);
     this.#missed?.notePut(bucket, key, value);
-    this.#noteWrite(key.length + value.length);
+    this.#notePut(key.length + value.length);
   }
 
   /** The same with a value that is encoded directly into its page. */
@@ -267,14 +279,14 @@ export class Backend implements BucketWriter {
     const bytes = (this.#bucket(bucket) ?? this.#newBucket(bucket)).reserve(key, codec.size(value));
     codec.write(bytes, 0, value);
     this.#missed?.notePut(bucket, key, bytes);
-    this.#noteWrite(key.length + bytes.length);
+    this.#notePut(key.length + bytes.length);
   }
 
   delete(bucket: string, key: Uint8Array): boolean {
     this.#assertUsable();
     const found = this.#bucket(bucket)?.delete(key) ?? false;
     this.#missed?.noteDelete(bucket, key);
-    this.#noteWrite(0);
+    this.#noteWrite();
     return found;
   }
 
@@ -294,7 +306,7 @@ export class Backend implements BucketWriter {
       const verdict = judge(key, value);
       if (verdict === "delete") {
         this.#missed?.noteDelete(bucket, key);
-        this.#noteWrite(0);
+        this.#noteWrite();
       }
       return verdict;
     });
@@ -304,7 +316,7 @@ export class Backend implements BucketWriter {
     this.#assertUsable();
     if (this.#bucket(bucket) !== undefined) return;
     this.#newBucket(bucket);
-    this.#noteWrite(0);
+    this.#noteWrite();
   }
 
   hasBucket(bucket: string): boolean {
@@ -488,6 +500,11 @@ export class Backend implements BucketWriter {
   async defragment(): Promise<void> {
     this.#assertUsable();
     let release: (() => void) | undefined;
+    const resume = (): void => {
+      this.#missed = undefined;
+      this.#held = undefined;
+      release?.();
+    };
     await this.#defragmenter.run(this, {
       pinAndRecord: () => this.#pinAndRecord(),
       holdCommits: async () => {
@@ -496,13 +513,13 @@ export class Backend implements BucketWriter {
         this.#held = new Promise((resolve) => (release = resolve));
       },
       beforeCommit: () => this.#beforeCommit(this),
-      switchTo: (database, missed) => this.#switchTo(database, missed),
-      fail: (cause) => this.#fail(cause),
-      resume: () => {
-        this.#missed = undefined;
-        this.#held = undefined;
-        release?.();
+      switchTo: (database, missed) => {
+        const old = this.#switchTo(database, missed);
+        resume(); // closing the old file frees its space, which takes seconds if it is large
+        return this.#reads.retire(old);
       },
+      fail: (cause) => this.#fail(cause),
+      resume,
     });
   }
 
@@ -582,9 +599,15 @@ export class Backend implements BucketWriter {
     if (this.#closed) throw new BackendError("BACKEND_CLOSED", `${this.path} is closed`);
   }
 
-  #noteWrite(bytes: number): void {
-    this.#pendingWrites++;
+  #notePut(bytes: number): void {
+    this.#puts++;
+    this.#putBytes += bytes;
     this.#pendingBytes += bytes;
+    this.#noteWrite();
+  }
+
+  #noteWrite(): void {
+    this.#pendingWrites++;
     if (this.#pendingWrites >= this.#batchWritesMax || this.#pendingBytes >= this.#batchBytesMax)
       this.#commitAfterTurn();
     else this.#armTimer();
@@ -681,8 +704,8 @@ export class Backend implements BucketWriter {
     return { read, missed };
   }
 
-  /** Continues the open batch in another file, which lacks only the `missed` changes. */
-  async #switchTo(database: BoltDatabase, missed: MissedChanges): Promise<void> {
+  /** Continues the open batch in another file, which lacks only the `missed` changes. Returns the old one. */
+  #switchTo(database: BoltDatabase, missed: MissedChanges): BoltDatabase {
     const old = this.#database;
     const pending = { writes: this.#pendingWrites, bytes: this.#pendingBytes };
     const write = database.beginWrite();
@@ -691,7 +714,7 @@ export class Backend implements BucketWriter {
     this.#use(database, write);
     this.#pendingWrites = pending.writes;
     this.#pendingBytes = pending.bytes;
-    await this.#reads.retire(old);
     if (this.#pendingWrites > 0) this.#armTimer();
+    return old;
   }
 }

@@ -7,11 +7,12 @@ import type { Clock, Disk, Log } from "../../base/platform/index.js";
 export interface BoltEngine {
   /** Opens a database file; creates it when it is missing. */
   open(d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log }, path: string): Promise<BoltDatabase>;
-  /** Writes the state that a read sees into a new file without free pages, and syncs it. */
+  /** Writes the state that a read sees into a new file without free pages, and syncs it. @param writes counts the writes to leave time for */
   compact(
     read: BoltRead,
     d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
     path: string,
+    writes?: () => number,
   ): Promise<void>;
 }
 
@@ -63,8 +64,8 @@ export interface BoltBucket {
   fillPercent: number;
   /** A view that stays valid for as long as it is referenced. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** The same; faster for keys that are read in ascending order. */
-  getNear(key: Uint8Array): Uint8Array | undefined;
+  /** The same; faster for keys that are read in ascending order. @param once the value is not worth a place in the cache */
+  getNear(key: Uint8Array, once?: boolean): Uint8Array | undefined;
   /**
    * The same for a key that exists and whose value never changes; faster for one that was read before.
    *

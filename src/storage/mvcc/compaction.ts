@@ -30,6 +30,7 @@ import type { Clock, Log } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";
 import { BUCKETS, type Backend } from "./backend.js";
 import type { PairVisitor } from "./bolt-interface.js";
+import { CompactionPace } from "./compaction-pace.js";
 import { crc32cOfPair, scanBucket } from "./bucket-scan.js";
 import { compactedError, futureError, MvccError } from "./errors.js";
 import type { KeyIndex } from "./key-index.js";
@@ -116,6 +117,7 @@ export class Compactor {
   readonly #onCompacted: (compaction: FinishedCompaction) => void;
   /** Revisions scanned by the running compaction. */
   #seen = 0;
+  #seenBytes = 0;
   #revision = -1;
   #hashes: StoredHash[] = [];
   /** The last one of the queued compactions. Never rejects. */
@@ -251,7 +253,8 @@ export class Compactor {
     // The same as etcd's hash, since etcd compares members: when nothing is kept, it covers everything that is deleted.
     const hasher = new KeyValueHasher(previous.revision, revision, keep.size > 0 ? keep : undefined);
     let from = revisionBytes(0, 0);
-    this.#seen = 0;
+    this.#seen = this.#seenBytes = 0;
+    const pace = new CompactionPace(this.#pauseMs, backend);
     for (let turnBegan = clock.now(); ;) {
       if (this.#closed) throw new MvccError("MVCC_CLOSED", `the store was closed while it compacted up to ${revision}`);
       const batchBegan = clock.now();
@@ -262,7 +265,8 @@ export class Compactor {
       await backend.whenWritable();
       const isUrgent = [...this.#urgencies].some((urgency) => urgency());
       if (isUrgent && clock.now() - turnBegan < SLICE_MS_MAX / 2) continue;
-      await (isUrgent ? clock.yield() : this.#pause());
+      const progress = { batchMs: batchMs.at(-1)!, scannedBytes: this.#seenBytes, isNextWaiting: this.#unfinished > 1 };
+      await (isUrgent ? clock.yield() : this.#pause(pace.nextPauseMs(progress)));
       turnBegan = clock.now();
     }
     backend.put(BUCKETS.meta, META_KEYS.finishedCompaction, revisionBytes(revision, 0));
@@ -286,6 +290,7 @@ export class Compactor {
       if (seen === this.#batchMax || bytes >= COMPACTION_BATCH_BYTES_MAX) return "stop";
       seen++;
       this.#seen++;
+      this.#seenBytes += key.length + value.length;
       bytes += value.length;
       hasher.add(key, 0, key.length, value, 0, value.length);
       return keep.has(mainOf(key), subOf(key)) ? "keep" : "delete";
@@ -293,10 +298,10 @@ export class Compactor {
   }
 
   /** Waits for the pause between two batches, or for `close`. */
-  async #pause(): Promise<void> {
+  async #pause(pauseMs: number): Promise<void> {
     if (this.#closed) return;
     await new Promise<void>((resolve) => {
-      const timer = this.#d.clock.after(this.#pauseMs, resolve, "process");
+      const timer = this.#d.clock.after(pauseMs, resolve, "process");
       this.#wake = () => {
         timer.cancel();
         resolve();

@@ -35,6 +35,8 @@ export interface DefragmentedBackend {
   /** The changes since `read` was pinned, which go on. */
   readonly missed: MissedChanges;
   readonly current: CurrentBuckets;
+  /** Counts its writes. */
+  readonly writes: () => number;
   /** Called when few changes are left: resolves when no commit is running and none will start. */
   holdCommits(): Promise<void>;
   /** Calls `copy.repeatAll` within one turn, with everything that belongs to the last commit. */
@@ -51,7 +53,7 @@ export async function writeDefragmentedCopy(
   limits: DefragmentationLimits,
 ): Promise<void> {
   try {
-    await engine.compact(read, d, path);
+    await engine.compact(read, d, path, backend.writes);
   } finally {
     read.end();
   }
@@ -75,7 +77,7 @@ export async function writeDefragmentedCopy(
 async function catchUp(copy: CopyUpdater, clock: Clock, limits: DefragmentationLimits): Promise<void> {
   const inBackgroundMax = limits.appliedInBackgroundMax ?? APPLIED_IN_BACKGROUND_MAX;
   const beforeHoldMax = limits.appliedBeforeHoldMax ?? APPLIED_BEFORE_HOLD_MAX;
-  const pacer = new BackgroundPacer(clock, PAUSE_PER_MS);
+  const pacer = new BackgroundPacer(clock, { pausePerMs: PAUSE_PER_MS });
   while (!copy.hasCaughtUp && copy.applied < inBackgroundMax) {
     await copy.step();
     if (pacer.isSliceOver) await pacer.pause();

@@ -12,6 +12,7 @@ export interface BackendState extends CurrentBuckets {
   readonly path: string;
   readonly sizeBytes: number;
   readonly sizeInUseBytes: number;
+  readonly puts: number;
   readonly failed: BackendError | undefined;
 }
 
@@ -23,7 +24,7 @@ export interface BatchControl {
   holdCommits(): Promise<void>;
   /** Writes what belongs to every commit: the consistent index. */
   beforeCommit(): void;
-  /** Continues the open batch in the new file. */
+  /** Continues the open batch in the new file, lets commits go on, and closes the old file. */
   switchTo(database: BoltDatabase, missed: MissedChanges): Promise<void>;
   /** Rejects all further writes. */
   fail(cause: unknown): BackendError;
@@ -96,7 +97,8 @@ export class Defragmenter {
     };
     try {
       const { read, missed } = await batches.pinAndRecord();
-      const source = { missed, current: backend, holdCommits: () => batches.holdCommits(), finish };
+      const writes = (): number => backend.puts;
+      const source = { missed, current: backend, writes, holdCommits: () => batches.holdCommits(), finish };
       await writeDefragmentedCopy(this.#d, engine, temporary, read, source, limits);
       await this.#d.disk.rename(temporary, backend.path);
       await this.#useCopy(backend.path, batches, missed);

@@ -167,6 +167,9 @@ const DELETED_PER_STEP = 64;
 /** The revision of a new store, as in etcd. */
 const FIRST_REVISION = 1;
 
+/** Which pair is read: a key's newest, one likely to be stored next to the last one read, or such a one that is hardly read again. */
+type PairAccess = "newest" | "in order" | "replaced";
+
 export class Store implements ReadView {
   /** Operations on this store. */
   readonly counts: OperationCounts;
@@ -257,7 +260,7 @@ export class Store implements ReadView {
     this.counts.ranges++;
     const row = this.#index.find(bytes, start, end);
     if (row === NO_ROW || !this.#index.isLive(row)) return undefined;
-    return this.#pairOf(row, this.#index.mainOf(row), this.#index.subOf(row), false);
+    return this.#pairOf(row, this.#index.mainOf(row), this.#index.subOf(row), "newest");
   }
 
   /** The revisions and the version of an existing key, as compares need them. Read from the index, without access to `db`. */
@@ -274,9 +277,9 @@ export class Store implements ReadView {
     return row === NO_ROW ? undefined : this.#index.mainOf(row);
   }
 
-  /** The pair of a key at a revision. `inOrder`: it is likely to be stored next to the pair that was read before. */
-  #pairOf(row: number, main: number, sub: number, inOrder: boolean): Uint8Array {
-    const stored = this.#storedAt(main, sub, inOrder ? undefined : row);
+  /** The pair of a key at a revision. */
+  #pairOf(row: number, main: number, sub: number, access: PairAccess): Uint8Array {
+    const stored = this.#storedAt(main, sub, access === "newest" ? row : undefined, access === "replaced");
     // The pair is sent without being decoded, so check at least that it belongs to this key.
     if (!isPairOf(this.#index, row, stored)) {
       throw corruptError(this.#backend.path, main, sub, "does not belong to the key that the index has for it");
@@ -312,7 +315,7 @@ export class Store implements ReadView {
     if (revision - 1 < compactRevision) return undefined;
     let pair: Uint8Array | undefined;
     this.#index.visitAt({ key, end: undefined }, revision - 1, (row, main, sub) => {
-      pair = this.#pairOf(row, main, sub, true);
+      pair = this.#pairOf(row, main, sub, "replaced");
       return false;
     });
     return pair;
@@ -334,7 +337,7 @@ export class Store implements ReadView {
     const until = this.#d.clock.now() + SLICE_MS_MAX / 2;
     if (wanted > 0) {
       this.#index.visitAt(span, this.#revision, (row, main, sub) => {
-        const pair = this.#pairOf(row, main, sub, true);
+        const pair = this.#pairOf(row, main, sub, "in order");
         bytes += pair.length;
         if (bytes > BYTES_AT_ONCE) return false;
         if (pairs.length === SAMPLE_KEYS && bytes * wanted > BYTES_AT_ONCE * (SAMPLE_KEYS + 1)) return false;
@@ -518,11 +521,11 @@ export class Store implements ReadView {
   }
 
   /** @param row the key's, when this is its newest revision; undefined when the pair is likely to be stored next to the one read before */
-  #storedAt(main: number, sub: number, row: number | undefined): Uint8Array {
+  #storedAt(main: number, sub: number, row: number | undefined, once = false): Uint8Array {
     writeRevision(this.#scratch, main, sub);
     const value =
       row === undefined
-        ? this.#backend.getNear(BUCKETS.key, this.#scratch)
+        ? this.#backend.getNear(BUCKETS.key, this.#scratch, once)
         : this.#backend.getUnchanging(BUCKETS.key, this.#scratch, row, this.#keyPositions);
     if (value === undefined) throw corruptError(this.#backend.path, main, sub, "is missing");
     return value;

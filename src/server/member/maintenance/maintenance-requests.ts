@@ -154,7 +154,8 @@ export class MaintenanceRequests {
     const onEnd = (): void => {
       metrics.observe("etcd_disk_backend_snapshot_duration_seconds", (clock.now() - began) / 1000);
     };
-    return { totalBytes: snapshot.sizeBytes, chunks: untilEnd(snapshot, onEnd, room) };
+    const { backend } = current.tables;
+    return { totalBytes: snapshot.sizeBytes, chunks: untilEnd(snapshot, onEnd, room), writes: () => backend.puts };
   }
 }
 

@@ -168,7 +168,7 @@ export class WatchStreams {
     try {
       await this.#d.clock.yield();
       watchers.beginTurn();
-      const pacer = new BackgroundPacer(this.#d.clock, PAUSE_PER_MS);
+      const pacer = new BackgroundPacer(this.#d.clock, { pausePerMs: PAUSE_PER_MS });
       while (watchers.hasWork) {
         watchers.catchUp();
         if (!pacer.isSliceOver) continue;

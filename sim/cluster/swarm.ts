@@ -111,6 +111,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       segmentBytes: random.pick([4_096, 4_096, 8_192, 32_768]),
       snapshotCount: random.pick([3, 10, 25, 100, 400]),
       catchUpEntries: random.pick([1, 3, 10, 50]),
+      keptEntryBytes: keys === 8 ? 1_000 : undefined,
       snapshotsKept: random.pick([1, 2, 5]),
       segmentsKept: random.pick([1, 2, 5]),
       batchIntervalMs: random.pick([5, 20, 100, 100]),

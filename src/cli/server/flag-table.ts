@@ -456,7 +456,7 @@ const RENAMED = {
     kind: "number",
     default: "5000",
     unit: "entries",
-    help: "Number of log entries kept in memory after a snapshot, for slow followers.",
+    help: "Number of log entries kept in memory after a snapshot, for slow followers. By default, large ones are dropped earlier.",
   },
   "corrupt-check-time": {
     kind: "duration",
@@ -477,7 +477,7 @@ const RENAMED = {
   "compaction-sleep-interval": {
     kind: "duration",
     default: "10ms",
-    help: "Pause between compaction batches.",
+    help: "Pause between compaction batches. Beside many writes it grows, unless it is below the default.",
   },
   "peer-skip-client-san-verification": {
     kind: "boolean",

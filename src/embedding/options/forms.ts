@@ -60,6 +60,7 @@ const MEMBER: TableOf<Omit<MemberOptions, "advertiseClientUrls">> = {
   preVote: "boolean",
   snapshotCount: "number",
   catchUpEntries: "number",
+  keptEntryBytes: "number",
   snapshotsKept: "number",
   segmentsKept: "number",
   segmentBytes: "number",

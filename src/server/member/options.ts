@@ -63,6 +63,8 @@ export interface MemberOptions {
   readonly snapshotCount: number | undefined;
   /** Entries before a snapshot that are kept in memory for slow followers. */
   readonly catchUpEntries: number;
+  /** Applied entries beyond this size leave the memory earlier; undefined selects 128 MiB, or a sixteenth of `db` if that is more. */
+  readonly keptEntryBytes: number | undefined;
   /** Number of files to keep when old ones are purged; 0 keeps all. */
   readonly snapshotsKept: number;
   readonly segmentsKept: number;
@@ -155,6 +157,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     preVote: true,
     snapshotCount: undefined,
     catchUpEntries: CATCH_UP_ENTRIES,
+    keptEntryBytes: undefined,
     snapshotsKept: SNAPSHOTS_KEPT,
     segmentsKept: SEGMENTS_KEPT,
     segmentBytes: SEGMENT_BYTES,

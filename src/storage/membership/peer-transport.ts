@@ -35,6 +35,8 @@ export interface DatabaseStream {
   readonly totalBytes: number;
   /** Reading to the end, or returning early, releases the pages that the stream pins. */
   readonly chunks: AsyncIterable<Uint8Array>;
+  /** Counts the writes to the database, for a reader that leaves time for them. */
+  readonly writes?: () => number;
 }
 
 /** Limit of the bytes that are sent with a question of autopilot. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
-import { SimDisk } from "../../../sim/index.js";
+import { settle, SimDisk } from "../../../sim/index.js";
 import { InvariantError } from "../../base/errors.js";
 import { WalError } from "./errors.js";
 import { entries, entry, FOLDER, METADATA, ORIGIN, state, texts, valueOf, WalFixture } from "./testing/fixture.js";
@@ -153,6 +153,31 @@ test("only released segments over the limit are purged, oldest first", async () 
   await wal.close();
   assert.deepEqual((await fixture.read({ index: 50, term: 1 })).entries.length, 10);
   await assert.rejects(fixture.read(), code("WAL_NOT_FOUND"));
+  fixture.assertClean();
+});
+
+test("a purge pauses after a slow removal, and ends early for a stop", async (t) => {
+  const fixture = new WalFixture();
+  const wal = await fixture.create({ segmentBytes: 1024 });
+  for (let i = 1; i <= 60; i++) await wal.save(state(1, i - 1), [entry(i, "x".repeat(100))]);
+  wal.releaseTo(50);
+  const remove = fixture.disk.removeFile.bind(fixture.disk);
+  const removals = t.mock.method(
+    fixture.disk,
+    "removeFile",
+    (path: string) => (fixture.clock.advance(50), remove(path)),
+  );
+  let isStopping = false;
+  const purge = wal.purge(1, () => isStopping);
+  await settle();
+  assert.equal(removals.mock.callCount(), 1);
+  fixture.clock.advance(500);
+  await settle();
+  assert.equal(removals.mock.callCount(), 2);
+  isStopping = true;
+  fixture.clock.advance(500);
+  assert.equal((await purge).length, 2);
+  await wal.close();
   fixture.assertClean();
 });
 

@@ -17,6 +17,7 @@ import {
   LOOP_WRITE_BYTES_MAX,
   LOOP_WRITE_PAUSE_MS,
   LOOP_WRITE_STALL_MS,
+  PURGE_INTERVAL_MS,
   SEGMENT_BYTES,
   SLOW_FSYNC_MS,
 } from "../../base/limits.js";
@@ -103,6 +104,10 @@ interface Waiting {
 
 /** Size of the encoded bytes that are written at once; also the amount after which other work gets a turn (about 4 ms). */
 const WRITE_BYTES_MAX = mebibytes(4);
+
+/** While a file system frees a segment, a sync can wait for it. After such a removal, the writes catch up before the next one. */
+const SLOW_REMOVAL_MS = 10;
+const REMOVAL_PAUSE_MS = 500;
 
 /** Appends to a log. What `save` wrote is durable when it resolves; after a failed write or sync the log accepts no more. */
 export class WalWriter {
@@ -237,14 +242,22 @@ export class WalWriter {
   /**
    * Removes the oldest released segments while there are more than `keep`, and returns their names. Stops at a segment that is
    * locked by another process. Call it regularly (etcd: every 30 seconds).
+   *
+   * @param isStopping ends the purge early
    */
-  async purge(keep: number): Promise<string[]> {
+  async purge(keep: number, isStopping = (): boolean => false): Promise<string[]> {
     const segments = segmentsAmong((await this.#disk.list(this.#folder)).map(({ name }) => name));
     const oldestHeld = this.#segments[0]!.sequence;
     const removed: string[] = [];
-    for (const { name, sequence } of segments.slice(0, Math.max(0, segments.length - keep))) {
-      if (sequence >= oldestHeld || !(await this.#removeUnlocked(name))) break;
+    const old = segments.slice(0, Math.max(0, segments.length - keep)).filter(({ sequence }) => sequence < oldestHeld);
+    let pauseMs = 0;
+    for (const { name } of old) {
+      if (pauseMs > 0) await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve, "process"));
+      const began = this.#clock.now();
+      if (isStopping() || !(await this.#removeUnlocked(name))) break;
       removed.push(name);
+      const isSlow = this.#clock.now() - began >= SLOW_REMOVAL_MS;
+      pauseMs = isSlow ? Math.min(REMOVAL_PAUSE_MS, PURGE_INTERVAL_MS / 3 / old.length) : 0;
     }
     // Names are removed in ascending order and synced together: files that reappear after a crash are before a gap, and are ignored.
     if (removed.length > 0) {

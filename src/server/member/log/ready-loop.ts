@@ -314,7 +314,7 @@ export class ReadyLoop implements ReadyScheduler {
       this.#applyFrom = 0;
       this.#applyQueue.shift();
       this.#deliver(message.responses);
-      this.#onApplied();
+      this.#onApplied(message.entries);
     }
     const waiting = this.#applied;
     this.#applied = [];
@@ -334,13 +334,13 @@ export class ReadyLoop implements ReadyScheduler {
   }
 
   /** All entries of a message have been applied. */
-  #onApplied(): void {
+  #onApplied(entries: readonly Entry[]): void {
     const { current, ticks, confirmations, access, snapshotter } = this.#parts;
     current.onCommitted(current.appliedIndex);
     if (ticks.maybeCampaignAlone()) this.schedule(); // an entry may have made this member the only voter
     confirmations.onApplied(); //                       reads that waited for these entries
     access.onApplied(); //                              calls whose tokens these entries created
-    snapshotter.maybeSnapshot();
+    snapshotter.onApplied(entries);
   }
 
   /** The entries in `[from, to)` were applied, in `tookMs` in total. */

@@ -7,10 +7,12 @@
  */
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { Log } from "../../../base/platform/log.js";
+import type { Entry } from "../../../base/proto/raft.js";
 import type { MemoryStorage } from "../../../raft/index.js";
 import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { WalWriter } from "../../../storage/wal/index.js";
 import type { MemberOptions } from "../options.js";
+import { KeptEntries } from "./kept-entries.js";
 import type { SnapshotData } from "./snapshot-data.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { CurrentTables } from "../tables/current-tables.js";
@@ -36,9 +38,11 @@ export interface SnapshotterDependencies {
 export class Snapshotter {
   readonly #dependencies: SnapshotterDependencies;
   readonly #options: MemberOptions;
+  readonly #kept: KeptEntries;
   /** Index of the newest snapshot, finished or in progress. */
   #index: number;
   #running: Promise<void> | undefined;
+  #isStopping = false;
   /** A snapshot is taken at the next opportunity, even if few entries were applied since the last one. */
   #isRequested: boolean;
   /** No other member may be sent the entries up to this index: a snapshot is taken as soon as it is applied, and they are dropped. */
@@ -52,6 +56,7 @@ export class Snapshotter {
   ) {
     this.#dependencies = dependencies;
     this.#options = options;
+    this.#kept = new KeptEntries(options);
     this.#index = start.snapshot?.metadata.index ?? 0;
     this.#isRequested = start.lacksSnapshotFile;
     this.#privateUpTo = start.forcedAt;
@@ -61,6 +66,23 @@ export class Snapshotter {
   onClusterVersion(before: string, version: string): void {
     const isUpgrade = isOlderVersion(before, version) && clusterBehaviour(version).snapshotsAtUpgrade;
     if (isUpgrade || isOlderVersion(version, before)) this.#isRequested = true;
+  }
+
+  onApplied(entries: readonly Entry[]): void {
+    if (this.#kept.onApplied(entries)) this.#dropLargeEntries();
+    this.maybeSnapshot();
+  }
+
+  /** Only from the memory. raft then asks for a snapshot that is in no file, but what is sent is the current state anyway. */
+  #dropLargeEntries(): void {
+    const { membership, current, exchange, storage } = this.#dependencies;
+    if (this.#running !== undefined) return; // it needs the term of its entry
+    const wanted = this.#kept.droppableUpTo(membership.members().length > 1, current.tables.backend.sizeInUseBytes);
+    if (wanted < storage.firstIndex()) return;
+    const index = exchange.droppableUpTo(wanted);
+    if (index < storage.firstIndex()) return;
+    if (index > storage.snapshot().metadata.index) storage.createSnapshot(index, current.confState);
+    storage.compact(index);
   }
 
   /** Starts a snapshot if one was requested, or enough entries were applied since the last one. A failure stops the member. */
@@ -132,11 +154,12 @@ export class Snapshotter {
   async #purge(): Promise<void> {
     const { snapshots, wal } = this.#dependencies;
     if (this.#options.snapshotsKept > 0) await snapshots.purge(this.#options.snapshotsKept);
-    if (this.#options.segmentsKept > 0) await wal.purge(this.#options.segmentsKept);
+    if (this.#options.segmentsKept > 0) await wal.purge(this.#options.segmentsKept, () => this.#isStopping);
   }
 
   /** Resolves when no snapshot and no purge is in progress. */
   async stop(): Promise<void> {
+    this.#isStopping = true;
     await this.idle();
     await this.#purging?.catch(() => undefined); // it was reported where it was started
   }

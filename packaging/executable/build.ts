@@ -13,8 +13,6 @@ import { NATIVE_FOLDER, NATIVE_INDEX, NATIVE_PACKAGES, THREAD_PRELUDE } from "./
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 /** Without it V8's compiled code differs from run to run. It does not count as another flag when the code is loaded. */
 const FIXED_SEED = "--random-seed=1";
-/** A start then needs hardly any garbage collection, which saves about as much time as the code of unused functions takes to load. */
-const FIRST_HEAP = "--min-semi-space-size=8";
 
 /** The launcher of the npm package, and the large text of a worker thread, which only programs start. */
 const LEFT_OUT = ["walnut.cjs", "chunk-worker-member.cjs"];
@@ -22,7 +20,7 @@ const LEFT_OUT = ["walnut.cjs", "chunk-worker-member.cjs"];
 /** Writes `PACKAGES.executable`. */
 export async function buildExecutable({ scratch }: Build): Promise<void> {
   const assets = new Tree(join(scratch, "assets"));
-  const flags = [...NODE_FLAGS.server, FIRST_HEAP]; // an executable has one set of flags, so commands get them too
+  const flags = NODE_FLAGS.server; // an executable has one set of flags, so commands get them too
   const code = readdirSync(BUNDLE).filter((file) => file.endsWith(".cjs") && !LEFT_OUT.includes(file));
   const page = readdirSync(join(BUNDLE, "page")).map((file) => `page/${file}`);
   for (const file of [...code, ...page, "positions.json"]) assets.copy(file, join(BUNDLE, file));

@@ -107,6 +107,12 @@ export const randomPut = (valueBytes: number): ScenarioCall => put({ kind: "rand
 /** The same to the keys 0, 1, 2 and so on. */
 export const consecutivePut = (valueBytes: number): ScenarioCall => put({ kind: "sequence", step: 1 }, valueBytes);
 
+/** The same to `count` keys from `first` on, and then again. */
+export function cyclingPut(valueBytes: number, first: number, count: number): ScenarioCall {
+  const request = kvRequest("Put", { key: keyOf(first), value: valueOf(valueBytes) }, { kind: "cycle", count });
+  return { request, revisions: 1 };
+}
+
 export const PAGE_OBJECTS = 500;
 
 /** The pages of a list of what `consecutivePut` has written, at one revision, as the API server of Kubernetes requests them. Key 0 may be small. */

@@ -14,7 +14,7 @@ const OBJECT_BYTES = 2048;
 const SMALL_BYTES = 256;
 const OBJECTS = 10_000;
 /** By then a new process has freed what its start needed. */
-const BEFORE_REST_MS = 15_000;
+const BEFORE_REST_MS = 40_000;
 
 export interface Setting {
   readonly binary: ServerBinary;

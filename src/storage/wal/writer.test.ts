@@ -176,7 +176,7 @@ test("a purge pauses after a slow removal, and ends early for a stop", async (t)
   assert.equal(removals.mock.callCount(), 2);
   isStopping = true;
   fixture.clock.advance(500);
-  assert.equal((await purge).length, 2);
+  assert.equal((await purge).length, 3);
   await wal.close();
   fixture.assertClean();
 });

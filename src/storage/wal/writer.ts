@@ -243,7 +243,7 @@ export class WalWriter {
    * Removes the oldest released segments while there are more than `keep`, and returns their names. Stops at a segment that is
    * locked by another process. Call it regularly (etcd: every 30 seconds).
    *
-   * @param isStopping ends the purge early
+   * @param isStopping ends the purge where it would pause
    */
   async purge(keep: number, isStopping = (): boolean => false): Promise<string[]> {
     const segments = segmentsAmong((await this.#disk.list(this.#folder)).map(({ name }) => name));
@@ -252,9 +252,10 @@ export class WalWriter {
     const old = segments.slice(0, Math.max(0, segments.length - keep)).filter(({ sequence }) => sequence < oldestHeld);
     let pauseMs = 0;
     for (const { name } of old) {
+      if (pauseMs > 0 && isStopping()) break;
       if (pauseMs > 0) await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve, "process"));
       const began = this.#clock.now();
-      if (isStopping() || !(await this.#removeUnlocked(name))) break;
+      if (!(await this.#removeUnlocked(name))) break;
       removed.push(name);
       const isSlow = this.#clock.now() - began >= SLOW_REMOVAL_MS;
       pauseMs = isSlow ? Math.min(REMOVAL_PAUSE_MS, PURGE_INTERVAL_MS / 3 / old.length) : 0;

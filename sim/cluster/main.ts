@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { missedDecisions } from "./autopilot/decisions.js";
 import { planOfSeed } from "./autopilot/plan.js";
 import { missedSteps } from "./backup/steps.js";
-import { CANARIES, canaryNamed, checkApplies, type Canary } from "./canaries.js";
+import { CANARIES, canaryNamed, checkApplies, patchesOf, type Canary } from "./canaries.js";
 import { Counts } from "./counts.js";
 import { missedSituations } from "./situations.js";
 import type { SwarmOptions } from "./swarm.js";
@@ -201,7 +201,7 @@ function startWorker(canary: Canary | undefined): ChildProcess {
   const loader = new URL("./canary-loader.js", import.meta.url).href;
   return fork(new URL("./worker.js", import.meta.url), {
     execArgv: ["--enable-source-maps", ...(canary === undefined ? [] : ["--import", loader])],
-    env: { ...process.env, ...(canary === undefined ? {} : { WALNUT_CANARY: canary.name }) },
+    env: { ...process.env, ...(canary === undefined ? {} : { WALNUT_CANARY: JSON.stringify(patchesOf(canary)) }) },
   });
 }
 

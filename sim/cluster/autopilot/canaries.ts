@@ -1,6 +1,6 @@
 /** One bug or more against each law of autopilot. See `../canaries.ts`. */
 import type { Canary } from "../canaries.js";
-import type { PilotFault, PilotPlan } from "./plan.js"; // no code of the server: it would be loaded before it is changed
+import type { PilotFault, PilotPlan } from "./plan.js";
 import { SPACE_BUGS } from "./space-canaries.js";
 
 const has = (fault: PilotFault) => (plan: PilotPlan) => plan.faults.includes(fault);

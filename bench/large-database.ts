@@ -22,8 +22,10 @@ const VALUE_BYTES = 20_000;
 /** With its key, a value takes five pages. */
 const STORED_BYTES = 5 * 4096;
 const FILL_STEPS = 10;
-const BASELINE_SECONDS = 10;
+/** Before and after each task. */
+const BASELINE_RUNS = 4;
 const RUN_SECONDS = 10;
+const STALL_MS = 100;
 const TASK_TIMEOUT_MS = 4 * 3_600_000;
 
 const { values } = parseArgs({
@@ -52,6 +54,12 @@ function runPuts(server: Server, seconds: number): Promise<LoadResult> {
   return runCalls(generator, server, [valuePut()], { inFlight: Number(values["in-flight"]), seed: ++seed, until });
 }
 
+async function runBaseline(server: Server): Promise<LoadResult[]> {
+  const runs: LoadResult[] = [];
+  while (runs.length < BASELINE_RUNS) runs.push(await runPuts(server, RUN_SECONDS));
+  return runs;
+}
+
 /** Puts a second in the whole tenths of a second before `until`. */
 function speedOf(runs: readonly LoadResult[], until = Infinity): number {
   const counted = runs.flatMap(({ tenths, beganAt, seconds }) =>
@@ -62,8 +70,12 @@ function speedOf(runs: readonly LoadResult[], until = Infinity): number {
 
 const slowestOf = (runs: readonly LoadResult[]): string => readable(Math.max(...runs.map((run) => run.latencyMs.max)));
 
+/** A long task meets more of the machine's own stalls than the baseline does, so their share tells more than the slowest put. */
+const stallsOf = (runs: readonly LoadResult[]): string =>
+  `${runs.filter((run) => run.latencyMs.max > STALL_MS).length} of ${runs.length}`;
+
 async function measure(server: Server, title: string, task: () => Promise<unknown>): Promise<void> {
-  const around = [await runPuts(server, BASELINE_SECONDS)];
+  const around = await runBaseline(server);
   const during: LoadResult[] = [];
   const began = Date.now();
   const end = { at: Infinity };
@@ -76,12 +88,12 @@ async function measure(server: Server, title: string, task: () => Promise<unknow
     );
   }
   await done;
-  around.push(await runPuts(server, BASELINE_SECONDS));
+  around.push(...(await runBaseline(server)));
   const [speed, usual] = [speedOf(during, end.at), speedOf(around)];
   console.log(
     `${title}: ${readable((end.at - began) / 1000)} s; ${readable(speed)} puts/s instead of ${readable(usual)}, ` +
       `a cost of ${Math.round(100 * (1 - speed / usual))} %; slowest put ${slowestOf(during)} ms instead of ${slowestOf(around)}; ` +
-      describeState(server),
+      `runs with a put over ${STALL_MS} ms: ${stallsOf(during)} instead of ${stallsOf(around)}; ${describeState(server)}`,
   );
 }
 
@@ -98,7 +110,7 @@ try {
     try {
       await fill(server);
       const revision = await server.client.revision();
-      await runPuts(server, BASELINE_SECONDS); // warms up
+      await runPuts(server, RUN_SECONDS); // warms up
       await measure(server, "snapshot", () => discardSnapshot(client, server.address));
       await measure(server, "compaction", () => client.compact({ revision, physical: true }));
       await measure(server, "defragmentation", () => server.client.call("Defragment", {}, TASK_TIMEOUT_MS));

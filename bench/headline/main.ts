@@ -1,7 +1,7 @@
 /**
  * Compares the shipped executable with real etcd under the load that real clients bring: `npm run bench`.
  *
- *     node dist/bench/headline/main.js [--rounds 3] [--seconds 3] [--pods 600] [--write]
+ *     node dist/bench/headline/main.js [--rounds 3] [--seconds 3] [--pods 300] [--write]
  *
  * The servers take turns in every round. `--write` puts the table and the picture into the manual and the README.
  */
@@ -63,7 +63,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
     seconds: { type: "string", default: "3" },
-    pods: { type: "string", default: "600" },
+    pods: { type: "string", default: "300" },
     write: { type: "boolean", default: false },
   },
 });

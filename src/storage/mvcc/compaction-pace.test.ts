@@ -11,7 +11,7 @@ function pauseAfter({ pauseMs = 10, puts = 200, putBytes = 50_000, isNextWaiting
 }
 
 test("a compaction leaves most of the time to many writes, and keeps its usual pause beside few", () => {
-  assert.equal(pauseAfter({}), 24);
+  assert.equal(pauseAfter({}), 48);
   assert.equal(pauseAfter({ puts: 5 }), 10);
   assert.equal(pauseAfter({ pauseMs: 100 }), 100);
 });

@@ -4,6 +4,8 @@ import { pauseBesideWrites } from "../../base/platform/background-pacer.js";
 
 /** A compaction takes longer pauses only while it has scanned this many times what was written meanwhile, so that `db` does not grow because of them. */
 const LEAD = 4;
+/** Committing the changed pages takes as long again as the batch that changed them. */
+const TIMES_BATCH = 2;
 
 /** Totals that only grow. */
 interface Writes {
@@ -39,6 +41,6 @@ export class CompactionPace {
     this.#putsBefore += puts;
     const isAhead = !isNextWaiting && scannedBytes >= LEAD * (this.#writes.putBytes - this.#bytesAtStart);
     if (!isAhead || this.#pauseMs < COMPACTION_PAUSE_MS) return this.#pauseMs;
-    return Math.max(this.#pauseMs, pauseBesideWrites(batchMs, puts));
+    return Math.max(this.#pauseMs, pauseBesideWrites(batchMs * TIMES_BATCH, puts));
   }
 }

@@ -28,6 +28,13 @@ const SLICE_BYTES = mebibytes(1);
 /** Writing and syncing the pages takes other threads as long as copying them takes this one. */
 const TIMES_COPYING = 2;
 
+/** Keys that were appended to a top-level bucket after the state that is copied. Building their pages costs a fraction of putting them later. */
+export interface AppendedKeys {
+  readonly bucket: Uint8Array;
+  /** Gives `add` the next few, in order and after all keys that the copy has. Returns whether to call it again. */
+  readonly next: (add: (key: Uint8Array, value: Uint8Array) => void) => boolean;
+}
+
 /** Options of `compactBolt`. */
 export interface CompactOptions {
   readonly initialMapBytes?: number;
@@ -35,6 +42,7 @@ export interface CompactOptions {
   readonly beside?: boolean;
   /** Counts that server's writes. */
   readonly writes?: (() => number) | undefined;
+  readonly appended?: AppendedKeys | undefined;
   /** Called regularly with the number of keys copied so far. */
   readonly onProgress?: (keys: number) => void;
 }
@@ -85,7 +93,7 @@ async function copyInSlices(
   options: CompactOptions,
 ): Promise<number> {
   const copy = new Copy(pages);
-  const steps = copy.run(source);
+  const steps = copy.run(source, options.appended);
   const pacer = new BackgroundPacer(clock, { writes: options.writes });
   for (;;) {
     const began = clock.now();
@@ -134,14 +142,17 @@ class Copy {
   }
 
   /** Returns the id of the root page. */
-  *run(source: ReadTransaction): Steps<number> {
+  *run(source: ReadTransaction, appended: AppendedKeys | undefined): Steps<number> {
     const tree = new TreeBuilder(this.#pages);
-    for (const name of source.buckets()) tree.addBucket(name, yield* this.#bucket(source.bucket(name)!));
+    for (const name of source.buckets()) {
+      const own = appended !== undefined && compareBytes(name, appended.bucket) === 0 ? appended : undefined;
+      tree.addBucket(name, yield* this.#bucket(source.bucket(name)!, own));
+    }
     return tree.finish();
   }
 
   /** Returns the bucket's value in its parent. */
-  *#bucket(from: Bucket): Steps<Uint8Array> {
+  *#bucket(from: Bucket, appended?: AppendedKeys): Steps<Uint8Array> {
     const tree = new TreeBuilder(this.#pages);
     let lastKey: Uint8Array | undefined;
     for (const leaf of lentLeaves(from, from.rootPage(), 0)) {
@@ -159,6 +170,10 @@ class Copy {
       yield;
       from.rootPage(); // throws when the transaction has ended: its pages may be reused then
     }
+    while (appended?.next((key, value) => this.#add(tree, key, value)) === true) {
+      yield;
+      from.rootPage();
+    }
     return tree.finishNested(sequenceFromNumber(from.sequence));
   }
 
@@ -166,14 +181,14 @@ class Copy {
   *#elements(from: Bucket, leaf: TreePage, tree: TreeBuilder): Steps<void> {
     for (let index = 0; index < leaf.count; index++) {
       const key = leaf.keyAt(index);
-      if (leaf.isBucketAt(index)) {
-        tree.addBucket(key, yield* this.#bucket(from.bucket(key)!));
-        continue;
-      }
-      const value = leaf.valueAt(index);
-      tree.add(key, 0, key.length, value, 0, value.length);
-      this.keys++;
+      if (leaf.isBucketAt(index)) tree.addBucket(key, yield* this.#bucket(from.bucket(key)!));
+      else this.#add(tree, key, leaf.valueAt(index));
     }
+  }
+
+  #add(tree: TreeBuilder, key: Uint8Array, value: Uint8Array): void {
+    tree.add(key, 0, key.length, value, 0, value.length);
+    this.keys++;
   }
 }
 

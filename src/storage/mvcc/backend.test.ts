@@ -252,6 +252,41 @@ test("a defragmentation shrinks the file while writes go on; no write is lost, b
   assert.deepEqual(b.pairs(), sorted(expected));
 });
 
+test("the copy of a defragmentation takes the revisions that are written meanwhile, and loses those deleted later", async (t) => {
+  let taken = 0;
+  const compact: typeof SMALL_PAGES.compact = (read, d, path, live) => {
+    const next = (add: (key: Uint8Array, value: Uint8Array) => void): boolean =>
+      live!.appended.next((key, value) => (taken++, add(key, value)));
+    return SMALL_PAGES.compact(read, d, path, { ...live!, appended: { ...live!.appended, next } });
+  };
+  const b = await backendFixture(t, { engine: { ...SMALL_PAGES, compact } }, slowDisk());
+  const expected = new Set<number>();
+  const keyOf = (revision: number): Uint8Array => bytesFromLatin1(String(revision).padStart(9, "0"));
+  let revision = 0;
+  const put = (): void => {
+    b.backend.put("key", keyOf(++revision), new Uint8Array(2_000));
+    expected.add(revision);
+  };
+  for (let i = 0; i < 2_000; i++) put();
+  await b.backend.commitNow();
+  const state = { done: false };
+  const work = b.backend.defragment().then(() => (state.done = true));
+  while (!state.done) {
+    for (let i = 0; i < 5; i++) put();
+    for (const deleted of [revision - 2, revision - 50])
+      if (expected.delete(deleted)) b.backend.delete("key", keyOf(deleted));
+    await b.clock.run(1);
+  }
+  await work;
+  assert.ok(taken > 0, "the copy took revisions after the pinned ones");
+  await b.backend.close();
+  await b.open({ engine: SMALL_PAGES });
+  assert.deepEqual(
+    b.backend.keys("key").map((key) => Number(latin1FromBytes(key))),
+    [...expected],
+  );
+});
+
 test("a defragmentation ends even under a load that is faster than it", async (t) => {
   const options = {
     engine: SMALL_PAGES,

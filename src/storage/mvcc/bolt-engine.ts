@@ -11,7 +11,7 @@ export function makeBoltEngine(options: BoltOptions = {}): BoltEngine {
   return {
     open: (d, path) => openBolt(d, path, { initialMapBytes: INITIAL_MAP_BYTES, syncFreeList: false, ...options }),
     // Every read comes from a database that this engine opened, so it is a bolt transaction.
-    compact: (read, d, path, writes) => compactBolt(read as ReadTransaction, d, path, { beside: true, writes }),
+    compact: (read, d, path, live) => compactBolt(read as ReadTransaction, d, path, { beside: true, ...live }),
   };
 }
 

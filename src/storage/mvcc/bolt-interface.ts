@@ -7,13 +7,24 @@ import type { Clock, Disk, Log } from "../../base/platform/index.js";
 export interface BoltEngine {
   /** Opens a database file; creates it when it is missing. */
   open(d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log }, path: string): Promise<BoltDatabase>;
-  /** Writes the state that a read sees into a new file without free pages, and syncs it. @param writes counts the writes to leave time for */
+  /** Writes the state that a read sees into a new file without free pages, and syncs it. */
   compact(
     read: BoltRead,
     d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
     path: string,
-    writes?: () => number,
+    live?: LiveSource,
   ): Promise<void>;
+}
+
+/** What goes on in a database while it is copied. */
+export interface LiveSource {
+  /** Counts the writes to leave time for. */
+  readonly writes: () => number;
+  /** Keys after the last one of a bucket, which the copy may take as well. `next` returns whether to call it again. */
+  readonly appended: {
+    readonly bucket: Uint8Array;
+    readonly next: (add: (key: Uint8Array, value: Uint8Array) => void) => boolean;
+  };
 }
 
 export interface BoltDatabase {

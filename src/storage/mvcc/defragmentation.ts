@@ -1,7 +1,7 @@
 /**
  * The new file of an online defragmentation: a copy of `db` without free pages, made while reads and writes go on.
  *
- * A pinned read is copied into a temporary file, and the changes made meanwhile (`missed-changes.ts`) are applied to it until few are left.
+ * A pinned read and the revisions after it are copied into a temporary file, and the other changes made meanwhile (`missed-changes.ts`) are applied to it until few are left.
  * Then commits are held back, the last changes are applied and made durable, and the backend replaces the old file. The changes of these last
  * moments are applied to the open transaction of the new file:
  *
@@ -53,7 +53,8 @@ export async function writeDefragmentedCopy(
   limits: DefragmentationLimits,
 ): Promise<void> {
   try {
-    await engine.compact(read, d, path, backend.writes);
+    const { missed, current, writes } = backend;
+    await engine.compact(read, d, path, { writes, appended: missed.appendedTo(current, writes) });
   } finally {
     read.end();
   }

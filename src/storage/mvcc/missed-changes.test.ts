@@ -94,3 +94,28 @@ test("puts after the last key of the copy are not recorded but read from db late
   assert.equal(missed.repeat(copy.write, { forEach: () => undefined }, 10), 0);
   assert.deepEqual(pairs(copy.write, LOG), []);
 });
+
+test("a copy follows the appended keys until it has all, and gives up when they come too fast", () => {
+  const leftBeside = (putsPerStep: number): number => {
+    const log = { puts: 0, unread: 100_000 };
+    const forEach = (
+      _bucket: string,
+      _from: unknown,
+      _to: unknown,
+      visit: (key: Uint8Array, value: Uint8Array) => boolean | void,
+    ) => {
+      while (log.unread > 0) {
+        log.unread--;
+        if (visit(new Uint8Array(24), new Uint8Array(1_000)) === false) return;
+      }
+    };
+    const appended = new MissedChanges(LOG, 0.9).appendedTo({ forEach }, () => log.puts);
+    while (appended.next(() => undefined)) {
+      log.puts += putsPerStep;
+      log.unread += putsPerStep;
+    }
+    return log.unread;
+  };
+  assert.equal(leftBeside(30), 0);
+  assert.ok(leftBeside(70) > 100_000);
+});

@@ -12,7 +12,8 @@
  */
 import { compareBytes } from "../../base/bytes.js";
 import { bytesFromLatin1 } from "../../base/text.js";
-import type { BoltBucket, BoltWrite } from "./bolt-interface.js";
+import { kibibytes } from "../../base/units.js";
+import type { BoltBucket, BoltWrite, LiveSource } from "./bolt-interface.js";
 
 /** A recorded change: without a value a deletion, without a key a new bucket. */
 interface Change {
@@ -30,6 +31,13 @@ export interface CurrentBuckets {
     visit: (key: Uint8Array, value: Uint8Array) => boolean | void,
   ): void;
 }
+
+/** A step of reading appended keys ends with the one that brings it to this size. */
+const STEP_BYTES = kibibytes(64);
+/** The copy follows the appended keys while it takes this many times as many as are put meanwhile, so it ends ... */
+const LEAD = 2;
+/** ... but not because its first steps were slow. */
+const PUTS_BEFORE_GIVING_UP = 10_000;
 
 export class MissedChanges {
   readonly #appended: string;
@@ -66,6 +74,25 @@ export class MissedChanges {
     if (!this.#isAhead(bucket, key)) this.#notes.push({ bucket, key: key.slice(), value: undefined });
   }
 
+  /** Lets the copy take the appended keys while it is written, until it has all or is too slow. @param puts counts the puts to `db` */
+  appendedTo(current: CurrentBuckets, puts: () => number): LiveSource["appended"] {
+    let putsBefore: number | undefined;
+    let taken = 0;
+    return {
+      bucket: bytesFromLatin1(this.#appended),
+      next: (add) => {
+        putsBefore ??= puts();
+        let bytes = 0;
+        taken += this.#takeAhead(current, (key, value) => {
+          add(key, value);
+          bytes += key.length + value.length;
+          return bytes < STEP_BYTES;
+        });
+        return bytes >= STEP_BYTES && puts() - putsBefore <= taken / LEAD + PUTS_BEFORE_GIVING_UP;
+      },
+    };
+  }
+
   /**
    * Applies at most `changesMax` changes to the copy.
    *
@@ -92,6 +119,15 @@ export class MissedChanges {
 
   #append(write: BoltWrite, current: CurrentBuckets, keysMax: number): number {
     const target = this.#open(write, this.#appended);
+    let left = keysMax;
+    return this.#takeAhead(current, (key, value) => {
+      target.put(key, value);
+      return --left > 0;
+    });
+  }
+
+  /** Moves `end` over the keys after it, until `take` returns false. Returns their number. */
+  #takeAhead(current: CurrentBuckets, take: (key: Uint8Array, value: Uint8Array) => boolean): number {
     let count = 0;
     let last: Uint8Array | undefined;
     current.forEach(
@@ -99,9 +135,9 @@ export class MissedChanges {
       this.#end === undefined ? undefined : successor(this.#end),
       undefined,
       (key, value) => {
-        target.put(key, value);
         last = key;
-        return ++count < keysMax;
+        count++;
+        return take(key, value);
       },
     );
     if (last !== undefined) this.#end = last.slice();

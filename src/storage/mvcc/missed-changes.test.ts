@@ -31,6 +31,7 @@ const steps = fc.array(
       key: fc.integer({ min: 0, max: 40 }).map((number) => String(number).padStart(2, "0")),
       value: fc.string({ maxLength: 3, unit: fc.constantFrom("a", "b") }),
     }),
+    fc.record({ do: fc.constant("take" as const) }),
     fc.record({ do: fc.constant("repeat" as const), count: fc.integer({ min: 1, max: 5 }) }),
   ),
   { maxLength: 80 },
@@ -63,6 +64,11 @@ test("a copy with the missed changes applied equals db, for any changes and at a
       };
       run.forEach((step, i) => {
         if (i === pinnedAt) pin();
+        if (step.do === "take") {
+          const target = copy.write.createBucketIfNotExists(bytesFromLatin1(LOG));
+          missed?.appendedTo(current, () => 0).next((key, value) => target.put(key, value));
+          return;
+        }
         if (step.do === "repeat") {
           missed?.repeat(copy.write, current, step.count);
           return;

@@ -7,6 +7,8 @@ export class PackagingError extends Error {}
 /** The Debian package of each program that a minimal system lacks. */
 const DEBIAN_PACKAGES: Readonly<Record<string, string>> = {
   strip: "binutils",
+  "aarch64-linux-gnu-strip": "binutils-aarch64-linux-gnu",
+  "qemu-aarch64-static": "qemu-user-static",
   "dpkg-deb": "dpkg",
   "dpkg-query": "dpkg",
 };

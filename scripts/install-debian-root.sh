@@ -1,7 +1,7 @@
 #!/bin/sh
-# Makes a minimal Debian 12 system in a folder, for `npm run test:packages`. Needs root and debootstrap.
+# Makes minimal systems of Debian 12 and 13, for `npm run test:packages`. Needs root and debootstrap.
 #
-#   scripts/install-debian-root.sh [DIR]      DIR defaults to .cache/debian12
+#   scripts/install-debian-root.sh [DIR [SUITE]]      by default bookworm in .cache/debian12, and trixie in .cache/debian13
 #
 # The packages come from the Debian mirror configured in this machine's apt. etcd-server and etcd-client are downloaded
 # but not installed, so that the tests can install them without a network. A complete folder is not changed.
@@ -12,7 +12,12 @@ fail() {
   exit 1
 }
 
-target=${1:-$(cd "$(dirname "$0")/.." && pwd)/.cache/debian12}
+if [ $# -eq 0 ]; then
+  cache=$(cd "$(dirname "$0")/.." && pwd)/.cache
+  "$0" "$cache/debian12" bookworm
+  exec "$0" "$cache/debian13" trixie
+fi
+target=$1
 [ ! -e "$target/.complete" ] || exit 0
 
 [ "$(id -u)" -eq 0 ] || fail "debootstrap needs root: run this with sudo"
@@ -23,7 +28,7 @@ mirror=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' 2>/dev/n
 rm -rf --one-file-system "$target/root"
 mkdir -p "$target"
 # In a mount namespace, so that nothing stays mounted after a failure.
-unshare --mount debootstrap --variant=minbase --arch=amd64 bookworm "$target/root" "$mirror" >"$target/log" ||
+unshare --mount debootstrap --variant=minbase --arch=amd64 "${2:-bookworm}" "$target/root" "$mirror" >"$target/log" ||
   fail "debootstrap failed: see $target/log"
 
 in_root() { chroot "$target/root" apt-get -qq -y "$@"; }

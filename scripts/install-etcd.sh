@@ -22,15 +22,7 @@ target=${1:-$here/.cache/etcd}
 [ $# -eq 0 ] || shift
 [ $# -gt 0 ] || set -- trixie sid
 
-for tool in apt-get apt-cache dpkg-deb; do
-  command -v "$tool" >/dev/null || fail "$tool is missing: this script needs Debian or one of its children"
-done
-keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-[ -r "$keyring" ] || fail "$keyring is missing: run 'apt-get install debian-archive-keyring'"
-
-# apt knows the mirror, also before it has read any list, as in a new container. The security archive does not contain complete suites.
-mirror=$(apt-get indextargets --no-release-info --format '$(SITE)' 'Created-By: Packages' 2>/dev/null | grep '/debian/*$' | head -n 1)
-[ -n "$mirror" ] || fail "apt knows no Debian mirror (no address that ends in /debian among its sources)"
+. "$here/scripts/own-apt.sh"
 
 mkdir -p "$target"
 target=$(cd "$target" && pwd)
@@ -43,27 +35,10 @@ unpack() {
     echo "$home/usr/bin"
     return
   fi
-  # An apt of our own: its lists and cache lie beside the binaries, so neither root nor the machine's state is needed.
   own=$target/.apt/$suite
-  rm -rf "$own" "$home"
-  mkdir -p "$own/lists/partial" "$own/cache/archives/partial" "$home"
-  echo "deb [signed-by=$keyring] $mirror $suite main" >"$own/sources.list"
-  : >"$own/status"
-  cat >"$own/apt.conf" <<CONF
-Dir::Etc::SourceList "$own/sources.list";
-Dir::Etc::SourceParts "/dev/null";
-Dir::Etc::Preferences "/dev/null";
-Dir::Etc::PreferencesParts "/dev/null";
-Dir::State::Lists "$own/lists";
-Dir::State::Status "$own/status";
-Dir::Cache "$own/cache";
-APT::Sandbox::User "$(id -un)";
-Acquire::Languages "none";
-Acquire::Retries "3";
-CONF
-  APT_CONFIG=$own/apt.conf
-  export APT_CONFIG
-  apt-get -qq update >&2 || fail "cannot read the package lists of $suite from the mirror that apt is set up with"
+  rm -rf "$home"
+  mkdir -p "$home"
+  use_own_apt "$own" "$suite"
   for package in etcd-server etcd-client; do
     version=$(apt-cache madison "$package" | sed 's/ //g' | cut -d'|' -f2 | head -n 1)
     case $version in

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { format, resolveConfig } from "prettier";
 import { buildExecutable } from "../../packaging/executable/build.js";
-import { PACKAGES, PROJECT, RELEASE } from "../../packaging/release.js";
+import { PACKAGES, PROJECT, RELEASE, X64 } from "../../packaging/release.js";
 import { reference, type ServerBinary } from "../../test/support/binaries.js";
 import { TestServers } from "../../test/support/servers.js";
 import { describeMachine } from "../figures.js";
@@ -77,7 +77,7 @@ const machine = await TestServers.with(async ({ folder }) => {
   const description = describeMachine(folder);
   console.error("building the executable");
   mkdirSync(RELEASE, { recursive: true });
-  await buildExecutable({ scratch: folder, epoch: 0 });
+  await buildExecutable({ scratch: folder, epoch: 0 }, X64);
   return description;
 });
 const executable: ServerBinary = { name: "walnut", family: "walnut", command: [PACKAGES.executable] };

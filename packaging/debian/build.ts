@@ -3,7 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { installExecutable } from "../executable/build.js";
 import { licenses } from "../licenses.js";
-import { type Build, PACKAGES, PROJECT, VERSION } from "../release.js";
+import { type Build, PACKAGES, packagesOf, PROJECT, type Target, VERSION } from "../release.js";
 import { tool } from "../tool.js";
 import { gzip, GZIP_LEVEL, hashOf, PROGRAM_MODE, Tree } from "../tree.js";
 import { commandsPage, serverPage } from "./manual.js";
@@ -21,35 +21,37 @@ const DOCUMENT_GZIP_LEVEL = 9;
 
 const source = (name: string): string => join(PROJECT, "packaging/debian/files", name);
 
-/** Writes `PACKAGES.debian`. */
-export function buildDebianPackage({ scratch, epoch }: Build): void {
+/** Writes the target's package. The executable for x64 must exist: it prints the completion scripts. */
+export function buildDebianPackage({ scratch, epoch }: Build, target: Target): void {
   const tree = new Tree(join(scratch, "debian"));
-  installExecutable(tree, "usr/bin");
+  installExecutable(tree, "usr/bin", target);
   // With etcd's name, so that drop-ins, dependent units and `systemctl disable` carry over in both directions.
   tree.copy(`${UNITS}/etcd.service`, source("etcd.service"));
   tree.link(`${UNITS}/walnut.service`, "etcd.service");
+  // postinst restores the unit from here.
+  tree.copy("usr/share/walnut/etcd.service", source("etcd.service"));
   tree.copy(SETTINGS, source("default"));
   tree.copy("usr/share/lintian/overrides/walnut", source("lintian-overrides"));
   for (const [shell, name] of Object.entries(COMPLETIONS))
     tree.write(name, tool(PACKAGES.executable, ["completion", shell]));
-  addDocuments(tree, new Date(epoch * 1000));
-  addControlFiles(tree);
+  addDocuments(tree, new Date(epoch * 1000), target);
+  addControlFiles(tree, target);
   const compression = ["-Zgzip", `-z${GZIP_LEVEL}`];
   // dpkg-deb only lowers times to the epoch, and the clock of a machine may be behind it.
   tool("find", [tree.root, "-exec", "touch", "--no-dereference", `--date=@${epoch}`, "{}", "+"]);
-  tool("dpkg-deb", ["--root-owner-group", ...compression, "--build", tree.root, PACKAGES.debian], {
+  tool("dpkg-deb", ["--root-owner-group", ...compression, "--build", tree.root, packagesOf(target).debian], {
     env: { SOURCE_DATE_EPOCH: String(epoch) },
   });
 }
 
-function addDocuments(tree: Tree, date: Date): void {
+function addDocuments(tree: Tree, date: Date, target: Target): void {
   const signature = `${MAINTAINER}  ${date.toUTCString().replace("GMT", "+0000")}`;
   const compressed = {
     "man/man1/walnut.1": commandsPage(date),
     "man/man8/walnut.8": serverPage(date),
     "doc/walnut/changelog": `walnut (${VERSION}) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- ${signature}\n`,
     "doc/walnut/NEWS": readFileSync(join(PROJECT, "CHANGELOG.md")),
-    "doc/walnut/LICENSES.txt": licenses(),
+    "doc/walnut/LICENSES.txt": licenses(target),
   };
   for (const [name, content] of Object.entries(compressed)) {
     tree.write(`usr/share/${name}`, content);
@@ -59,10 +61,10 @@ function addDocuments(tree: Tree, date: Date): void {
   tree.copy("usr/share/doc/walnut/copyright", source("copyright"));
 }
 
-function addControlFiles(tree: Tree): void {
+function addControlFiles(tree: Tree, { architecture }: Target): void {
   const files = tree.files();
   const kibibytes = files.reduce((sum, name) => sum + Math.ceil(statSync(join(tree.root, name)).size / 1024), 0);
-  const fields = `Version: ${VERSION}\nMaintainer: ${MAINTAINER}\nInstalled-Size: ${kibibytes}\n`;
+  const fields = `Architecture: ${architecture}\nVersion: ${VERSION}\nMaintainer: ${MAINTAINER}\nInstalled-Size: ${kibibytes}\n`;
   tree.write("DEBIAN/control", readFileSync(source("control"), "utf8") + fields);
   tree.write("DEBIAN/conffiles", `/${SETTINGS}\n`);
   const sums = files

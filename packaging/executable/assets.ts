@@ -9,9 +9,10 @@ export interface NativePackage {
   readonly file: string;
 }
 
-export const NATIVE_PACKAGES: readonly NativePackage[] = [
-  { name: "@koromix/koffi-linux-x64", project: "koffi", file: "linux_x64/koffi.node" },
-  { name: "@node-rs/bcrypt-linux-x64-gnu", project: "bcrypt", file: "bcrypt.linux-x64-gnu.node" },
+/** The native packages for a processor, as Node names it. */
+export const nativePackages = (arch: string): readonly NativePackage[] => [
+  { name: `@koromix/koffi-linux-${arch}`, project: "koffi", file: `linux_${arch}/koffi.node` },
+  { name: `@node-rs/bcrypt-linux-${arch}-gnu`, project: "bcrypt", file: `bcrypt.linux-${arch}-gnu.node` },
 ];
 
 /** JSON: the file name of each package's library, which has its version. It is the name of an asset, too. */

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { rolldown } from "rolldown";
 import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.js";
 import { licenses } from "../licenses.js";
-import { type Build, BUNDLE, manifestIn, NODE, PACKAGES, PROJECT, RUNTIME } from "../release.js";
+import { type Build, BUNDLE, manifestIn, NODE, nodeOf, packagesOf, PROJECT, RUNTIME, type Target } from "../release.js";
 import { PackagingError, tool } from "../tool.js";
 import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
-import { NATIVE_FOLDER, NATIVE_INDEX, NATIVE_PACKAGES, THREAD_PRELUDE } from "./assets.js";
+import { NATIVE_FOLDER, NATIVE_INDEX, nativePackages, THREAD_PRELUDE } from "./assets.js";
 
 /** The text in Node's binary that tells it to look for an application. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
@@ -17,47 +17,61 @@ const FIXED_SEED = "--random-seed=1";
 /** The launcher of the npm package, and the large text of a worker thread, which only programs start. */
 const LEFT_OUT = ["walnut.cjs", "chunk-worker-member.cjs"];
 
-/** Writes `PACKAGES.executable`. */
-export async function buildExecutable({ scratch }: Build): Promise<void> {
+/** Writes the target's executable. */
+export async function buildExecutable({ scratch }: Build, target: Target): Promise<void> {
+  const { executable } = packagesOf(target);
   const assets = new Tree(join(scratch, "assets"));
   const flags = NODE_FLAGS.server; // an executable has one set of flags, so commands get them too
   const code = readdirSync(BUNDLE).filter((file) => file.endsWith(".cjs") && !LEFT_OUT.includes(file));
   const page = readdirSync(join(BUNDLE, "page")).map((file) => `page/${file}`);
   for (const file of [...code, ...page, "positions.json"]) assets.copy(file, join(BUNDLE, file));
-  const libraries = nativeLibraries();
+  const libraries = nativeLibraries(target);
   for (const { file, source } of libraries) assets.copy(file, source);
   assets.write(NATIVE_INDEX, JSON.stringify(Object.fromEntries(libraries.map(({ name, file }) => [name, file]))));
+  // V8 accepts only compiled code from a Node of its own architecture.
+  const [program, ...before] = [...target.emulator, nodeOf(target)];
   for (const role of ROLES)
-    tool(NODE, [...flags, FIXED_SEED, join(import.meta.dirname, "compile.js"), role, assets.root, ...code.sort()]);
+    tool(program, [
+      ...before,
+      ...flags,
+      FIXED_SEED,
+      join(import.meta.dirname, "compile.js"),
+      role,
+      assets.root,
+      ...code.sort(),
+    ]);
   const application = await makeApplication(assets, flags);
 
   // Before the application is added: strip would damage the result.
-  tool("strip", ["--remove-section=.comment", "-o", PACKAGES.executable, NODE]);
+  tool(target.strip, ["--remove-section=.comment", "-o", executable, nodeOf(target)]);
   const postject = join(RUNTIME, "postject/dist/cli.js");
-  tool(NODE, [postject, PACKAGES.executable, "NODE_SEA_BLOB", application, "--sentinel-fuse", FUSE]);
-  chmodSync(PACKAGES.executable, PROGRAM_MODE);
+  tool(NODE, [postject, executable, "NODE_SEA_BLOB", application, "--sentinel-fuse", FUSE]);
+  chmodSync(executable, PROGRAM_MODE);
 }
 
-/** Writes `PACKAGES.packedExecutable`: the executable as `walnut`, and its licenses. */
-export function packExecutable({ scratch, epoch }: Build): void {
+/** Writes the target's archive: the executable as `walnut`, and its licenses. */
+export function packExecutable({ scratch, epoch }: Build, target: Target): void {
   const tree = new Tree(join(scratch, "packed"));
-  tree.copy("walnut", PACKAGES.executable, PROGRAM_MODE);
-  tree.write("LICENSES.txt", licenses());
-  const archive = PACKAGES.packedExecutable.replace(/\.gz$/, "");
+  tree.copy("walnut", packagesOf(target).executable, PROGRAM_MODE);
+  tree.write("LICENSES.txt", licenses(target));
+  const archive = packagesOf(target).packedExecutable.replace(/\.gz$/, "");
   tree.archive(archive, epoch);
   gzip(archive);
 }
 
 /** Adds the executable to the files of a system, as `walnut` in the folder `bin`, with its native libraries. */
-export function installExecutable(tree: Tree, bin: string): void {
-  tree.copy(`${bin}/walnut`, PACKAGES.executable, PROGRAM_MODE);
-  tree.link(`${bin}/etcd`, "walnut");
-  for (const { file, source } of nativeLibraries()) tree.copy(`${NATIVE_FOLDER}/${file}`, source);
+export function installExecutable(tree: Tree, bin: string, target: Target): void {
+  tree.copy(`${bin}/walnut`, packagesOf(target).executable, PROGRAM_MODE);
+  for (const name of ["etcd", "etcdutl"]) tree.link(`${bin}/${name}`, "walnut");
+  for (const { file, source } of nativeLibraries(target)) tree.copy(`${NATIVE_FOLDER}/${file}`, source);
 }
 
-function nativeLibraries(): { readonly name: string; readonly file: string; readonly source: string }[] {
-  return NATIVE_PACKAGES.map(({ name, project, file }) => {
-    const folder = join(PROJECT, "node_modules", name);
+function nativeLibraries({
+  arch,
+  modules,
+}: Target): { readonly name: string; readonly file: string; readonly source: string }[] {
+  return nativePackages(arch).map(({ name, project, file }) => {
+    const folder = join(modules, name);
     if (!existsSync(folder)) throw new PackagingError(`${name} is missing: run 'npm ci', with optional dependencies`);
     return { name, file: `${project}-${manifestIn(folder).version}.node`, source: join(folder, file) };
   });

@@ -7,12 +7,11 @@ import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { installExecutable } from "../executable/build.js";
 import { licenses } from "../licenses.js";
-import { type Build, IMAGE_NAME, LICENSE, PACKAGES, VERSION } from "../release.js";
+import { type Build, IMAGE_NAME, LICENSE, PACKAGES, type Target, VERSION } from "../release.js";
 import { gzip, hashOf, Tree } from "../tree.js";
-import { addSystemLibraries } from "./system-libraries.js";
+import { addAuthorities, addSystemLibraries } from "./system-files.js";
 
 const MEDIA = "application/vnd.oci.image";
-const PLATFORM = { architecture: "amd64", os: "linux" };
 /** Any user may create files, and only their owner may remove them. */
 const SHARED_MODE = 0o1777;
 
@@ -39,61 +38,95 @@ export const CONTAINER = {
 /** The path of a blob in the layout. */
 export const blobName = ({ digest }: Descriptor): string => `blobs/${digest.replace(":", "/")}`;
 
-/** Writes `PACKAGES.imageFolder` and `PACKAGES.image`. */
-export function buildImage({ scratch, epoch }: Build): void {
-  const layout = new Tree(PACKAGES.imageFolder);
-  const addBlob = (type: string, path: string): Descriptor => {
+/** Writes `PACKAGES.imageFolder` and `PACKAGES.image`, with one name for the images of all targets. */
+export function buildImage(build: Build, targets: readonly Target[]): void {
+  const layout = new Layout(PACKAGES.imageFolder, build.scratch);
+  const images = targets.map((target) => addImage(layout, build, target));
+  const { manifest, config, layers } = images[0]!;
+  const named =
+    images.length === 1 ? manifest : layout.addJson("index.v1+json", indexOf(images.map((image) => image.manifest)));
+  const annotations = { "io.containerd.image.name": IMAGE_NAME, "org.opencontainers.image.ref.name": IMAGE_NAME };
+  layout.write("index.json", JSON.stringify(indexOf([{ ...named, annotations }])));
+  layout.write("oci-layout", JSON.stringify({ imageLayoutVersion: "1.0.0" }));
+  // What `docker load` reads instead of the index. It has room for one image of a name.
+  layout.write(
+    "manifest.json",
+    JSON.stringify([{ Config: blobName(config), RepoTags: [IMAGE_NAME], Layers: layers.map(blobName) }]),
+  );
+  layout.archive(PACKAGES.image, build.epoch);
+}
+
+const indexOf = (manifests: readonly object[]): object => ({
+  schemaVersion: 2,
+  mediaType: `${MEDIA}.index.v1+json`,
+  manifests,
+});
+
+/** A folder that stores files under their digests. */
+class Layout extends Tree {
+  readonly #scratch: string;
+
+  constructor(root: string, scratch: string) {
+    super(root);
+    this.#scratch = scratch;
+  }
+
+  addBlob(type: string, path: string): Descriptor {
     const blob = { mediaType: `${MEDIA}.${type}`, digest: `sha256:${hashOf(path)}`, size: statSync(path).size };
-    layout.copy(blobName(blob), path);
+    this.copy(blobName(blob), path);
     return blob;
-  };
-  const addJson = (type: string, value: object): Descriptor => {
-    const path = join(scratch, type);
+  }
+
+  addJson(type: string, value: object): Descriptor {
+    const path = join(this.#scratch, type);
     writeFileSync(path, JSON.stringify(value));
-    return addBlob(type, path);
-  };
-  const layers = [addSystem, addWalnut].map((fill, i) => {
-    const tree = new Tree(join(scratch, `layer-${i}`));
+    return this.addBlob(type, path);
+  }
+}
+
+/** The blobs of one target. */
+interface Image {
+  readonly manifest: Descriptor & { readonly platform: object };
+  readonly config: Descriptor;
+  readonly layers: readonly Descriptor[];
+}
+
+function addImage(layout: Layout, { scratch, epoch }: Build, target: Target): Image {
+  const platform = { architecture: target.architecture, os: "linux" };
+  const archives = [addSystem, addWalnut].map((fill, i) => {
+    const tree = new Tree(join(scratch, `layer-${target.arch}-${i}`));
     const archive = `${tree.root}.tar`;
-    fill(tree);
+    fill(tree, target);
     tree.archive(archive, epoch);
-    return { id: `sha256:${hashOf(archive)}`, blob: addBlob("layer.v1.tar+gzip", gzip(archive)) };
+    return { id: `sha256:${hashOf(archive)}`, blob: layout.addBlob("layer.v1.tar+gzip", gzip(archive)) };
   });
-  const blobs = layers.map(({ blob }) => blob);
-  const config = addJson("config.v1+json", {
+  const layers = archives.map(({ blob }) => blob);
+  const config = layout.addJson("config.v1+json", {
     created: new Date(epoch * 1000).toISOString(),
-    ...PLATFORM,
+    ...platform,
     config: CONTAINER,
-    rootfs: { type: "layers", diff_ids: layers.map(({ id }) => id) },
+    rootfs: { type: "layers", diff_ids: archives.map(({ id }) => id) },
   });
-  const manifest = addJson("manifest.v1+json", {
+  const manifest = layout.addJson("manifest.v1+json", {
     schemaVersion: 2,
     mediaType: `${MEDIA}.manifest.v1+json`,
     config,
-    layers: blobs,
+    layers,
   });
-  const annotations = { "io.containerd.image.name": IMAGE_NAME, "org.opencontainers.image.ref.name": IMAGE_NAME };
-  const manifests = [{ ...manifest, platform: PLATFORM, annotations }];
-  layout.write("index.json", JSON.stringify({ schemaVersion: 2, mediaType: `${MEDIA}.index.v1+json`, manifests }));
-  layout.write("oci-layout", JSON.stringify({ imageLayoutVersion: "1.0.0" }));
-  // What `docker load` reads instead of the index.
-  layout.write(
-    "manifest.json",
-    JSON.stringify([{ Config: blobName(config), RepoTags: [IMAGE_NAME], Layers: blobs.map(blobName) }]),
-  );
-  layout.archive(PACKAGES.image, epoch);
+  return { manifest: { ...manifest, platform }, config, layers };
 }
 
-function addSystem(tree: Tree): void {
-  addSystemLibraries(tree);
+function addSystem(tree: Tree, target: Target): void {
+  addSystemLibraries(tree, target);
+  addAuthorities(tree);
   tree.write("etc/passwd", "root:x:0:0::/:/sbin/nologin\nnobody:x:65534:65534::/:/sbin/nologin\n");
   tree.write("etc/group", "root:x:0:\nnogroup:x:65534:\n");
   tree.write("etc/nsswitch.conf", "hosts: files dns\n");
   for (const name of ["tmp", "var/etcd", CONTAINER.WorkingDir]) tree.folder(name, SHARED_MODE);
 }
 
-function addWalnut(tree: Tree): void {
-  installExecutable(tree, "usr/local/bin");
-  for (const name of ["etcdctl", "etcdutl"]) tree.link(`usr/local/bin/${name}`, "walnut");
-  tree.write("usr/share/doc/walnut/LICENSES.txt", licenses());
+function addWalnut(tree: Tree, target: Target): void {
+  installExecutable(tree, "usr/local/bin", target);
+  tree.link("usr/local/bin/etcdctl", "walnut");
+  tree.write("usr/share/doc/walnut/LICENSES.txt", licenses(target));
 }

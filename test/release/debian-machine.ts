@@ -1,4 +1,4 @@
-/** A copy of the minimal Debian 12 of `scripts/install-debian-root.sh`. systemd does not run in it: `startUnit` does what a unit file says. */
+/** A copy of a minimal Debian of `scripts/install-debian-root.sh`. systemd does not run in it: `startUnit` does what a unit file says. */
 import assert from "node:assert/strict";
 import { chmodSync, existsSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -7,15 +7,14 @@ import { ServiceManager } from "../support/service-manager.js";
 import { installLine } from "./readme.js";
 import { host, type Program, Root } from "./root.js";
 
-const CLEAN_ROOT = join(PROJECT, ".cache/debian12/root");
 const NOTIFY_SOCKET = "/run/notify";
 const HOST_NAME = "machine";
 
 export class DebianMachine {
   readonly root = new Root();
 
-  constructor() {
-    host("cp", "--archive", `${CLEAN_ROOT}/.`, this.root.folder);
+  constructor(version: number) {
+    host("cp", "--archive", `${join(PROJECT, `.cache/debian${version}/root`)}/.`, this.root.folder);
     this.root.mountSystem();
     this.root.write("/etc/hosts", "127.0.0.1 localhost\n");
     // Packages must not start their services by init scripts.
@@ -27,10 +26,10 @@ export class DebianMachine {
     return this.root.run(["sh", "-ec", line], { cwd: "/tmp", input: "y\n" });
   }
 
-  /** Installs a package with its line of the README. */
-  async install(path: string): Promise<string> {
+  /** Installs a package with its line of the README, or with another one. */
+  async install(path: string, line = installLine(path)): Promise<string> {
     this.root.write(`/tmp/${basename(path)}`, readFileSync(path));
-    return this.shell(installLine(path));
+    return this.shell(line);
   }
 
   has(path: string): boolean {

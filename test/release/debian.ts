@@ -1,6 +1,6 @@
-/** The Debian package in a clean Debian 12 without a network, alone and in the place of Debian's etcd-server, which is etcd 3.4. */
+/** The Debian package in a clean Debian 12 and 13 without a network, alone and in the place of Debian's etcd-server. */
 import assert from "node:assert/strict";
-import test from "node:test";
+import test, { type TestContext } from "node:test";
 import { PACKAGES } from "../../packaging/release.js";
 import { FLAG_GROUPS } from "../../src/cli/server/flag-table.js";
 import { EtcdClient } from "../support/client.js";
@@ -28,9 +28,30 @@ test("lintian reports no error", async (t) => {
   assert.equal(code, 0, stdout + stderr);
 });
 
-test("on a clean machine", async (t) => {
-  const machine = new DebianMachine();
-  assert.match(await machine.install(PACKAGES.debian), /\b1 newly installed, 0 to remove/);
+const DEBIANS = [
+  { version: 12, etcd: { etcdserver: "3.4.23", etcdcluster: "3.4.0" } },
+  { version: 13, etcd: { etcdserver: "3.5.16", etcdcluster: "3.5.0" } },
+];
+
+for (const debian of DEBIANS) {
+  const name = `Debian ${debian.version}`;
+  test(`${name}: on a clean machine`, async (t) => onCleanMachine(t, new DebianMachine(debian.version)));
+  test(`${name}: Walnut takes 10,000 keys over from etcd-server, and gives them back with new ones`, async (t) =>
+    takeOver(t, debian));
+  test(`${name}: dpkg -i over etcd-server leaves the unit and etcdutl`, async () => {
+    const machine = new DebianMachine(debian.version);
+    await machine.shell("apt-get install etcd-server etcd-client");
+    await machine.install(PACKAGES.debian, "dpkg -i walnut_*.deb");
+    assert.equal(machine.unitState("etcd"), "enabled");
+    assert.match(await machine.shell("etcdutl --help"), /snapshot/);
+    const service = await machine.startUnit("etcd.service");
+    await service.stop();
+    assert.match(service.stderr, /"node-version"/);
+  });
+}
+
+async function onCleanMachine(t: TestContext, machine: DebianMachine): Promise<void> {
+  assert.match(await machine.install(PACKAGES.debian), /\b1 newly installed, 0 to remove|Installing: 1, Removing: 0/);
 
   await t.test("the unit is valid and enabled, as etcd.service and as walnut.service", () => {
     assert.deepEqual([machine.unitState("etcd"), machine.unitState("walnut")], ["enabled", "alias"]);
@@ -74,10 +95,10 @@ test("on a clean machine", async (t) => {
     await machine.install(PACKAGES.packedExecutable);
     assert.match(await machine.shell("walnut history /var/lib/etcd/default a"), /\b1\b/);
   });
-});
+}
 
-test("Walnut takes 10,000 keys over from etcd-server, and gives them back with new ones", async (t) => {
-  const machine = new DebianMachine();
+async function takeOver(t: TestContext, { version, etcd }: (typeof DEBIANS)[number]): Promise<void> {
+  const machine = new DebianMachine(version);
   const etcdctl = async (words: string): Promise<string> => machine.shell(`etcdctl --endpoints=${ADDRESS} ${words}`);
   const state = async (): Promise<string> =>
     (await Promise.all(["member list", "endpoint hashkv", "lease list", "user list"].map(etcdctl))).join("");
@@ -101,7 +122,7 @@ test("Walnut takes 10,000 keys over from etcd-server, and gives them back with n
   await putKeys(KEYS, KEYS + KEYS_MEANWHILE);
   await etcdctl("user add bob:secret");
   const ofWalnut = await state();
-  assert.equal((await versions()).etcdcluster, "3.4.0");
+  assert.equal((await versions()).etcdcluster, etcd.etcdcluster);
   await service.stop();
 
   await machine.shell("apt remove walnut");
@@ -109,7 +130,7 @@ test("Walnut takes 10,000 keys over from etcd-server, and gives them back with n
   await machine.shell("apt purge walnut");
   assert.equal(machine.unitState("etcd"), "enabled");
   service = await machine.startUnit("etcd.service");
-  assert.deepEqual(await versions(), { etcdserver: "3.4.23", etcdcluster: "3.4.0" });
+  assert.deepEqual(await versions(), etcd);
   assert.equal(await state(), ofWalnut);
   await expectKeys(KEYS + KEYS_MEANWHILE);
   await service.stop();
@@ -131,7 +152,7 @@ test("Walnut takes 10,000 keys over from etcd-server, and gives them back with n
     service = await machine.startUnit("etcd.service");
     await expectKeys(KEYS + 2 * KEYS_MEANWHILE);
   });
-});
+}
 
 const keyOf = (i: number): string => `key/${String(i).padStart(5, "0")}`;
 

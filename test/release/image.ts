@@ -1,17 +1,17 @@
 /** The image as a container runtime starts it: its layers in a read-only root, the server as process 1, with the volumes and arguments of kubeadm's static pod. */
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "node:test";
-import { blobName, type CONTAINER, type Descriptor } from "../../packaging/image/build.js";
-import { IMAGE_NAME, PACKAGES, RELEASE } from "../../packaging/release.js";
-import { hashOf } from "../../packaging/tree.js";
+import { IMAGE_NAME, PACKAGES, RELEASE, X64 } from "../../packaging/release.js";
 import { reference } from "../support/binaries.js";
 import { AUTHORITY, Openssl } from "../support/openssl.js";
 import { run, skipWithout } from "../support/tools.js";
+import { unpackImage } from "./image-layout.js";
 import { installLine } from "./readme.js";
-import { host, type Program, Root, type Start } from "./root.js";
+import { host, type Program, type Start } from "./root.js";
 
 const NODE_ADDRESS = "127.0.0.2";
 const PKI = "/etc/kubernetes/pki/etcd";
@@ -53,31 +53,14 @@ const PODS = {
   },
 };
 
-/** The path of a blob, which must have its digest. */
-function blob(descriptor: Descriptor): string {
-  const path = join(PACKAGES.imageFolder, blobName(descriptor));
-  assert.equal(`sha256:${hashOf(path)}`, descriptor.digest);
-  return path;
-}
+const { root, id, config } = unpackImage(X64);
+addCertificates();
+root.write("/etc/hosts", `127.0.0.1 localhost\n${NODE_ADDRESS} control-plane\n`);
+host("mount", "--bind", root.folder, root.folder);
+root.mountSystem();
+host("mount", "-o", "remount,bind,ro", root.folder);
 
-const json = <T>(path: string): T => JSON.parse(readFileSync(path, "utf8")) as T;
-const { manifests } = json<{ manifests: [Descriptor] }>(join(PACKAGES.imageFolder, "index.json"));
-const manifest = json<{ config: Descriptor; layers: Descriptor[] }>(blob(manifests[0]));
-const { config } = json<{ config: typeof CONTAINER }>(blob(manifest.config));
-
-/** Unpacks the layers, and makes all of them read-only. */
-function unpack(): Root {
-  const root = new Root();
-  for (const layer of manifest.layers) host("tar", "-xzf", blob(layer), "-C", root.folder);
-  addCertificates(root);
-  root.write("/etc/hosts", `127.0.0.1 localhost\n${NODE_ADDRESS} control-plane\n`);
-  host("mount", "--bind", root.folder, root.folder);
-  root.mountSystem();
-  host("mount", "-o", "remount,bind,ro", root.folder);
-  return root;
-}
-
-function addCertificates(root: Root): void {
+function addCertificates(): void {
   const openssl = new Openssl(mkdtempSync(join(tmpdir(), "pki-")));
   const ca = openssl.issue({ keyKind: "rsa:2048", subject: "/CN=etcd-ca", extensions: AUTHORITY });
   const names = `subjectAltName = DNS:control-plane, DNS:localhost, IP:127.0.0.1, IP:${NODE_ADDRESS}`;
@@ -90,8 +73,6 @@ function addCertificates(root: Root): void {
     root.write(`${PKI}/${name}.key`, readFileSync(key.path));
   }
 }
-
-const root = unpack();
 
 const tlsFlags = (pki: string): string[] => [
   `--cacert=${pki}/ca.crt`,
@@ -156,6 +137,13 @@ test("etcdctl without a command prints the help, and starts no server", async ()
   assert.match(await root.run(["etcdctl"], inContainer(ANY_USER)), /^Usage:/);
 });
 
+test("the image has the public certificate authorities, with that of S3", () => {
+  const bundle = readFileSync(root.path("/etc/ssl/certs/ca-certificates.crt"), "utf8");
+  const names = bundle.split(/(?=-----BEGIN)/).map((text) => new X509Certificate(text).subject);
+  assert.ok(names.length > 100);
+  assert.ok(names.some((name) => name.includes("CN=Amazon Root CA 1")));
+});
+
 test("the README's line loads the image, and the tarball has the same image as the folder", async () => {
   assert.equal(skipWithout("podman", "podman"), false);
   // Podman's own folders are hidden by empty ones, so that the machine keeps no image.
@@ -166,5 +154,5 @@ test("the README's line loads the image, and the tarball has the same image as t
     env: { STORAGE_DRIVER: "vfs" },
   });
   assert.equal(code, 0, stderr);
-  assert.equal(`sha256:${stdout.trim().split("\n").at(-1)}`, manifest.config.digest);
+  assert.equal(`sha256:${stdout.trim().split("\n").at(-1)}`, id);
 });

@@ -1,0 +1,75 @@
+# Builds the packages, the image and the chart of a tag, and attaches them to a draft release (docs/packages.md).
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      # The image takes its libraries from this system.
+      image: node:20-bookworm
+      # The tests create namespaces and mount file systems.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # The folder belongs to the runner's user, and git rejects the repository of another user.
+      - run: chown -R root:root .
+      - name: Check that the tag names the version
+        run: |
+          version=v$(node -p 'require("./package.json").version')
+          [ "$GITHUB_REF_NAME" = "$version" ] || { echo "the tag is $GITHUB_REF_NAME, but package.json has $version" >&2; exit 1; }
+      - run: |
+          apt-get -qq update
+          apt-get -qq -y upgrade
+          apt-get -qq -y install binutils-aarch64-linux-gnu iproute2 qemu-user-static
+      - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
+      - run: npm run package -- --arm64
+      - run: npm run test:executable && npm run test:arm64
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: |
+            dist/release/*
+            !dist/release/*-image
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+          path: release
+      - name: Pack the chart
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          # Helm's name for the file is that of the npm tarball.
+          helm package packaging/chart/walnut --version "$version" --app-version "$version" --destination chart
+          mv "chart/walnut-$version.tgz" "release/walnut-$version-chart.tgz"
+          cd release && sha256sum "walnut-$version-chart.tgz" >>SHA256SUMS
+      - name: Push the image
+        if: vars.IMAGE_REPOSITORY != ''
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          skopeo login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE_REPOSITORY%%/*}" <<<"$GH_TOKEN"
+          skopeo copy --all "oci-archive:release/walnut-$version-image.tar" "docker://$IMAGE_REPOSITORY:$version"
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." release/*

@@ -1,0 +1,44 @@
+{{/* The name of all objects. Kubernetes adds 11 characters to a StatefulSet's name in a label of at most 63. */}}
+{{- define "walnut.name" -}}
+{{- ternary .Release.Name (printf "%s-walnut" .Release.Name) (contains "walnut" .Release.Name) | trunc 52 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "walnut.selector" -}}
+app.kubernetes.io/name: walnut
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "walnut.labels" -}}
+{{ include "walnut.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end -}}
+
+{{/* The domain in which each pod has its name. */}}
+{{- define "walnut.domain" -}}
+{{ include "walnut.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{/* The label `job` of the members' metrics. */}}
+{{- define "walnut.job" -}}
+{{ .Release.Namespace }}/{{ include "walnut.name" . }}
+{{- end -}}
+
+{{/* Takes the root and "client" or "peer". Returns the name of the Secret with that certificate; empty without TLS. */}}
+{{- define "walnut.tlsSecret" -}}
+{{- $root := first . -}}
+{{- $kind := last . -}}
+{{- $tls := get $root.Values.tls $kind -}}
+{{- if and $tls.secretName $tls.issuerRef -}}
+{{- fail (printf "tls.%s has both secretName and issuerRef: remove one of them" $kind) -}}
+{{- else if $tls.issuerRef -}}
+{{ include "walnut.name" $root }}-{{ $kind }}-tls
+{{- else -}}
+{{ $tls.secretName }}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the same. Returns the scheme of those URLs. */}}
+{{- define "walnut.scheme" -}}
+{{ if include "walnut.tlsSecret" . }}https{{ else }}http{{ end }}
+{{- end -}}

@@ -1,0 +1,17 @@
+{{- if .Values.alerts.enabled }}
+{{- $job := printf "job=%q" (include "walnut.job" .) }}
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "walnut.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- merge (include "walnut.labels" . | fromYaml) .Values.alerts.labels | toYaml | nindent 4 }}
+spec:
+  groups:
+    - name: walnut
+      rules: {{- .Files.Get "files/alerts.yaml" | replace "JOB" $job | nindent 8 }}
+    {{- if .Values.backup.url }}
+    - name: walnut-backup
+      rules: {{- .Files.Get "files/backup-alerts.yaml" | replace "JOB" $job | nindent 8 }}
+    {{- end }}
+{{- end }}

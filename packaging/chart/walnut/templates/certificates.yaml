@@ -1,0 +1,33 @@
+{{- $name := include "walnut.name" . }}
+{{- range $kind := list "client" "peer" }}
+{{- with (get $.Values.tls $kind).issuerRef }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}-{{ $kind }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels: {{- include "walnut.labels" $ | nindent 4 }}
+spec:
+  secretName: {{ include "walnut.tlsSecret" (list $ $kind) }}
+  issuerRef: {{- toYaml . | nindent 4 }}
+  privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
+  # No common name: with client certificates, that would be the name of a user.
+  subject:
+    organizations: [walnut]
+  {{- if eq $kind "peer" }}
+  usages: [digital signature, server auth, client auth]
+  {{- else }}
+  usages: [digital signature, server auth]
+  {{- end }}
+  dnsNames:
+    - "*.{{ include "walnut.domain" $ }}"
+    {{- if eq $kind "client" }}
+    - {{ $name }}
+    - {{ $name }}.{{ $.Release.Namespace }}
+    - {{ $name }}.{{ $.Release.Namespace }}.svc
+    - {{ $name }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
+    - localhost
+    {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,70 @@
+# docs/kubernetes.md describes each value.
+
+image:
+  repository: localhost/walnut
+  tag: "" # the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+replicas: 3
+clusterDomain: cluster.local
+
+storage:
+  size: 8Gi # more than three times the quota of 2 GiB
+  className: "" # the cluster's default
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 1Gi
+  limits:
+    cpu: "2"
+    memory: 1Gi
+
+# Each kind takes either a Secret with tls.crt, tls.key and ca.crt, or an issuer of cert-manager.
+tls:
+  client:
+    secretName: ""
+    issuerRef: {}
+    clientCertAuth: false
+  peer:
+    secretName: ""
+    issuerRef: {}
+
+backup:
+  url: ""
+  credentialsSecretName: ""
+  recipients: []
+  identitySecretName: ""
+  retention: 7d
+
+podMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+alerts:
+  enabled: false
+  labels: {}
+
+dashboard:
+  enabled: false
+  labels:
+    grafana_dashboard: "1"
+
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+serviceAccountName: ""
+podAnnotations: {}
+
+podSecurityContext:
+  runAsUser: 65534
+  runAsGroup: 65534
+  fsGroup: 65534
+
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

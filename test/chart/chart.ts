@@ -1,0 +1,235 @@
+/**
+ * The Helm chart, against `helm`, a real API server, `promtool` and Walnut. No pod is run.
+ *
+ *     scripts/install-kubernetes.sh --promtool
+ *     npm run test:chart
+ */
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type TestContext } from "node:test";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import { parse } from "yaml";
+import { VERSION } from "../../packaging/release.js";
+import { TestAuthority } from "../../src/net/tls/testing/authority.js";
+import { PROJECT, walnut } from "../support/binaries.js";
+import { ControlPlane } from "../support/control-plane.js";
+import { metricsOf, nameOf } from "../support/metrics-page.js";
+import { runWalnut } from "../support/recovered.js";
+import { TestServers } from "../support/servers.js";
+import { run } from "../support/tools.js";
+import { CHART, helm, mustFind, PROGRAMS, render, type Manifest, type PodSpec } from "./helm.js";
+import { hostOf, Members, type Secrets } from "./members.js";
+
+const identity = await generateX25519Identity();
+
+/** Values that need no custom resources. */
+const SECURED = {
+  tls: { client: { secretName: "client", clientCertAuth: true }, peer: { secretName: "peer" } },
+  backup: {
+    url: "file:///backup/shop",
+    credentialsSecretName: "store",
+    recipients: [await identityToRecipient(identity)],
+    identitySecretName: "identity",
+  },
+  extraVolumes: [{ name: "backup", persistentVolumeClaim: { claimName: "backup" } }],
+  extraVolumeMounts: [{ name: "backup", mountPath: "/backup/shop" }],
+  extraArgs: ["--log-level=info"],
+  extraEnv: [{ name: "TZ", value: "UTC" }],
+  image: { pullSecrets: ["registry"] },
+  storage: { className: "fast" },
+  antiAffinity: "required",
+  nodeSelector: { disk: "ssd" },
+  tolerations: [{ key: "dedicated", operator: "Exists" }],
+  serviceAccountName: "default",
+  podAnnotations: { team: "shop" },
+  dashboard: { enabled: true },
+};
+const MONITORED = { ...SECURED, podMonitor: { enabled: true }, alerts: { enabled: true } };
+const ISSUED = { tls: { client: { issuerRef: { name: "clients" } }, peer: { issuerRef: { name: "peers" } } } };
+
+const readYaml = (name: string): Record<string, unknown> =>
+  parse(readFileSync(join(CHART, name), "utf8")) as Record<string, unknown>;
+
+test("helm lint --strict passes", async () => {
+  for (const values of [{}, MONITORED, ISSUED]) {
+    const { code, stdout, stderr } = await helm(["lint", "--strict", CHART], values);
+    assert.equal(code, 0, stdout + stderr);
+  }
+});
+
+test("the chart has the version of the package", () => {
+  const { version, appVersion } = readYaml("Chart.yaml");
+  assert.deepEqual([version, appVersion], [VERSION, VERSION]);
+});
+
+test("the manual's table has every value", () => {
+  const page = readFileSync(join(PROJECT, "docs/kubernetes.md"), "utf8");
+  const undocumented = (path: string, value: unknown): string[] => {
+    if (page.includes(`| \`${path}\` `)) return [];
+    const fields = typeof value === "object" ? Object.entries(value!) : [];
+    return fields.length === 0 ? [path] : fields.flatMap(([key, inner]) => undocumented(`${path}.${key}`, inner));
+  };
+  assert.deepEqual(
+    Object.entries(readYaml("values.yaml")).flatMap(([key, value]) => undocumented(key, value)),
+    [],
+  );
+});
+
+test("wrong values are rejected by name", async () => {
+  const cases: [object, RegExp][] = [
+    [{ replica: 3 }, /'replica' not allowed/],
+    [{ replicas: 0 }, /replicas.*minimum/],
+    [{ backup: { url: "bucket/prod" } }, /backup\/url/],
+    [{ backup: { credentialsSecretName: "store" } }, /no url/],
+    [{ tls: { client: { clientCertAuth: true } } }, /clientCertAuth needs/],
+    [{ tls: { peer: { secretName: "peer", issuerRef: { name: "peers" } } } }, /tls.peer has both/],
+  ];
+  for (const [values, error] of cases) await assert.rejects(render(values), error);
+});
+
+test("a change of replicas leaves the pod template as it is", async () => {
+  const [three, five] = await Promise.all([render(MONITORED), render({ ...MONITORED, replicas: 5 })]);
+  assert.deepEqual(mustFind(five, "StatefulSet").spec.template, mustFind(three, "StatefulSet").spec.template);
+});
+
+test("the pods mount the Secrets of cert-manager's certificates, which have their names", async () => {
+  const manifests = await render(ISSUED);
+  const { volumes } = mustFind(manifests, "StatefulSet").spec.template.spec;
+  for (const kind of ["client", "peer"]) {
+    const { secretName, dnsNames } = mustFind(manifests, "Certificate", `walnut-${kind}`).spec;
+    assert.deepEqual(volumes.find(({ name }) => name === `${kind}-tls`)?.secret, { secretName });
+    assert.ok(dnsNames.includes("*.walnut-headless.shop.svc.cluster.local"));
+  }
+});
+
+test("promtool accepts the rules", async (t) => {
+  const { spec } = mustFind(await render(MONITORED), "PrometheusRule");
+  const path = join(TestServers.for(t).folder, "rules.json");
+  writeFileSync(path, JSON.stringify(spec));
+  const { code, stdout, stderr } = await run(join(PROGRAMS, "promtool"), ["check", "rules", path]);
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(stdout, new RegExp(`SUCCESS: ${spec.groups.flatMap(({ rules }) => rules).length} rules`));
+});
+
+test("members with the default arguments found a cluster, and follow the list from 3 to 5 to 3", async (t) => {
+  const members = await Members.start(t, await render({}));
+  const endpoint = `--endpoints=${members.address(0, "client")}`;
+  const voters = (count: number): Promise<void> =>
+    members.until(`there are ${count} voters`, async () => {
+      const { stdout } = await runWalnut("member", "list", endpoint, "--write-out=json");
+      const listed = (JSON.parse(stdout || "{}") as { members?: { isLearner?: boolean }[] }).members ?? [];
+      return listed.length === count && listed.every(({ isLearner }) => isLearner !== true);
+    });
+  assert.equal((await runWalnut("put", "greeting", "hello", endpoint)).code, 0);
+
+  members.writeVolumes(await render({ replicas: 5 }));
+  await members.add(3, 4);
+  await voters(5);
+  await members.stop(3, 4); // a StatefulSet deletes its pods before the others see the new list
+  members.writeVolumes(await render({ replicas: 3 }));
+  await voters(3);
+  assert.equal((await runWalnut("get", "greeting", endpoint)).stdout, "greeting\nhello\n");
+});
+
+test("members with TLS and a backup serve, and have every metric of the rules and the dashboard", async (t) => {
+  const manifests = await render(MONITORED);
+  const { secrets, clientFlags } = makeSecrets(t);
+  const members = await Members.start(t, manifests, secrets);
+  const put = ["put", "greeting", "hello", `--endpoints=https://${members.address(0, "client")}`];
+  const { code, stderr } = await runWalnut(...put, ...clientFlags);
+  assert.equal(code, 0, stderr);
+
+  const named = metricsNamedIn(manifests);
+  assert.ok(named.includes("etcd_server_is_leader") && named.includes("walnut_backup_rejected"), named.join());
+  const pages = await Promise.all([0, 1, 2].map((ordinal) => metricsOf(members.address(ordinal, "metrics"))));
+  const served = new Set(pages.flatMap(({ series }) => [...series.keys()].map(nameOf)));
+  // Prometheus itself makes `up`.
+  assert.deepEqual(
+    named.filter((name) => !served.has(name)),
+    ["up"],
+  );
+});
+
+test("a real API server", async (t) => {
+  await TestServers.with(async (servers) => {
+    const { address } = await servers.start(walnut(), await servers.memberConfig());
+    const folder = join(servers.folder, "kubernetes");
+    const plane = new ControlPlane({
+      programs: PROGRAMS,
+      folder,
+      etcdUrl: `http://${address}`,
+      compactionInterval: "5m",
+    });
+    const access = ["--kubeconfig", join(folder, "kubeconfig.json")];
+    const install = async (release: string, values: object): Promise<void> => {
+      const { code, stderr } = await helm(["upgrade", "--install", release, CHART, ...access], values);
+      assert.equal(code, 0, stderr);
+    };
+    const pods = (release: string, count: number): Promise<void> =>
+      plane.until(`${release} has ${count} pods`, async () => {
+        const names = await plane.kubectl(["get", "pods", "-o=name", `-l=app.kubernetes.io/instance=${release}`]);
+        return names.split("\n").length - 1 === count;
+      });
+    try {
+      await plane.start();
+      await plane.kubectl(["label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted"]);
+
+      await t.test("rejects a privileged pod under the level restricted", async () => {
+        const { spec } = mustFind(await render({}), "StatefulSet").spec.template;
+        await assert.rejects(
+          plane.kubectl(["create", "--dry-run=server", "-f", "-"], JSON.stringify(privilegedPod(spec))),
+          /violates PodSecurity "restricted:latest": privileged/,
+        );
+      });
+
+      await t.test("admits the pods of the chart under that level", async () => {
+        await install("plain", {});
+        await install("secured", SECURED);
+        await pods("plain", 3);
+        await pods("secured", 3);
+      });
+
+      await t.test("is not sent an upgrade that would lose the quorum or change the peer URLs", async () => {
+        await install("plain", { replicas: 5 });
+        await pods("plain", 5);
+        await assert.rejects(install("plain", { replicas: 2 }), /from 5 to 2 would lose the quorum. Go to 3 first/);
+        await assert.rejects(install("plain", { tls: { peer: { secretName: "peer" } } }), /peer URLs cannot change/);
+        await install("plain", { replicas: 3 });
+        await pods("plain", 3);
+      });
+    } finally {
+      await plane.stop();
+    }
+  });
+});
+
+/** The Secrets that `SECURED` mounts, and the flags of a client with a certificate. */
+function makeSecrets(t: TestContext): { secrets: Secrets; clientFlags: string[] } {
+  const authority = TestAuthority.for(t);
+  const { certificate, key } = authority.issue({ hosts: [0, 1, 2].map(hostOf) });
+  const trusted = authority.trustedAuthority;
+  const read = ({ path }: { readonly path: string }): string => readFileSync(path, "utf8");
+  const tls = { "tls.crt": read(certificate), "tls.key": read(key), "ca.crt": read(trusted) };
+  return {
+    secrets: { client: tls, peer: tls, identity: { identity } },
+    clientFlags: [`--cacert=${trusted.path}`, `--cert=${certificate.path}`, `--key=${key.path}`],
+  };
+}
+
+/** The metrics in the rules and the dashboard: what is left of the expressions without labels, ranges, functions and numbers. */
+function metricsNamedIn(manifests: readonly Manifest[]): string[] {
+  const [dashboard] = Object.values(mustFind(manifests, "ConfigMap", "walnut-dashboard").data);
+  const { panels } = JSON.parse(dashboard!) as { panels: { targets: { expr: string }[] }[] };
+  const rules = mustFind(manifests, "PrometheusRule").spec.groups.flatMap((group) => group.rules);
+  const names = [...rules, ...panels.flatMap(({ targets }) => targets)].flatMap(
+    ({ expr }) => expr.replaceAll(/\{.*?\}|\[.*?\]|\w+ by \(.*?\)|\w+\(/g, " ").match(/[a-z_]\w*/g) ?? [],
+  );
+  return [...new Set(names)];
+}
+
+function privilegedPod(spec: PodSpec): object {
+  const containers = spec.containers.map((container) => ({ ...container, securityContext: { privileged: true } }));
+  const volumes = [...spec.volumes, { name: "data", emptyDir: {} }];
+  return { apiVersion: "v1", kind: "Pod", metadata: { name: "control" }, spec: { ...spec, containers, volumes } };
+}

@@ -7,6 +7,9 @@ import { gibibytes, kibibytes, mebibytes } from "./units.js";
 /** etcd's segment size: 64 million bytes, not 64 MiB. A file may be larger, because the size is checked after a save. */
 export const SEGMENT_BYTES = 64_000_000;
 
+/** bcrypt uses only this many bytes of a password; Go rejects longer ones, and so does etcd. */
+export const PASSWORD_BYTES_MAX = 72;
+
 /**
  * Idle time after which the system probes a TCP connection, so that it is closed if the other side has disappeared without closing it: etcd's 30
  * seconds.

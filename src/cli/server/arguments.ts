@@ -97,6 +97,9 @@ function unexpected(argument: string): ArgumentError {
 /** Variables of etcd that set no flag: internal checks, which are always on here, and permission to run on an unsupported processor. */
 const OTHER_VARIABLES: ReadonlySet<string> = new Set(["ETCD_VERIFY", "ETCD_UNSUPPORTED_ARCH"]);
 
+/** Unknown variables whose value may be a private key or a password. */
+const MAY_BE_SECRET = /_BACKUP|_ROOT_|PASSWORD/;
+
 /**
  * Reads the flags from the environment. Unknown and empty variables are ignored with a warning.
  *
@@ -114,11 +117,12 @@ export function parseEnvironment(
     ),
   );
   for (const [variable, value = ""] of Object.entries(environment)) {
-    if (!/^(ETCD_|WALNUT_AUTOPILOT|WALNUT_BACKUP)/.test(variable) || OTHER_VARIABLES.has(variable)) continue;
+    if (!/^(ETCD_|WALNUT_AUTOPILOT|WALNUT_BACKUP|WALNUT_INITIAL_ROOT)/.test(variable) || OTHER_VARIABLES.has(variable))
+      continue;
     const name = byVariable.get(variable);
     if (name === undefined || value === "") {
       const message = "unrecognized environment variable";
-      const shown = variable.includes("_BACKUP") && value !== "" ? variable : `${variable}=${value}`; // it may be a private key
+      const shown = MAY_BE_SECRET.test(variable) && value !== "" ? variable : `${variable}=${value}`;
       warnings.push({ message, fields: { "environment-variable": shown } });
       continue;
     }

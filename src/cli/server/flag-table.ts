@@ -373,6 +373,8 @@ const SECURITY = {
   },
 } as const satisfies Flags;
 
+const OWN = { isOwn: true, hasOwnVariable: true } as const;
+
 const AUTHENTICATION = {
   "auth-token": {
     kind: "text",
@@ -389,6 +391,12 @@ const AUTHENTICATION = {
     kind: "number",
     default: "10",
     help: "Cost of hashing a password with bcrypt, from 4 to 31. Each step doubles the time.",
+  },
+  "initial-root-password-file": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of a file with a password for root. If the cluster has never had authentication, the member adds root and enables it before it serves clients. An existing password is never changed. The variable is WALNUT_INITIAL_ROOT_PASSWORD_FILE.",
   },
 } as const satisfies Flags;
 
@@ -536,8 +544,6 @@ const FORMER_NAMES = {
   "experimental-stop-grpc-service-on-defrag": flagOfGate("StopGRPCServiceOnDefrag"),
   ...formerNamesOf(RENAMED),
 } as const satisfies Flags;
-
-const OWN = { isOwn: true, hasOwnVariable: true } as const;
 
 const AUTOPILOT = {
   autopilot: {

@@ -14,6 +14,7 @@ import { ArgumentError, type CommandLine } from "./arguments.js";
 import { withDiscoveredCluster } from "./discovery/discovered-cluster.js";
 import { EXIT_BUG, exitCodeOfFailure, exitCodeOfFailedStart, wasRemoved } from "./exit-codes.js";
 import { gatherFlags } from "./gather-flags.js";
+import { readInitialRootPassword } from "./initial-root-password.js";
 import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
@@ -53,6 +54,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const environment = rawEnvironment();
   const { given, warnings } = await gatherFlags(commandLine.given, environment);
   const meant = settingsOf(given);
+  const initialRootPassword = await readInitialRootPassword(given);
   const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
   const settings = { ...meant, member: { ...meant.member, ...directories } };
   const log = openLog(settings.log);
@@ -115,6 +117,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         },
       },
       {
+        initialRootPassword,
         loadDoctor: async () => (await import("../../tools/doctor/for-autopilot.js")).autopilotDoctor,
         openBackup: async (...setup) =>
           (await import("../../tools/backup/thread/index.js")).ThreadBackup.open(...setup),

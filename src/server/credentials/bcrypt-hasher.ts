@@ -3,10 +3,8 @@
  * The pool also does the disk's work: only a few hashes are calculated at a time, and the others wait.
  */
 import { AuthError, type PasswordHasher } from "../auth/index.js";
+import { PASSWORD_BYTES_MAX } from "../../base/limits.js";
 import { type Bcrypt, nativeBcrypt, portableBcrypt } from "./bcrypt.js";
-
-/** bcrypt uses only this many bytes of a password; Go rejects longer ones, and so does etcd. */
-const PASSWORD_BYTES_MAX = 72;
 
 const COST_MIN = 4;
 const COST_MAX = 31;

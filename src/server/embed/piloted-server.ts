@@ -134,9 +134,10 @@ export class PilotedServer {
 
   async #startMember(options: MemberOptions, hooks: MemberHooks): Promise<Member> {
     const { platform, control } = this.#d;
-    const { onWaiting, awaitsPromotion = false } = control;
+    const { onWaiting, initialRootPassword, awaitsPromotion = false } = control;
     const member = await this.#surroundings.startMember(platform, options, undefined, {
       ...hooks,
+      initialRootPassword,
       ...(onWaiting === undefined ? {} : { onWaiting }),
       onBooted: async (booted) => {
         this.#page.onBooted(booted);

@@ -16,6 +16,7 @@ import type { ConfState } from "../../base/proto/raft.js";
 import type { RaftRole } from "../../raft/index.js";
 import type { Access } from "./access/access.js";
 import type { LoggedAuthCalls } from "./access/auth-calls.js";
+import { InitialAuth } from "./access/initial-auth.js";
 import { withoutPasswords } from "./access/without-passwords.js";
 import { AutoCompactor } from "./keys/auto-compaction.js";
 import { boot, type BootHooks, type Booted, type BootProgress } from "./start/boot.js";
@@ -59,12 +60,14 @@ export interface MemberDependencies {
 /** Election timeouts between two calls of `onWaiting`. A start in a healthy cluster takes two at most. */
 export const WAITING_ELECTIONS = 5;
 
-/** For a caller that does not wait for the cluster without end. */
+/** For a caller that limits or extends the wait for the cluster. */
 export interface StartControl {
   /** Cancels the start, which then rejects with the reason. The boot is completed first: its checks must not be cut short. */
   readonly signal?: (AbortSignalLike & { throwIfAborted(): void }) | undefined;
   /** Called at intervals while the start waits for the cluster. */
   readonly onWaiting?: (view: ClusterView) => void;
+  /** If the cluster has never had authentication, the start enables it, with this password for root. It is no option, so nothing stores or logs it. */
+  readonly initialRootPassword?: string | undefined;
 }
 
 export interface MemberHooks extends StartControl {
@@ -127,7 +130,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly #timers: Timer[] = [];
   #autoCompactor: AutoCompactor | undefined;
   #stopped: Promise<void> | undefined;
-  /** Resolves the start, when this member has published its attributes or has failed. */
+  /** Resolves the start, when this member has done what the start waits for, or has failed. */
   #onStarted: (() => void) | undefined;
 
   /**
@@ -244,9 +247,27 @@ export class Member implements MemberServices, FailureHandler {
     await started;
     if (lifecycle.hasFailed) throw lifecycle.failure;
     hooks.signal?.throwIfAborted();
+    if (hooks.initialRootPassword !== undefined) await this.#setUpAuth(hooks.initialRootPassword);
   }
 
-  /** Resolves when the member is published, has failed, or is no longer waited for. */
+  async #setUpAuth(rootPassword: string): Promise<void> {
+    const { platform, credentials, options, hooks } = this.#context;
+    const { current, reads, requests, lifecycle } = this.#parts;
+    const { clock, log } = platform;
+    const ended = this.#untilStarted();
+    const setup = new InitialAuth(
+      { current, reads, requests, lifecycle, hasher: credentials.hasher, clock, log },
+      { rootPassword, retryMs: options.heartbeatMs },
+    ).run();
+    const end = (): void => this.#onStarted?.();
+    setup.then(end, end);
+    await ended;
+    if (lifecycle.hasFailed) throw lifecycle.failure;
+    hooks.signal?.throwIfAborted(); // the stop that follows ends the setup
+    await setup;
+  }
+
+  /** Resolves when `#onStarted` is called, or the member is no longer waited for. */
   #untilStarted(): Promise<void> {
     const { platform, options, hooks } = this.#context;
     const { signal, onWaiting } = hooks;

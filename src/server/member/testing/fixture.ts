@@ -15,6 +15,7 @@ import {
   TxnRequest,
 } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { defaultOptions, Member, type MemberOptions } from "../index.js";
+import type { StartControl } from "../member.js";
 
 const text = new TextEncoder();
 export const bytesOf = (value: string): Uint8Array => text.encode(value);
@@ -60,12 +61,14 @@ export async function startMember(
   machine: Machine,
   options: Partial<MemberOptions> = {},
   credentials?: Credentials,
+  control: StartControl = {},
 ): Promise<RunningMember> {
   const failures: unknown[] = [];
   const starting = Member.start(
     { platform: machine.platform, ...(credentials === undefined ? {} : { credentials }) },
     { ...tinyOptions, ...options },
     {
+      ...control,
       onFailure: (error) => failures.push(error),
     },
   );

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { parseArguments } from "./arguments.js";
+import { parseConfigFile } from "./config-file.js";
+import { gatherFlags } from "./gather-flags.js";
+import { readInitialRootPassword } from "./initial-root-password.js";
+
+function fileWith(t: TestContext, content: string | Uint8Array): string {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-password-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "password"), content);
+  return join(folder, "password");
+}
+
+const read = (path: string): Promise<string | undefined> =>
+  readInitialRootPassword(parseArguments([`--initial-root-password-file=${path}`]).given);
+
+test("the flag, its variables and its key in a configuration file name the same file", async (t) => {
+  const path = fileWith(t, "secret");
+  assert.equal(await read(path), "secret");
+  for (const prefix of ["WALNUT", "ETCD"]) {
+    const { given } = await gatherFlags(new Map(), { [`${prefix}_INITIAL_ROOT_PASSWORD_FILE`]: path });
+    assert.equal(await readInitialRootPassword(given), "secret");
+  }
+  const { given } = parseConfigFile(`initial-root-password-file: ${path}\n`, "f");
+  assert.equal(await readInitialRootPassword(given), "secret");
+  assert.equal(await readInitialRootPassword(new Map()), undefined);
+});
+
+test("only a byte order mark and one final line end are dropped", async (t) => {
+  for (const [content, password] of [
+    ["a\n", "a"],
+    ["a\r\n", "a"],
+    ["a\n\n", "a\n"],
+    [" a \n", " a "],
+    [`\ufeff${"é".repeat(36)}\r\n`, "é".repeat(36)],
+  ] as const)
+    assert.equal(await read(fileWith(t, content)), password);
+});
+
+test("a file without a usable password is rejected, and its content is not shown", async (t) => {
+  for (const [path, message] of [
+    ["", /--initial-root-password-file is empty: give the path/],
+    [`${fileWith(t, "")}-missing`, /password-missing cannot be read: .*ENOENT/],
+    [dirname(fileWith(t, "")), /cannot be read: .*EISDIR/],
+    [fileWith(t, ""), /password is empty/],
+    [fileWith(t, "\r\n"), /password is empty/],
+    [fileWith(t, "x".repeat(73)), /^(?!.*x{10}).*more than 72 bytes/],
+    [fileWith(t, `x${"é".repeat(1_000)}`), /more than 72 bytes/],
+    [fileWith(t, Uint8Array.of(0x61, 0xc3)), /is not UTF-8/],
+  ] as const)
+    await assert.rejects(read(path), { code: "FLAG_INVALID", message });
+});
+
+test("the warning of a variable that has the password itself does not show it", async () => {
+  for (const variable of ["WALNUT_INITIAL_ROOT_PASSWORD", "ETCD_INITIAL_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"]) {
+    const { warnings } = await gatherFlags(new Map(), { [variable]: "secret" });
+    assert.deepEqual(warnings[0]?.fields, { "environment-variable": variable });
+  }
+});

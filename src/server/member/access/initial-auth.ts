@@ -1,0 +1,113 @@
+/**
+ * Sets up authentication before a member serves clients: the user root, the role root, the grant, and the switch. These are the entries that an
+ * operator's commands would write, so members of etcd apply them, too.
+ *
+ * No member is in charge and none keeps notes. Each reads the next step from the tables and proposes it, so any member completes what another has
+ * begun. A step that arrives twice is rejected or ignored, and does not change the auth revision.
+ *
+ * Invariant: a step is proposed only while the earlier steps explain the whole auth revision. Every other change, including `auth disable`,
+ * increments the revision, and ends the setup for the life of the cluster.
+ */
+import { AuthError, type AuthTables, type PasswordHasher, ROOT } from "../../auth/index.js";
+import { describeError } from "../../../base/errors.js";
+import type { Clock, Log } from "../../../base/platform/index.js";
+import { base64FromBytes } from "../../../base/proto/base64.js";
+import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { RequestError } from "../errors.js";
+import type { KeyReads } from "../keys/key-reads.js";
+import type { Lifecycle } from "../lifecycle.js";
+import type { LoggedRequests } from "../log/logged-requests.js";
+import type { CurrentTables } from "../tables/current-tables.js";
+
+/** The auth revision of tables that were never changed. */
+const FIRST_REVISION = 1;
+
+type Step = "add user" | "add role" | "grant role" | "enable";
+
+export interface InitialAuthDependencies {
+  readonly current: Pick<CurrentTables, "read">;
+  readonly reads: Pick<KeyReads, "linearizable">;
+  readonly requests: Pick<LoggedRequests, "request">;
+  readonly lifecycle: Pick<Lifecycle, "assertRunning">;
+  readonly hasher: PasswordHasher;
+  readonly clock: Pick<Clock, "after">;
+  readonly log: Log;
+}
+
+export interface InitialAuthOptions {
+  readonly rootPassword: string;
+  /** Pause after an attempt that the cluster did not answer. */
+  readonly retryMs: number;
+}
+
+export class InitialAuth {
+  readonly #d: InitialAuthDependencies;
+  readonly #options: InitialAuthOptions;
+  #hashedPassword: string | undefined;
+
+  constructor(dependencies: InitialAuthDependencies, options: InitialAuthOptions) {
+    this.#d = dependencies;
+    this.#options = options;
+  }
+
+  /**
+   * Resolves when this member's tables need no further step. Waits for a majority as long as necessary.
+   *
+   * @throws RequestError when the member stops or an entry is too large; AuthError for a password that cannot be hashed
+   */
+  async run(): Promise<void> {
+    const { current, log } = this.#d;
+    for (let step = await this.#nextStep(); step !== undefined; step = await this.#nextStep())
+      await this.#attempt(step);
+    const { isEnabled, revision } = await current.read(({ auth }) => auth);
+    if (isEnabled) return;
+    log.warn("authentication stays disabled, because it was configured before; the initial root password is not used", {
+      "auth-revision": revision,
+    });
+  }
+
+  /** Uses `read`, because a snapshot from the leader may be replacing the tables, whose `db` is closed then. */
+  #nextStep(): Promise<Step | undefined> {
+    this.#d.lifecycle.assertRunning();
+    return this.#d.current.read(({ auth }) => nextStep(auth));
+  }
+
+  async #attempt(step: Step): Promise<void> {
+    const { reads, requests, lifecycle, clock, log } = this.#d;
+    const request = await this.#requestOf(step);
+    try {
+      await reads.linearizable(); // an operator may have used another member while this one was hashing or cut off
+      if ((await this.#nextStep()) === step) await requests.request(request);
+    } catch (error) {
+      if (error instanceof AuthError) return; // another member was faster, and its entry is applied here
+      if (!(error instanceof RequestError) || error.code === "SERVER_REQUEST_TOO_LARGE") throw error;
+      lifecycle.assertRunning();
+      log.warn("failed to set up authentication; retrying", { step, error: describeError(error) });
+      await new Promise<void>((resolve) => void clock.after(this.#options.retryMs, resolve));
+    }
+  }
+
+  async #requestOf(step: Step): Promise<Partial<InternalRaftRequest>> {
+    if (step === "add role") return { authRoleAdd: { name: ROOT } };
+    if (step === "grant role") return { authUserGrantRole: { user: ROOT, role: ROOT } };
+    if (step === "enable") return { authEnable: {} };
+    const hashedPassword = (this.#hashedPassword ??= base64FromBytes(
+      await this.#d.hasher.hash(this.#options.rootPassword),
+    ));
+    return { authUserAdd: { name: ROOT, password: "", hashedPassword, options: { noPassword: false } } };
+  }
+}
+
+/** Undefined if authentication is enabled, or if anything but these steps has ever changed it. */
+function nextStep(auth: AuthTables): Step | undefined {
+  if (auth.isEnabled) return undefined;
+  const user = auth.user(ROOT);
+  const hasRole = auth.role(ROOT) !== undefined;
+  const isGranted = user?.roles.includes(ROOT) === true;
+  const stepsDone = [user !== undefined, hasRole, isGranted].filter(Boolean).length;
+  if (auth.revision !== FIRST_REVISION + stepsDone) return undefined;
+  if (user === undefined) return "add user";
+  if (user.options?.noPassword === true) return undefined; // an operator's user, as whom no password logs in
+  if (!hasRole) return "add role";
+  return isGranted ? "enable" : "grant role";
+}

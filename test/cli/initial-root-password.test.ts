@@ -1,0 +1,105 @@
+/** `--initial-root-password-file` on server processes. */
+import assert from "node:assert/strict";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
+import { runInProcess } from "../compat/command-lines.js";
+import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
+import { walnut } from "../support/binaries.js";
+import { all } from "../support/cluster.js";
+import { peerUrl, runToEnd, TestServers, type MemberConfig, type Server } from "../support/servers.js";
+
+const PASSWORD = "correct-horse";
+
+function flagsWith(testServers: TestServers, password: string): string[] {
+  const path = join(testServers.folder, "password");
+  writeFileSync(path, `${password}\n`);
+  return [`--initial-root-password-file=${path}`, ...CHEAP_PASSWORDS];
+}
+
+async function command(...args: string[]): Promise<void> {
+  const { code, stderr } = await runInProcess({ args });
+  assert.equal(code, 0, stderr);
+}
+
+const asRoot = ({ address }: Server, ...args: string[]): Promise<void> =>
+  command(`--endpoints=${address}`, `--user=root:${PASSWORD}`, ...args);
+
+async function assertProtected(server: Server): Promise<void> {
+  // Answered from the member's own tables, without a wait for the others.
+  await assert.rejects(server.client.call("Range", { key: Buffer.from("a"), serializable: true }), /name is empty/);
+  await asRoot(server, "put", "a", "b");
+  assert.ok(!server.log.join("\n").includes(PASSWORD));
+}
+
+async function startThree(testServers: TestServers, flags: readonly string[]): Promise<Server[]> {
+  const memberConfigs: MemberConfig[] = [];
+  for (const name of ["m1", "m2", "m3"]) memberConfigs.push(await testServers.memberConfig(name));
+  const founding = { memberConfigs, state: "new" } as const;
+  return all(memberConfigs.map((each) => testServers.start(walnut(), each, { founding, flags })));
+}
+
+test("a missing file ends the start with one error, before a data directory exists", async (t) => {
+  const testServers = TestServers.for(t);
+  const memberConfig = await testServers.memberConfig();
+  const flags = [`--initial-root-password-file=${join(testServers.folder, "missing")}`];
+  const { exit, log } = await runToEnd(walnut(), memberConfig, { flags });
+  assert.deepEqual(exit, { code: 1, signal: null });
+  assert.equal(log.length, 1, log.join("\n"));
+  assert.match(log[0]!, /FLAG_INVALID.*--initial-root-password-file .*missing cannot be read/);
+  assert.equal(existsSync(memberConfig.dataDir), false);
+});
+
+test("a cluster restored from a snapshot keeps its users, and a restart does not undo auth disable", async (t) => {
+  const testServers = TestServers.for(t);
+  const first = await testServers.start(walnut(), await testServers.memberConfig(), {
+    flags: flagsWith(testServers, PASSWORD),
+  });
+  await assertProtected(first);
+  await asRoot(first, "user", "add", "alice:hers");
+  const snapshot = join(testServers.folder, "snapshot.db");
+  await asRoot(first, "snapshot", "save", snapshot);
+  await first.stop();
+
+  const memberConfig = await testServers.memberConfig();
+  await command("snapshot", "restore", snapshot, `--data-dir=${memberConfig.dataDir}`);
+  const flags = flagsWith(testServers, "another");
+  const restored = await testServers.start(walnut(), memberConfig, { flags });
+  await assertProtected(restored);
+  await new AuthAdmin(restored.client).login("alice", "hers");
+
+  await asRoot(restored, "auth", "disable");
+  await restored.kill();
+  const restarted = await testServers.start(walnut(), memberConfig, { flags });
+  assert.ok((await restarted.client.put("a", "without a user")) > 0);
+});
+
+test("three members that start at once are protected, and so is one that joins with a snapshot", async (t) => {
+  const testServers = TestServers.for(t);
+  const flags = [
+    ...flagsWith(testServers, PASSWORD),
+    "--snapshot-count=5",
+    "--snapshot-catchup-entries=1",
+    "--strict-reconfig-check=false",
+  ];
+  const servers = await startThree(testServers, flags);
+  await all(servers.map(assertProtected));
+
+  const memberConfig = await testServers.memberConfig("m4");
+  await asRoot(servers[0]!, "member", "add", "m4", `--peer-urls=${peerUrl(memberConfig)}`);
+  for (const server of servers) await asRoot(server, "put", "a", "c"); // the login waits until m4 is known there
+  const memberConfigs = [...servers.map((server) => server.memberConfig), memberConfig];
+  const joined = await testServers.start(walnut(), memberConfig, {
+    founding: { memberConfigs, state: "existing" },
+    flags,
+  });
+  await assertProtected(joined);
+  assert.match(joined.log.join("\n"), /applied snapshot/);
+  await all([...servers, joined].map((server) => server.kill())); // a leader without a majority is slow to stop
+});
+
+test("three members with autopilot that start at once are protected", async (t) => {
+  const testServers = TestServers.for(t);
+  const servers = await startThree(testServers, [...flagsWith(testServers, PASSWORD), "--autopilot"]);
+  await all(servers.map(assertProtected));
+});

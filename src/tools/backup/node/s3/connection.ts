@@ -7,7 +7,7 @@ import { S3Client, type S3ClientConfig } from "./sdk.js";
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.js";
 import { BackupError } from "../../../../server/backup/errors.js";
 import { stoppedError } from "../stores.js";
-import { checkEndpoint, readEnvironment, type S3Environment } from "./environment.js";
+import { checkEndpoint, ensureHome, readEnvironment, type S3Environment } from "./environment.js";
 import { failureOf, isPassing, isRejection, S3Error, type Failure, type Purpose } from "./failures.js";
 import { Transport, Watchdog } from "./transport.js";
 
@@ -46,6 +46,7 @@ export class Connection {
     this.#url = url;
     this.#stallMs = stallMs;
     this.#environment = readEnvironment(process.env);
+    ensureHome(process.env);
     this.#region = this.#environment.region;
     this.#transport = new Transport(stallMs, this.#environment.ca);
   }

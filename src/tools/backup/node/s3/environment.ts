@@ -1,5 +1,6 @@
 /** The variables that the SDK does not read, or does not check. It reads all others itself. */
 import { readFileSync } from "node:fs";
+import { devNull, homedir } from "node:os";
 import { BackupError } from "../../../../server/backup/errors.js";
 import { printable } from "../stores.js";
 
@@ -27,6 +28,19 @@ export function readEnvironment(env: NodeJS.ProcessEnv): S3Environment {
     usesPathStyle: style === undefined ? undefined : style === "true",
     ca: bundle === undefined ? undefined : readBundle(bundle),
   };
+}
+
+/**
+ * The SDK asks for the home folder before each look at a profile, whatever the variables say. That throws for a user ID without an entry in
+ * /etc/passwd and without `HOME`, as in many containers. Such a process gets a `HOME` below which nobody can create a file.
+ */
+export function ensureHome(env: NodeJS.ProcessEnv): void {
+  if ((env["HOME"] ?? "") !== "") return;
+  try {
+    homedir();
+  } catch {
+    env["HOME"] = devNull;
+  }
 }
 
 /** The text is not repeated: it may contain a password. */

@@ -7,7 +7,7 @@ import test from "node:test";
 import { pathToFileURL } from "node:url";
 import { until } from "../../src/base/testing/until.js";
 import type * as source from "../../src/embedding/index.js";
-import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
+import { AuthAdmin, authPath, authRequest, CHEAP_PASSWORDS } from "../support/auth.js";
 import { walnut } from "../support/binaries.js";
 import { metricsOf } from "../support/metrics-page.js";
 import { TestServers } from "../support/servers.js";
@@ -37,13 +37,18 @@ test("a member with autopilot is killed and loses its directory, and comes back 
   await until(async () => (await metric(first.address, "timeline")) === 1, "the backup begins", OFTEN);
   await first.client.call("LeaseGrant", { ID: 7, TTL: 3600 });
   await first.client.call("Put", { key: "leased", value: "v", lease: 7 });
-  await new AuthAdmin(first.client).enable("secret");
+  for (let i = 0; i < 50; i++) await first.client.put("key", "value"); // the new log will not reach the token's entry
+  const admin = new AuthAdmin(first.client);
+  await admin.enable("secret");
   const applied = (await metricsOf(first.address)).series.get("etcd_server_proposals_applied_total")!;
   await until(async () => (await metric(first.address, "last_index"))! >= applied, "all is uploaded", OFTEN);
   await first.kill();
   rmSync(config.dataDir, { recursive: true });
 
   const second = await servers.start(walnut(), config, options);
+  // The deadline is that of etcdctl, which is shorter than the server's request timeout.
+  const stale = await second.client.send(authPath("UserList"), authRequest("UserList", {}), 5000, admin.token);
+  assert.deepEqual(stale, { kind: "error", code: 16, text: "etcdserver: invalid auth token" });
   const [command, ...words] = walnut().command;
   const ask = async (...args: string[]): Promise<string> => {
     const flags = [

@@ -282,17 +282,19 @@ test("a token becomes invalid when the password changes, the user is deleted, or
   await stopMember(again);
 });
 
-test("a call with a token whose entry is not applied yet waits for it, up to a timeout", async () => {
+test("a token whose entry the cluster does not have, as after a restore, is rejected without a timeout", async () => {
   const fixture = await guardedMember();
-  const soon = fixture.member.observe().appliedIndex + 1;
-  // A token with the index of an entry that does not exist yet makes the call wait.
-  let ended = "not yet";
-  const waiting = fixture.outcome(() =>
-    fixture.member.reads.range(rangeRequest("a/1"), { token: `x.${soon + 100_000}` }),
-  );
-  void waiting.then((outcome) => (ended = outcome));
-  assert.equal(ended, "not yet");
-  assert.equal(await waiting, "AUTH_TOKEN_INVALID");
+  const { member } = fixture;
+  const context = { token: `x.${member.observe().appliedIndex + 100_000}` };
+  const calls = [
+    member.reads.range(rangeRequest("a/1"), context),
+    member.reads.range({ ...rangeRequest("a/1"), serializable: true }, context),
+    member.writes.put(putRequest("a/1", "1"), context),
+  ];
+  const ended = calls.map(() => "waits");
+  for (const [at, call] of calls.entries()) call.catch((error: { code: string }) => (ended[at] = error.code));
+  await fixture.clock.run(100); // simulated, and far below the request timeout
+  assert.deepEqual(ended, ["AUTH_TOKEN_INVALID", "AUTH_TOKEN_INVALID", "AUTH_TOKEN_INVALID"]);
   await stopMember(fixture);
 });
 
@@ -300,14 +302,16 @@ test("at most 1,000 calls wait for the entries of their tokens", async () => {
   const fixture = await guardedMember();
   const request = { ...rangeRequest("a/1"), serializable: true };
   const calls = Array.from({ length: 1_002 }, () => fixture.member.reads.range(request, { token: "x.1000000" }));
-  const ended = calls.map(() => "waits");
+  const order: number[] = [];
   const results = calls.map((call, at) =>
-    call.catch((error: unknown) => (ended[at] = (error as { code: string }).code)),
+    call.catch((error: { code: string }) => {
+      order.push(at);
+      return error.code;
+    }),
   );
-  for (let turn = 0; turn < 10; turn++) await Promise.resolve();
-  assert.deepEqual(ended.slice(998), ["waits", "waits", "AUTH_TOKEN_INVALID", "AUTH_TOKEN_INVALID"]);
-  await timePassesUntil(fixture, Promise.all(results));
-  assert.deepEqual([...new Set(ended)], ["AUTH_TOKEN_INVALID"]);
+  const codes = await timePassesUntil(fixture, Promise.all(results));
+  assert.deepEqual(order.slice(0, 3), [1_000, 1_001, 0], "those beyond the limit do not wait for a read index");
+  assert.deepEqual([...new Set(codes)], ["AUTH_TOKEN_INVALID"]);
   await stopMember(fixture);
 });
 

@@ -160,7 +160,7 @@ export function connectParts(d: PartsDependencies): MemberParts {
   // ---- requests ----------------------------------------------------------------------------------------------------
 
   const access = new Access(
-    { current, tokens: credentials.tokens, own, clock, log },
+    { current, tokens: credentials.tokens, own, confirmations, clock, log },
     { timeoutMs, clientCertAuth: options.clientCertAuth },
   );
   const requests = new LoggedRequests({

@@ -3,6 +3,9 @@
  *
  * Simple tokens are created by log entries. A token issued by another member may arrive before its entry is applied here: it contains the
  * entry's index, and the call waits until that entry is applied, as in etcd, but only up to a timeout.
+ *
+ * That entry may not exist: a restored cluster begins a new log, and clients keep their tokens. A token is issued only after its entry is
+ * committed, so the wait also ends when a read index shows that this member has applied all that was committed when the call arrived.
  */
 import { AuthError, ANONYMOUS, RequestChecks, type AuthTables, type Bearer, type Caller } from "../../auth/index.js";
 import type { Tokens } from "../../auth/index.js";
@@ -10,8 +13,10 @@ import { EMPTY_BYTES } from "../../../base/bytes.js";
 import { bytesFromLatin1 } from "../../../base/text.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import type { AccessChecks, CallContext } from "../contract.js";
+import { RequestError } from "../errors.js";
 import type { KeySpan } from "../../../storage/mvcc/index.js";
 import type { OwnVersion } from "../cluster/own-version.js";
+import type { LinearizableReads } from "../keys/linearizable-reads.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { WatchPermissions } from "../watches/watch-streams.js";
 
@@ -19,6 +24,7 @@ export interface AccessDependencies {
   readonly current: CurrentTables;
   readonly tokens: Tokens;
   readonly own: OwnVersion;
+  readonly confirmations: Pick<LinearizableReads, "waitWithCallback">;
   readonly clock: Pick<Clock, "after">;
   readonly log: Log;
 }
@@ -93,7 +99,7 @@ export class Access implements AccessChecks, WatchPermissions {
     return this.#applied(index, context).then(async () => this.#callerOfBearer(await this.#d.tokens.find(token)));
   }
 
-  /** Resolves when the entry is applied, the call is canceled, or the timeout has passed. */
+  /** Resolves when the entry is applied or known not to exist, the call is canceled, or the timeout has passed. */
   #applied(index: number, { signal }: CallContext): Promise<void> {
     return new Promise((resolve) => {
       const waiting: Waiting = {
@@ -108,6 +114,18 @@ export class Access implements AccessChecks, WatchPermissions {
       const timer = this.#d.clock.after(this.#options.timeoutMs, waiting.resume);
       signal?.addEventListener("abort", waiting.resume, { once: true });
       this.#waiting.add(waiting);
+      this.#resumeWhenCurrent(waiting);
+    });
+  }
+
+  /** A read index that fails says nothing about the token, so the call goes on waiting. */
+  #resumeWhenCurrent(waiting: Waiting): void {
+    this.#d.confirmations.waitWithCallback({
+      resolve: waiting.resume,
+      reject: (error) => {
+        const isStopped = error instanceof RequestError && error.code === "SERVER_STOPPED";
+        if (!isStopped && this.#waiting.has(waiting)) this.#resumeWhenCurrent(waiting);
+      },
     });
   }
 

@@ -2,10 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
 import { memberIdText } from "../../../storage/membership/member.js";
-import { machineOf } from "../../../server/member/testing/fixture.js";
+import { sourceOfMember } from "../../../server/backup/index.js";
+import { DATA_DIR, machineOf } from "../../../server/member/testing/fixture.js";
+import { Backup } from "../backup.js";
 import { handOver } from "../hand-over.js";
 import { BackupFixture, dependenciesOf } from "../testing/fixture.js";
 import { fakeCodec, MemoryStore } from "../testing/memory-store.js";
+import { DEFAULT_TIMING } from "./options.js";
 
 const QUICK_UPKEEP = { upkeepMs: 9000, confirmedMsMax: 3000, mergedFramesMin: 3 };
 const otherCluster = { initialClusterToken: "other" };
@@ -56,6 +59,47 @@ test("the last entries are uploaded at a stop, and the next start continues the 
   await f.assertComplete();
   assert.deepEqual(f.store.keys("timelines/"), ["timelines/000001.json"]);
   await f.stop();
+});
+
+test("the last upload is repeated after a failure, and after a lost response", async () => {
+  for (const fault of ["fail", "lose"] as const) {
+    const f = await BackupFixture.start();
+    await f.write(1);
+    await f.put(3);
+    await f.until(f.running.member.stop());
+    let faults = 2;
+    f.store.fault = () => (faults-- > 0 ? fault : undefined);
+    await f.stop();
+    assert.equal((await f.restore()).revision, 5, fault);
+  }
+});
+
+test("the last upload goes on when another member has written a frame with fewer entries", async () => {
+  const f = await BackupFixture.start();
+  await f.write(1);
+  await f.put(1);
+  const source = sourceOfMember(f.running.member, { dataDir: DATA_DIR, walDir: undefined });
+  const behind = await source.status();
+  await f.put(2);
+  await f.until(f.running.member.stop());
+  const other = new Backup(dependenciesOf(f.running, new MemoryStore(f.store.objects)), {
+    ...DEFAULT_TIMING,
+    scratch: "/data/other",
+  });
+  other.follow({ ...source, status: () => Promise.resolve(behind) });
+  await f.until(other.close());
+  assert.equal((await f.restore()).revision, 3);
+  await f.stop();
+  assert.equal((await f.restore()).revision, 5);
+});
+
+test("a stop gives up on a store that stays down", async () => {
+  const f = await BackupFixture.start();
+  await f.write(1);
+  f.store.fault = () => "fail";
+  await f.put(3);
+  await f.stop();
+  assert.equal((await f.restore()).revision, 2);
 });
 
 test("while the store is down the lag grows; then the backup catches up, with the times of the entries", async () => {

@@ -4,7 +4,13 @@
  * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and `keeper/` is what only the leader does besides.
  */
 import { describeError } from "../../../base/errors.js";
-import { BackupError, type BackupSource, type BackupState, type SourceStatus } from "../../../server/backup/index.js";
+import {
+  BackupError,
+  type BackupSource,
+  type BackupState,
+  type Duty,
+  type SourceStatus,
+} from "../../../server/backup/index.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { Arrivals } from "./log/arrivals.js";
@@ -54,6 +60,8 @@ export class Writer implements ChainHolder {
   #status: SourceStatus | undefined;
   #mustAttach = false;
   #isStopping = false;
+  /** What `stop` reports if it ends now; undefined once nothing is left to upload. */
+  #stopProblem: string | undefined = "the store has not answered in time";
   /** On the monotonic clock: the last new entry, the beginning of the last upload, and since when the log has not shown an applied entry. */
   #appliedAt = -Infinity;
   #sentAt = -Infinity;
@@ -101,29 +109,50 @@ export class Writer implements ChainHolder {
 
   /** Uploads the last entries, unless that takes long. */
   async stop(): Promise<void> {
-    const { clock, options } = this.#d;
+    const { clock, options, log } = this.#d;
     this.#isStopping = true;
     this.#work.cancel();
     this.#endKeeper();
     const patience = new Work(clock, Infinity);
-    await Promise.race([this.#finish(), patience.pause(STOP_MAX * options.uploadMs)]);
+    await Promise.race([this.#finish(patience), patience.pause(STOP_MAX * options.uploadMs)]);
     patience.cancel();
+    if (this.#stopProblem !== undefined)
+      log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
   }
 
-  async #finish(): Promise<void> {
-    const { tasks, clock, options, log } = this.#d;
+  async #finish(patience: Work): Promise<void> {
+    const { tasks, clock, options } = this.#d;
     await this.#running;
     await tasks.ended("log");
     try {
       const { duty } = await this.#look();
       // All members may be stopping, each with another one for its leader.
       const isNeeded = duty !== "none" || clock.now() - this.#appliedAt < RECENT * options.uploadMs;
-      if (isNeeded && (duty === "leader" || this.#d.isConditional()))
-        await this.#upload(async () => ({ ...(await this.#look()), duty: "stand-in" }));
+      if (isNeeded && (duty === "leader" || this.#d.isConditional())) await this.#uploadLast(duty, patience);
+      else this.#stopProblem = undefined;
     } catch (error) {
-      log.warn("the last entries were not uploaded before the stop", { error: describeError(error) });
+      this.#stopProblem = describeError(error);
     }
     await this.#release();
+  }
+
+  /** Nobody may come after this member, so it repeats an upload that has failed, or has lost its number to a member that is behind. */
+  async #uploadLast(duty: Duty, patience: Work): Promise<void> {
+    const statusNow = async (): Promise<SourceStatus> => ({ ...(await this.#look()), duty: "stand-in" });
+    for (; !patience.isCanceled; await patience.pause(TICK * this.#d.options.uploadMs)) {
+      try {
+        if (this.#mustAttach) await this.#detach();
+        const chain = this.chain ?? (await this.#attach(statusNow));
+        if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
+        // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
+        const needsSnapshot = chain === undefined && duty === "leader";
+        this.#stopProblem = needsSnapshot ? "the backup has no timeline that the log continues" : undefined;
+        return;
+      } catch (error) {
+        if (!(error instanceof BackupError && error.code === "BACKUP_UNREACHABLE")) throw error;
+        this.#stopProblem = describeError(error);
+      }
+    }
   }
 
   async #run(): Promise<void> {

@@ -9,7 +9,7 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
-import { PACKAGES, PROJECT } from "../packaging/release.js";
+import { ARM64, PACKAGES, packagesOf, PROJECT } from "../packaging/release.js";
 import { type ServerBinary, walnut } from "../test/support/binaries.js";
 import { testedNodeVersion } from "../test/support/runtime.js";
 import { describeMachine, describeSpread, spread } from "./figures.js";
@@ -40,7 +40,9 @@ for (let round = 0; round <= rounds; round++) {
   for (const { binary, figures } of subjects) figures.push(await measureStart(binary, [...binary.command, "version"]));
 }
 
-const files = Object.values(PACKAGES).filter((path) => statSync(path).isFile());
+const files = [...Object.values(PACKAGES), ...Object.values(packagesOf(ARM64))].filter(
+  (path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true,
+);
 const report = [
   "| file | MB |",
   "| --- | --- |",
@@ -58,5 +60,5 @@ const report = [
 console.log(report);
 if (values.write) {
   writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
-  spawnSync("npx", ["prettier", "--write", PAGE], { cwd: PROJECT });
+  spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
 }

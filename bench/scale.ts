@@ -46,5 +46,5 @@ const report = `${machine}. One run.\n\n${scaleTables(results, reference().name)
 console.log(report);
 if (values.write) {
   writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
-  spawnSync("npx", ["prettier", "--write", PAGE], { cwd: PROJECT });
+  spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
 }

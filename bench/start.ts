@@ -51,5 +51,5 @@ const report = lines.join("\n");
 console.log(report);
 if (values.write) {
   writeFileSync(PAGE, placeReport(readFileSync(PAGE, "utf8"), report, MARKS));
-  spawnSync("npx", ["prettier", "--write", PAGE], { cwd: PROJECT });
+  spawnSync("npx", ["oxfmt", PAGE], { cwd: PROJECT });
 }

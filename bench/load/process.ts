@@ -5,7 +5,8 @@ import { runLoad, type LoadJob, type LoadResult } from "./run.js";
 
 /** Response to a job. */
 export type LoadAnswer =
-  { readonly kind: "result"; readonly result: LoadResult } | { readonly kind: "failure"; readonly message: string };
+  | { readonly kind: "result"; readonly result: LoadResult }
+  | { readonly kind: "failure"; readonly message: string };
 
 process.on("message", (job: LoadJob) => {
   const answer = (message: LoadAnswer): void => void process.send!(message);

@@ -16,7 +16,8 @@ import { sortedIds } from "./quorum.js";
 import type { Membership } from "./tracker.js";
 
 export type ChangeOutcome =
-  { readonly kind: "changed"; readonly membership: Membership } | { readonly kind: "refused"; readonly reason: string };
+  | { readonly kind: "changed"; readonly membership: Membership }
+  | { readonly kind: "refused"; readonly reason: string };
 
 /** Initial progress of a new member. */
 export interface Newcomer {

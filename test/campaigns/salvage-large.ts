@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { encodeKeyValue } from "../../src/base/proto/fast/key-value.js";
+import { NODE_FLAGS } from "../../src/cli/start/role.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { buildFile, type SortedPairs } from "../../src/storage/bolt/salvage/build-file.js";
 import { layoutOf, tableOf, withDatabaseFile } from "../../src/storage/data-directory/index.js";
@@ -24,16 +25,16 @@ const DAMAGED_LEAVES = 9;
 /** Makes standard error a terminal for the progress bars, and reports the largest size of the process. */
 const PROBE = `process.stderr.isTTY = true; process.on("exit", () => console.error("\\nmaxRSS " + process.resourceUsage().maxRSS));`;
 
-/** What the first lines of `walnut` give Node for every command but the server. */
-const COMMAND_FLAG = "--max-semi-space-size=8";
-
 const { values } = parseArgs({ options: { megabytes: { type: "string", default: "2000" } } });
 const rowCount = Math.ceil((Number(values.megabytes) * 1e6) / PAGE) * ROWS_PER_PAGE;
 const keyCount = Math.floor(rowCount * 0.9);
 const platform = nodePlatform({ log: { level: "warn" } });
 
 function run(...args: string[]): { stdout: string; stderr: string } {
-  const [node, ...rest] = walnut([COMMAND_FLAG, `--import=data:text/javascript,${encodeURIComponent(PROBE)}`]).command;
+  const [node, ...rest] = walnut([
+    ...NODE_FLAGS.commands,
+    `--import=data:text/javascript,${encodeURIComponent(PROBE)}`,
+  ]).command;
   const { status, stdout, stderr } = spawnSync(node!, [...rest, ...args], { encoding: "utf8", maxBuffer: 2 ** 28 });
   assert.equal(status, 0, `walnut ${args.join(" ")}: ${stdout}${stderr}`);
   return { stdout, stderr };

@@ -5,7 +5,8 @@ import { runOfflineCommand } from "../../src/cli/offline/program.js";
 
 /** Output of the running command, or its end. */
 export type CommandMessage =
-  { readonly stream: "stdout" | "stderr"; readonly text: string } | { readonly code: number };
+  | { readonly stream: "stdout" | "stderr"; readonly text: string }
+  | { readonly code: number };
 
 const send = (message: CommandMessage): void => void process.send!(message);
 

@@ -168,7 +168,8 @@ async function unary(stream: ClientHttp2Stream, message: Uint8Array, timeoutMs: 
 }
 
 export type PutOutcome =
-  { readonly kind: "acknowledged"; readonly revision: number } | Exclude<Outcome, { kind: "answered" }>;
+  | { readonly kind: "acknowledged"; readonly revision: number }
+  | Exclude<Outcome, { kind: "answered" }>;
 
 /** Sends puts to one member. */
 export interface Putter {

@@ -12,7 +12,8 @@ export interface Schema<Input = unknown, Value = Input> {
 }
 
 type Validation<Value> =
-  { readonly value: Value; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
+  | { readonly value: Value; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
 
 /** The text of an error names no more; its `issues` has all. */
 const ISSUES_SHOWN_MAX = 3;

@@ -7,7 +7,8 @@ import type { AuthClient } from "./rpc/services.js";
 
 /** A permission on a key or on a range of keys. */
 export type IPermissionRequest =
-  { permission: keyof typeof Permission; range: Range } | { permission: keyof typeof Permission; key: Buffer | string };
+  | { permission: keyof typeof Permission; range: Range }
+  | { permission: keyof typeof Permission; key: Buffer | string };
 
 /** A permission of a role. */
 export interface IPermissionResult {

@@ -3,7 +3,11 @@ import { EMPTY, NO_END, prefixEndOf, toBuffer } from "./keys.js";
 
 /** What `Range.from` accepts. A string or a buffer is a single key. */
 export type Rangable =
-  Range | string | Buffer | { start: string | Buffer; end: string | Buffer } | { prefix: string | Buffer };
+  | Range
+  | string
+  | Buffer
+  | { start: string | Buffer; end: string | Buffer }
+  | { prefix: string | Buffer };
 
 /** An empty bound is larger than every key. */
 function compareBounds(a: Buffer, b: Buffer): number {

@@ -11,7 +11,12 @@ import { describeRevision } from "./revision.js";
  * - `MVCC_CLOSED`: the store was closed during the operation
  */
 export type MvccErrorCode =
-  "MVCC_COMPACTED" | "MVCC_FUTURE_REVISION" | "LEASE_NOT_FOUND" | "KEY_NOT_FOUND" | "MVCC_CORRUPT" | "MVCC_CLOSED";
+  | "MVCC_COMPACTED"
+  | "MVCC_FUTURE_REVISION"
+  | "LEASE_NOT_FOUND"
+  | "KEY_NOT_FOUND"
+  | "MVCC_CORRUPT"
+  | "MVCC_CLOSED";
 
 export class MvccError extends CodedError<MvccErrorCode> {
   override readonly name = "MvccError";

@@ -23,7 +23,8 @@ export interface MatchableEntry {
  * - `unclear`: there are several possibilities
  */
 export type Match =
-  { readonly kind: "row"; readonly row: number } | { readonly kind: "older" | "perhaps" | "nothing" | "unclear" };
+  | { readonly kind: "row"; readonly row: number }
+  | { readonly kind: "older" | "perhaps" | "nothing" | "unclear" };
 
 /**
  * @param rows the versions in `db`, oldest first

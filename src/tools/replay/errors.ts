@@ -7,7 +7,11 @@ import { CodedError } from "../../base/errors.js";
  * reaches the point. `REPLAY_OUTPUT_EXISTS`: no file is replaced.
  */
 export type ReplayErrorCode =
-  "REPLAY_BASE_MISSING" | "REPLAY_BASE_IN_USE" | "REPLAY_BASE_MISMATCH" | "REPLAY_NOT_REACHED" | "REPLAY_OUTPUT_EXISTS";
+  | "REPLAY_BASE_MISSING"
+  | "REPLAY_BASE_IN_USE"
+  | "REPLAY_BASE_MISMATCH"
+  | "REPLAY_NOT_REACHED"
+  | "REPLAY_OUTPUT_EXISTS";
 
 export class ReplayError extends CodedError<ReplayErrorCode> {
   override readonly name = "ReplayError";

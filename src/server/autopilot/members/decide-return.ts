@@ -20,7 +20,9 @@ export interface ReturnFacts {
 }
 
 export type Return =
-  { readonly kind: "start" } | { readonly kind: "removed" | "outdated"; readonly reason: string } | Wait;
+  | { readonly kind: "start" }
+  | { readonly kind: "removed" | "outdated"; readonly reason: string }
+  | Wait;
 
 /** Set if a member of this cluster has answered that the one who asked was removed. */
 export function removalAmong(

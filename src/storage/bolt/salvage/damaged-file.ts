@@ -28,7 +28,8 @@ import { readWhole } from "../page-store.js";
 
 /** A leaf of a tree, or a page whose keys cannot be reached. `low` is its key in the branch above; undefined for a root. */
 export type TreePart = { readonly id: number; readonly depth: number; readonly low: Uint8Array | undefined } & (
-  { readonly leaf: Page; readonly error?: undefined } | { readonly leaf?: undefined; readonly error: BoltError }
+  | { readonly leaf: Page; readonly error?: undefined }
+  | { readonly leaf?: undefined; readonly error: BoltError }
 );
 
 /** A page that no walk has used. `page` is undefined if it is neither a whole branch or leaf nor a free list. */

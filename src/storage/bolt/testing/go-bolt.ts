@@ -8,7 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export type GoBolt =
-  { readonly kind: "found"; readonly tool: GoTool } | { readonly kind: "missing"; readonly why: string };
+  | { readonly kind: "found"; readonly tool: GoTool }
+  | { readonly kind: "missing"; readonly why: string };
 
 const GOPATH = process.env["BOLT_GOPATH"] ?? "/usr/share/gocode";
 const SOURCE = join(import.meta.dirname, "../../../../../test/campaigns/bolt-go/main.go");

@@ -22,7 +22,8 @@ export interface AttachFacts {
   readonly status: Pick<SourceStatus, "clusterId" | "duty">;
   /** The newest timeline. Without a head if that cannot be read. */
   readonly newest:
-    { readonly record: TimelineRecord; readonly end: BackupEnd; readonly head: Head | undefined } | undefined;
+    | { readonly record: TimelineRecord; readonly end: BackupEnd; readonly head: Head | undefined }
+    | undefined;
   /** Set for a timeline with the member's cluster ID and a head. */
   readonly comparison: Comparison | undefined;
   readonly succession: Succession | undefined;

@@ -12,6 +12,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { NODE_FLAGS } from "../../src/cli/start/role.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { silentLog } from "../../src/base/platform/log.js";
@@ -82,7 +83,7 @@ const TELL_RSS = `data:text/javascript,import{writeSync}from'node:fs';process.on
 /** Runs a command. Its output is counted, but not stored. */
 async function measureCommand(args: readonly string[]): Promise<Measured> {
   const begin = performance.now();
-  const [node, ...rest] = walnut(["--import", TELL_RSS]).command;
+  const [node, ...rest] = walnut([...NODE_FLAGS.commands, "--import", TELL_RSS]).command;
   const child = spawn(node!, [...rest, ...args], { stdio: ["ignore", "pipe", "inherit", "pipe"] });
   let bytes = 0;
   let lines = 0;

@@ -169,6 +169,7 @@ class LogRun {
   #bytesBefore = 0;
   /** Bytes of the log that had been read at the last pause. */
   #yieldedAt = 0;
+  readonly #spares: Uint8Array[] = [];
 
   constructor(
     clock: Clock,
@@ -221,7 +222,7 @@ class LogRun {
 
   async #readSegment(): Promise<{ offset: number; dirtyEnd: number; damage: DamagedTail | undefined }> {
     const { file, name, size } = this.#segment;
-    const stream = new SegmentStream(file, name, size, this.sink.keepsBytes, this.#options.chunkBytesMax);
+    const stream = new SegmentStream(file, name, size, this.sink.keepsBytes, this.#spares, this.#options.chunkBytesMax);
     const limit = this.#isLast ? (this.#stopAt ?? size) : size;
     try {
       this.#rules.beginSegment();

@@ -63,6 +63,7 @@ export async function* scanWal(
   for (const { name } of names) sizes.set(name, (await disk.stat(joinPath(folder, name)))?.size ?? 0);
   const bytesTotal = [...sizes.values()].reduce((sum, size) => sum + size, 0);
   let bytesBefore = 0;
+  const spares: Uint8Array[] = [];
   let crc: number | undefined;
   /** Offset from which on the last segment is torn, as a start judges it; determined at the first damage there. */
   let tornFrom: number | undefined;
@@ -77,7 +78,7 @@ export async function* scanWal(
       continue;
     }
     const size = await file.size();
-    const stream = new SegmentStream(file, segment.name, size, false);
+    const stream = new SegmentStream(file, segment.name, size, false, spares);
     const isLast = segment === names.at(-1);
     const scanner = new SegmentScanner(segment, size, crc);
     try {

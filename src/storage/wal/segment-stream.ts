@@ -40,13 +40,22 @@ export class SegmentStream {
   #keep: boolean;
   /** Views of this chunk are in use, so it is never reused. */
   #pinned: Uint8Array | undefined;
-  #spare: Uint8Array | undefined;
+  readonly #spares: Uint8Array[];
   /** File offset of the next chunk to read. */
   #next = 0;
   #ahead: Promise<Ahead> | undefined;
   #inTail = false;
 
-  constructor(file: DiskFile, name: string, size: number, keep: boolean, chunkBytesMax = CHUNK_BYTES) {
+  /** @param spares buffers that are not in use. Share them between segments: V8 would free them only after dozens of segments. */
+  constructor(
+    file: DiskFile,
+    name: string,
+    size: number,
+    keep: boolean,
+    spares: Uint8Array[],
+    chunkBytesMax = CHUNK_BYTES,
+  ) {
+    this.#spares = spares;
     this.#file = file;
     this.#chunkBytesMax = chunkBytesMax;
     this.#name = name;
@@ -124,16 +133,21 @@ export class SegmentStream {
       this.end = rest + count;
     }
     this.#base = base - this.at;
-    this.#spare = !this.#keep && spent !== this.#pinned && spent !== this.bytes ? spent : undefined;
+    if (spent !== this.bytes) this.#release(spent);
     this.#ahead = undefined;
     if (!this.#inTail) this.#readAhead();
     return true;
   }
 
-  /** Waits for a read in progress, so that the file can be closed. */
+  /** Waits for a read in progress, so that the file can be closed. `bytes` must not be used afterwards. */
   async finish(): Promise<void> {
     await this.#ahead;
     this.#ahead = undefined;
+    this.#release(this.bytes);
+  }
+
+  #release(chunk: Uint8Array): void {
+    if (!this.#keep && chunk !== this.#pinned && chunk.length > 0) this.#spares.push(chunk);
   }
 
   /** Small at first: what is read ahead of a short log is only zeros. */
@@ -145,8 +159,8 @@ export class SegmentStream {
     const count = Math.min(this.#chunkBytes, this.size - this.#next);
     if (count <= 0) return;
     const length = HEADROOM_BYTES + (this.#next > 0 ? this.#chunkBytes : count);
-    const chunk = this.#spare?.length === length ? this.#spare : new Uint8Array(length);
-    this.#spare = undefined;
+    const spare = this.#spares.pop();
+    const chunk = spare?.length === length ? spare : new Uint8Array(length);
     const offset = this.#next;
     this.#next += count;
     invariant(chunk.length >= HEADROOM_BYTES + count, "a chunk holds what is read into it");

@@ -49,6 +49,7 @@ export function levelsOf(quotaBytes: number, floorBytes: number): Levels {
     compactBytes: isFull ? 0 : level(2),
     followerCompactBytes: isFull ? 0 : level(3),
     hurryBytes: level(4),
-    delayBytes: isFull ? Infinity : level(5),
+    // Otherwise writers would pass the quota by all that they send until the next commit.
+    delayBytes: isFull ? quotaBytes : level(5),
   };
 }

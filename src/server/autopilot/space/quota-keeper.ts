@@ -33,6 +33,7 @@ export class QuotaKeeper implements QuotaGuard {
   #floorBytes = 0;
   #levels: Levels;
   #isWorking = false;
+  #isCommitting = false;
   /** The last state in which no compaction helped, and when the next one may be measured. */
   #kept: { readonly state: string; readonly at: number; readonly tookMs: number } | undefined;
   /** Empty space within the pages in use, as far as it is known. A defragmentation frees it. */
@@ -54,6 +55,7 @@ export class QuotaKeeper implements QuotaGuard {
         clock: run.context.platform.clock,
         roomBytes: () => this.#roomBytes(),
         proposalCount: () => space.proposalCount,
+        onWaiting: () => this.#commitEarly(),
       },
       this.#patienceMs,
     );
@@ -100,6 +102,16 @@ export class QuotaKeeper implements QuotaGuard {
     this.#work().catch((error: unknown) => this.#run.end(error));
   }
 
+  /** Only a commit shows how much room there is, and the next regular one may be a second away. */
+  #commitEarly(): void {
+    if (this.#isWorking || this.#isCommitting || this.#space.uncommittedBytes === 0) return;
+    this.#isCommitting = true;
+    void this.#space
+      .commit()
+      .catch(() => undefined) // a commit that fails stops the member
+      .finally(() => (this.#isCommitting = false));
+  }
+
   #setFloor(bytes: number): void {
     this.#floorBytes = Math.min(bytes, this.#space.usedBytes);
     this.#levels = levelsOf(this.#quotaBytes, this.#floorBytes);
@@ -110,7 +122,8 @@ export class QuotaKeeper implements QuotaGuard {
   }
 
   #roomBytes(): number {
-    const areRejected = this.#space.hasAlarm || this.#space.isCorrupt;
+    const { hasAlarm, isCorrupt, fileBytes } = this.#space;
+    const areRejected = hasAlarm || isCorrupt || (this.#levels.isFull && fileBytes >= this.#quotaBytes);
     return areRejected ? Infinity : this.#levels.delayBytes - this.#filledBytes();
   }
 

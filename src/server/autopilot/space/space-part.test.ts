@@ -134,6 +134,23 @@ test("the prefixes that fill the quota are in the log once, and not in the journ
   assert.doesNotMatch(JSON.stringify(pilot.journal.content()), /secret/);
 });
 
+test("a burst of writes raises the alarm at the quota, also if live data had almost filled it", async (t) => {
+  const quotaBytes = 4e6;
+  for (const share of [0.9, 0.97]) {
+    const pilot = await Pilot.start(t, { quotaBytes });
+    const { space, writes } = pilot.member;
+    for (let n = 0; space.usedBytes < share * quotaBytes; n++) {
+      await pilot.put(`slow/${n}`, "v".repeat(40_000));
+      await pilot.pass(250);
+    }
+    const burst = Array.from({ length: 200 }, (_, n) => writes.put(putRequest(`burst/${n}`, VALUE)));
+    await timePassesUntil(pilot.machine, Promise.allSettled(burst));
+    await pilot.pass(1_000);
+    assert.ok(space.hasAlarm, `no alarm from ${share}`);
+    assert.ok(space.fileBytes < 1.05 * quotaBytes, `${space.fileBytes} bytes from ${share}`);
+  }
+});
+
 test("the alarm stays after few keys are deleted, and while the disk has no room for a copy", async (t) => {
   const pilot = await Pilot.start(t, QUOTA);
   let freeBytes = 0;

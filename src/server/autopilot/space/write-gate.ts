@@ -13,6 +13,8 @@ export interface GateDependencies {
   readonly roomBytes: () => number;
   /** Requests that are proposed and not applied. */
   readonly proposalCount: () => number;
+  /** Called again and again while a write waits. */
+  readonly onWaiting?: () => void;
 }
 
 interface Delayed {
@@ -71,6 +73,7 @@ export class WriteGate {
     let room = this.#roomBytes();
     for (let next = this.#queue.first; next !== undefined; next = this.#queue.first) {
       if (room <= 0 && now < next.until) {
+        this.#d.onWaiting?.();
         this.#retryLater();
         return;
       }

@@ -89,6 +89,11 @@ export class Space {
     this.#d.current.quotaGuard = guard;
   }
 
+  /** Commits `db` now. @throws CodedError if the member stops */
+  commit(): Promise<void> {
+    return this.#d.current.read(({ backend }) => backend.commitNow());
+  }
+
   /**
    * Resolves when no compaction runs, and `usedBytes` shows what they have freed.
    *

@@ -9,7 +9,6 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { format, resolveConfig } from "prettier";
 import { buildExecutable } from "../../packaging/executable/build.js";
 import { PACKAGES, PROJECT, RELEASE, X64 } from "../../packaging/release.js";
 import { reference, type ServerBinary } from "../../test/support/binaries.js";
@@ -53,10 +52,11 @@ function kubernetesPrograms(): string {
   return programs;
 }
 
-async function place(file: string, report: string): Promise<void> {
+function place(file: string, report: string): void {
   const path = join(PROJECT, file);
   const text = placeReport(readFileSync(path, "utf8"), report, MARKS);
-  writeFileSync(path, await format(text, { ...(await resolveConfig(path)), filepath: path }));
+  writeFileSync(path, text);
+  execFileSync("npx", ["oxfmt", path], { cwd: PROJECT });
 }
 
 const { values } = parseArgs({
@@ -98,6 +98,6 @@ const method = `${machine}. ${rounds === 1 ? "One round" : `Medians of ${rounds}
 console.log(`${method}\n\n${table}`);
 if (values.write) {
   writeFileSync(join(PROJECT, "docs/bench.svg"), drawBarChart(rows, reference().name));
-  await place("docs/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n`);
-  await place("README.md", `${table}\n`);
+  place("docs/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n`);
+  place("README.md", `${table}\n`);
 }

@@ -7,7 +7,7 @@ import { ControlPlane } from "../../test/support/control-plane.js";
 import { freePort } from "../../test/support/ports.js";
 import { TestServers } from "../../test/support/servers.js";
 import { cpuSeconds, memoryOf } from "../process-stats.js";
-import { KubeApi } from "./kube-api.js";
+import { KubeApi } from "../../test/support/kube-api.js";
 import { Kubelets, type Pod } from "./kubelets.js";
 import { rollOut, type Stage } from "./rollout.js";
 import type { PlaneFigures } from "./rows.js";

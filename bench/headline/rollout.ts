@@ -1,6 +1,6 @@
 /** The work of a control plane: deployments are created in a namespace, get a new image, and are deleted with it. */
 import type { ControlPlane } from "../../test/support/control-plane.js";
-import type { KubeApi } from "./kube-api.js";
+import type { KubeApi } from "../../test/support/kube-api.js";
 import type { Pod } from "./kubelets.js";
 
 const REPLICAS = 30;

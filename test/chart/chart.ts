@@ -1,5 +1,5 @@
 /**
- * The Helm chart, against `helm`, a real API server, `promtool` and Walnut. No pod is run.
+ * The Helm chart, against `helm`, a real API server, `promtool` and Walnut. No pod is run: `pods/main.ts` does that.
  *
  *     scripts/install-kubernetes.sh --promtool
  *     npm run test:chart
@@ -21,11 +21,13 @@ import { run } from "../support/tools.js";
 import { CHART, helm, mustFind, PROGRAMS, render, type Manifest, type PodSpec } from "./helm.js";
 import { hostOf, Members, type Secrets } from "./members.js";
 
+const PASSWORD = "sesame";
 const identity = await generateX25519Identity();
 
 /** Values that need no custom resources. */
 const SECURED = {
   tls: { client: { secretName: "client", clientCertAuth: true }, peer: { secretName: "peer" } },
+  auth: { rootPasswordSecretName: "root", jwt: { secretName: "jwt", signMethod: "ES256" } },
   backup: {
     url: "file:///backup/shop",
     credentialsSecretName: "store",
@@ -82,10 +84,13 @@ test("wrong values are rejected by name", async () => {
     [{ replicas: 0 }, /replicas.*minimum/],
     [{ backup: { url: "bucket/prod" } }, /backup\/url/],
     [{ backup: { credentialsSecretName: "store" } }, /no url/],
+    [{ auth: { rootPassword: "sesame" } }, /'rootPassword' not allowed/],
+    [{ auth: { jwt: { signMethod: "none" } } }, /auth\/jwt\/signMethod/],
+    [{ fullnameOverride: "My etcd" }, /fullnameOverride/],
     [{ tls: { client: { clientCertAuth: true } } }, /clientCertAuth needs/],
     [{ tls: { peer: { secretName: "peer", issuerRef: { name: "peers" } } } }, /tls.peer has both/],
   ];
-  for (const [values, error] of cases) await assert.rejects(render(values), error);
+  await Promise.all(cases.map(([values, error]) => assert.rejects(render(values), error)));
 });
 
 test("a change of replicas leaves the pod template as it is", async () => {
@@ -112,32 +117,13 @@ test("promtool accepts the rules", async (t) => {
   assert.match(stdout, new RegExp(`SUCCESS: ${spec.groups.flatMap(({ rules }) => rules).length} rules`));
 });
 
-test("members with the default arguments found a cluster, and follow the list from 3 to 5 to 3", async (t) => {
-  const members = await Members.start(t, await render({}));
-  const endpoint = `--endpoints=${members.address(0, "client")}`;
-  const voters = (count: number): Promise<void> =>
-    members.until(`there are ${count} voters`, async () => {
-      const { stdout } = await runWalnut("member", "list", endpoint, "--write-out=json");
-      const listed = (JSON.parse(stdout || "{}") as { members?: { isLearner?: boolean }[] }).members ?? [];
-      return listed.length === count && listed.every(({ isLearner }) => isLearner !== true);
-    });
-  assert.equal((await runWalnut("put", "greeting", "hello", endpoint)).code, 0);
-
-  members.writeVolumes(await render({ replicas: 5 }));
-  await members.add(3, 4);
-  await voters(5);
-  await members.stop(3, 4); // a StatefulSet deletes its pods before the others see the new list
-  members.writeVolumes(await render({ replicas: 3 }));
-  await voters(3);
-  assert.equal((await runWalnut("get", "greeting", endpoint)).stdout, "greeting\nhello\n");
-});
-
-test("members with TLS and a backup serve, and have every metric of the rules and the dashboard", async (t) => {
+test("members with TLS, a password and a backup serve, and have every metric of the rules and the dashboard", async (t) => {
   const manifests = await render(MONITORED);
   const { secrets, clientFlags } = makeSecrets(t);
   const members = await Members.start(t, manifests, secrets);
   const put = ["put", "greeting", "hello", `--endpoints=https://${members.address(0, "client")}`];
-  const { code, stderr } = await runWalnut(...put, ...clientFlags);
+  assert.match((await runWalnut(...put, ...clientFlags)).stderr, /user name is empty|permission denied/);
+  const { code, stderr } = await runWalnut(...put, ...clientFlags, `--user=root:${PASSWORD}`);
   assert.equal(code, 0, stderr);
 
   const named = metricsNamedIn(manifests);
@@ -171,31 +157,52 @@ test("a real API server", async (t) => {
         const names = await plane.kubectl(["get", "pods", "-o=name", `-l=app.kubernetes.io/instance=${release}`]);
         return names.split("\n").length - 1 === count;
       });
+    const markReady = (ordinal: number): Promise<string> => {
+      const patch = JSON.stringify({ status: { conditions: [{ type: "Ready", status: "True" }] } });
+      return plane.kubectl(["patch", "pod", `plain-walnut-${ordinal}`, "--subresource=status", `--patch=${patch}`]);
+    };
     try {
       await plane.start();
       await plane.kubectl(["label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted"]);
 
-      await t.test("rejects a privileged pod under the level restricted", async () => {
+      await t.test("rejects a pod with a capability under the level restricted", async () => {
         const { spec } = mustFind(await render({}), "StatefulSet").spec.template;
         await assert.rejects(
           plane.kubectl(["create", "--dry-run=server", "-f", "-"], JSON.stringify(privilegedPod(spec))),
-          /violates PodSecurity "restricted:latest": privileged/,
+          /violates PodSecurity "restricted:latest": .*"SYS_ADMIN"/,
         );
       });
 
       await t.test("admits the pods of the chart under that level", async () => {
-        await install("plain", {});
-        await install("secured", SECURED);
-        await pods("plain", 3);
+        await Promise.all([install("plain", { replicas: 5 }), install("secured", SECURED)]);
+        await pods("plain", 5);
         await pods("secured", 3);
       });
 
-      await t.test("is not sent an upgrade that would lose the quorum or change the peer URLs", async () => {
-        await install("plain", { replicas: 5 });
-        await pods("plain", 5);
-        await assert.rejects(install("plain", { replicas: 2 }), /from 5 to 2 would lose the quorum. Go to 3 first/);
-        await assert.rejects(install("plain", { tls: { peer: { secretName: "peer" } } }), /peer URLs cannot change/);
-        await install("plain", { replicas: 3 });
+      await t.test("keeps no service account from before an upgrade", async () => {
+        await install("account", { replicas: 1, serviceAccountName: "former" });
+        await install("account", { replicas: 1 });
+        const path = "--output=jsonpath={.spec.template.spec.serviceAccountName}";
+        assert.equal(await plane.kubectl(["get", "statefulset", "account-walnut", path]), "default");
+      });
+
+      await t.test("is not sent an upgrade that would harm the cluster", async () => {
+        await Promise.all([1, 2, 3, 4].map(markReady));
+        const cases: [object, RegExp][] = [
+          [{ replicas: 2 }, /from 5 to 2 would lose the quorum. Go to 3 first/],
+          [{ replicas: 3 }, /only 2 of the remaining pods are ready/],
+          [{ replicas: 4, image: { tag: "next" } }, /in an upgrade of its own/],
+          [{ tls: { peer: { secretName: "peer" } } }, /peer URLs cannot change/],
+          [{ fullnameOverride: "other" }, /set fullnameOverride to plain-walnut/],
+          [{ selectorLabels: { app: "other" } }, /set selectorLabels to .*"plain"/],
+          [{ storage: { size: "9Gi" } }, /set storage.size to 8Gi/],
+          [{ storage: { className: "fast" } }, /set storage.className to ""/],
+        ];
+        await Promise.all(
+          cases.map(([values, error]) => assert.rejects(install("plain", { replicas: 5, ...values }), error)),
+        );
+        await markReady(0);
+        await install("plain", { replicas: 3, storage: { size: "8192Mi" } });
         await pods("plain", 3);
       });
     } finally {
@@ -212,7 +219,13 @@ function makeSecrets(t: TestContext): { secrets: Secrets; clientFlags: string[] 
   const read = ({ path }: { readonly path: string }): string => readFileSync(path, "utf8");
   const tls = { "tls.crt": read(certificate), "tls.key": read(key), "ca.crt": read(trusted) };
   return {
-    secrets: { client: tls, peer: tls, identity: { identity } },
+    secrets: {
+      client: tls,
+      peer: tls,
+      identity: { identity },
+      root: { password: PASSWORD },
+      jwt: { "private-key": read(key) },
+    },
     clientFlags: [`--cacert=${trusted.path}`, `--cert=${certificate.path}`, `--key=${key.path}`],
   };
 }
@@ -229,7 +242,8 @@ function metricsNamedIn(manifests: readonly Manifest[]): string[] {
 }
 
 function privilegedPod(spec: PodSpec): object {
-  const containers = spec.containers.map((container) => ({ ...container, securityContext: { privileged: true } }));
+  const securityContext = { capabilities: { add: ["SYS_ADMIN"] } };
+  const containers = spec.containers.map((container) => ({ ...container, securityContext }));
   const volumes = [...spec.volumes, { name: "data", emptyDir: {} }];
   return { apiVersion: "v1", kind: "Pod", metadata: { name: "control" }, spec: { ...spec, containers, volumes } };
 }

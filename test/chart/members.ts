@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -35,17 +35,17 @@ export class Members {
   }
 
   /** Starts three members, and waits until their probes succeed. */
-  static async start(t: TestContext, manifests: readonly Manifest[], secrets: Secrets = {}): Promise<Members> {
+  static async start(t: TestContext, manifests: readonly Manifest[], secrets: Secrets): Promise<Members> {
     const members = new Members(mustFind(manifests, "StatefulSet").spec.template.spec);
     t.after(() => members.#clear());
     for (const { containerPort } of members.#container.ports) members.#ports.set(containerPort, await freePort());
-    members.writeVolumes(manifests, secrets);
-    await members.add(0, 1, 2);
+    members.#writeVolumes(manifests, secrets);
+    await members.#add(0, 1, 2);
     return members;
   }
 
   /** Writes the files of ConfigMaps and Secrets. All members share every volume but `data`. */
-  writeVolumes(manifests: readonly Manifest[], secrets: Secrets = {}): void {
+  #writeVolumes(manifests: readonly Manifest[], secrets: Secrets): void {
     for (const { name, configMap, secret } of this.#pod.volumes) {
       const files = configMap
         ? mustFind(manifests, "ConfigMap", configMap.name).data
@@ -55,21 +55,19 @@ export class Members {
       assert.ok(files !== undefined, `there is no Secret for the volume ${name}`);
       mkdirSync(join(this.#folder, name), { recursive: true });
       for (const [key, content] of Object.entries(files)) {
-        const path = join(this.#folder, name, key);
-        writeFileSync(`${path}.new`, this.#onLoopback(content));
-        renameSync(`${path}.new`, path);
+        writeFileSync(join(this.#folder, name, key), this.#onLoopback(content));
       }
     }
   }
 
   /** Starts members, and waits until their probes succeed. */
-  async add(...ordinals: readonly number[]): Promise<void> {
+  async #add(...ordinals: readonly number[]): Promise<void> {
     for (const ordinal of ordinals) this.#launch(ordinal);
     const { startupProbe, livenessProbe, readinessProbe } = this.#container;
     for (const ordinal of ordinals) {
       for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
         const url = `http://${this.address(ordinal, httpGet.port)}${httpGet.path}`;
-        await this.until(`${url} succeeds`, () =>
+        await this.#until(`${url} succeeds`, () =>
           fetch(url).then(
             ({ ok }) => ok,
             () => false,
@@ -79,13 +77,6 @@ export class Members {
     }
   }
 
-  async stop(...ordinals: readonly number[]): Promise<void> {
-    const children = ordinals.map((ordinal) => this.#children.get(ordinal)!).filter(isRunning);
-    for (const ordinal of ordinals) this.#children.delete(ordinal);
-    for (const child of children) child.kill("SIGTERM");
-    await Promise.all(children.map((child) => once(child, "exit")));
-  }
-
   /** @param port the name of a port of the container */
   address(ordinal: number, port: string): string {
     const { containerPort } = this.#container.ports.find(({ name }) => name === port)!;
@@ -93,7 +84,7 @@ export class Members {
   }
 
   /** Waits for a condition. @throws with the end of the log if a member exits or that takes too long */
-  async until(what: string, holds: () => Promise<boolean>): Promise<void> {
+  async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
     for (const end = performance.now() + WAIT_MS_MAX; !(await holds()); await pause(POLL_MS)) {
       const hasHope = performance.now() < end && [...this.#children.values()].every(isRunning);
       assert.ok(hasHope, `waited in vain until ${what}:\n${this.#log.slice(-4_000)}`);
@@ -110,7 +101,7 @@ export class Members {
       const text = this.#onLoopback(
         arg.replaceAll("$(POD_NAME)", `walnut-${ordinal}`).replace("0.0.0.0", hostOf(ordinal)),
       );
-      const mount = volumeMounts.find(({ mountPath }) => text.replace(/^[^=]*=(file:\/\/)?/, "").startsWith(mountPath));
+      const mount = volumeMounts.find(({ mountPath }) => text.replace("file://", "").includes(`=${mountPath}`));
       if (mount === undefined) return text;
       return text.replace(mount.mountPath, join(this.#folder, mount.name === "data" ? `data-${ordinal}` : mount.name));
     });
@@ -130,7 +121,9 @@ export class Members {
   }
 
   async #clear(): Promise<void> {
-    await this.stop(...this.#children.keys());
+    const children = [...this.#children.values()].filter(isRunning);
+    for (const child of children) child.kill("SIGKILL");
+    await Promise.all(children.map((child) => once(child, "exit")));
     rmSync(this.#folder, { recursive: true });
   }
 }

@@ -1,12 +1,15 @@
 /** `--initial-root-password-file` on server processes. */
 import assert from "node:assert/strict";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
+import { pathToFileURL } from "node:url";
+import { until } from "../../src/base/testing/until.js";
 import { runInProcess } from "../compat/command-lines.js";
 import { AuthAdmin, CHEAP_PASSWORDS } from "../support/auth.js";
 import { walnut } from "../support/binaries.js";
 import { all } from "../support/cluster.js";
+import { metricsOf } from "../support/metrics-page.js";
 import { peerUrl, runToEnd, TestServers, type MemberConfig, type Server } from "../support/servers.js";
 
 const PASSWORD = "correct-horse";
@@ -72,6 +75,30 @@ test("a cluster restored from a snapshot keeps its users, and a restart does not
   await restored.kill();
   const restarted = await testServers.start(walnut(), memberConfig, { flags });
   assert.ok((await restarted.client.put("a", "without a user")) > 0);
+});
+
+test("a member that restores itself from the backup keeps the backup's users and passwords", async (t) => {
+  const testServers = TestServers.for(t);
+  const store = join(testServers.folder, "store");
+  mkdirSync(store);
+  const backup = ["--autopilot", `--backup-url=${pathToFileURL(store).href}`];
+  const memberConfig = await testServers.memberConfig();
+  const first = await testServers.start(walnut(), memberConfig, {
+    flags: [...flagsWith(testServers, PASSWORD), ...backup],
+  });
+  const hasBegun = async (): Promise<boolean> =>
+    (await metricsOf(first.address)).series.get("walnut_backup_timeline") === 1;
+  await until(hasBegun, "the backup begins", { everyMs: 100, withinMs: 120_000 });
+  await asRoot(first, "user", "add", "alice:hers");
+  await first.stop();
+  rmSync(memberConfig.dataDir, { recursive: true });
+
+  const restored = await testServers.start(walnut(), memberConfig, {
+    flags: [...flagsWith(testServers, "another"), ...backup],
+  });
+  await assertProtected(restored);
+  await new AuthAdmin(restored.client).login("alice", "hers");
+  await assert.rejects(new AuthAdmin(restored.client).login("root", "another"), /authentication failed/);
 });
 
 test("three members that start at once are protected, and so is one that joins with a snapshot", async (t) => {

@@ -109,8 +109,9 @@ function walnutIn(checkout: string): ServerBinary {
 /** Earlier commits have the flags in the first lines of the command. */
 function flagsOf(main: string): readonly string[] {
   const text = readFileSync(main, "utf8");
-  const flags = (/^\/\/.* exec node (.+) "\$0" "\$@"$/m.exec(text) ??
-    /^#!\/usr\/bin\/env -S node (.+)$/m.exec(text))?.[1];
+  const flags = (
+    /^\/\/.* exec node (.+) "\$0" "\$@"$/m.exec(text) ?? /^#!\/usr\/bin\/env -S node (.+)$/m.exec(text)
+  )?.[1];
   return flags?.split(" ") ?? NODE_FLAGS.server;
 }
 

@@ -31,6 +31,13 @@ tls:
     secretName: ""
     issuerRef: {}
 
+auth:
+  rootPasswordSecretName: "" # a Secret with the key `password`
+  jwt:
+    secretName: "" # a Secret with the key `private-key`
+    signMethod: RS256
+    ttl: 10m
+
 backup:
   url: ""
   credentialsSecretName: ""
@@ -51,6 +58,10 @@ dashboard:
   enabled: false
   labels:
     grafana_dashboard: "1"
+
+# To take over the StatefulSet of another chart: docs/how-to/from-bitnami.md.
+fullnameOverride: ""
+selectorLabels: {}
 
 antiAffinity: preferred
 nodeSelector: {}

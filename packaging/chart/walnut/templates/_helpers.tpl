@@ -1,11 +1,11 @@
 {{/* The name of all objects. Kubernetes adds 11 characters to a StatefulSet's name in a label of at most 63. */}}
 {{- define "walnut.name" -}}
-{{- ternary .Release.Name (printf "%s-walnut" .Release.Name) (contains "walnut" .Release.Name) | trunc 52 | trimSuffix "-" -}}
+{{- $fromRelease := ternary .Release.Name (printf "%s-walnut" .Release.Name) (contains "walnut" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $fromRelease | trunc 52 | trimSuffix "-" -}}
 {{- end -}}
 
 {{- define "walnut.selector" -}}
-app.kubernetes.io/name: walnut
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- .Values.selectorLabels | default (dict "app.kubernetes.io/name" "walnut" "app.kubernetes.io/instance" .Release.Name) | toYaml -}}
 {{- end -}}
 
 {{- define "walnut.labels" -}}
@@ -41,4 +41,12 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{/* Takes the same. Returns the scheme of those URLs. */}}
 {{- define "walnut.scheme" -}}
 {{ if include "walnut.tlsSecret" . }}https{{ else }}http{{ end }}
+{{- end -}}
+
+{{/* The list of members, one name=URL in a line. */}}
+{{- define "walnut.members" -}}
+{{- $name := include "walnut.name" . -}}
+{{- range until (int .Values.replicas) -}}
+{{ $name }}-{{ . }}={{ include "walnut.scheme" (list $ "peer") }}://{{ $name }}-{{ . }}.{{ include "walnut.domain" $ }}:2380
+{{ end -}}
 {{- end -}}

@@ -1,24 +1,15 @@
+{{- define "walnut.statefulSet" }}
 {{- $name := include "walnut.name" . }}
-{{- $domain := include "walnut.domain" . }}
-{{- $clientScheme := include "walnut.scheme" (list . "client") }}
-{{- $peerScheme := include "walnut.scheme" (list . "peer") }}
-{{- $clientSecret := include "walnut.tlsSecret" (list . "client") }}
-{{- $peerSecret := include "walnut.tlsSecret" (list . "peer") }}
-{{- $backup := .Values.backup }}
-{{- if and .Values.tls.client.clientCertAuth (not $clientSecret) }}
-{{- fail "tls.client.clientCertAuth needs tls.client.secretName or tls.client.issuerRef" }}
-{{- end }}
-{{- if and (not $backup.url) (or $backup.credentialsSecretName $backup.recipients $backup.identitySecretName) }}
-{{- fail "backup has credentials or keys, but no url: nothing would be backed up" }}
-{{- end }}
-{{- /* Secrets by their folder in /etc/walnut. They are mounted whole: a file mounted with subPath is never renewed. */}}
-{{- $secrets := dict "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName }}
+{{- $pod := include "walnut.pod" . | trim }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "walnut.labels" . | nindent 4 }}
+  annotations:
+    # Tells the next upgrade whether it restarts the pods.
+    walnut/pod-template: {{ fromYaml $pod | toJson | sha256sum | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-headless
@@ -27,142 +18,7 @@ spec:
   minReadySeconds: 5
   selector:
     matchLabels: {{- include "walnut.selector" . | nindent 6 }}
-  template:
-    metadata:
-      labels: {{- include "walnut.selector" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-    spec:
-      automountServiceAccountToken: false
-      # A service named walnut or etcd would set variables with the prefix of the server's settings.
-      enableServiceLinks: false
-      {{- range $field := list "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
-      {{- with get $.Values $field }}
-      {{ $field }}: {{ toJson . }}
-      {{- end }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- $fixed := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
-      securityContext: {{- merge $fixed (.Values.podSecurityContext | default dict) | toYaml | nindent 8 }}
-      affinity:
-        podAntiAffinity:
-          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "walnut.selector" . | fromYaml)) }}
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 12 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution: {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 12 }}
-          {{- end }}
-      containers:
-        - name: walnut
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          command: [/usr/local/bin/walnut]
-          args:
-            - --name=$(POD_NAME)
-            - --data-dir=/var/lib/etcd/data
-            - --autopilot
-            - --autopilot-members-file=/etc/walnut/members/members
-            - --listen-client-urls={{ $clientScheme }}://0.0.0.0:2379
-            - --advertise-client-urls={{ $clientScheme }}://$(POD_NAME).{{ $domain }}:2379
-            - --listen-peer-urls={{ $peerScheme }}://0.0.0.0:2380
-            - --initial-advertise-peer-urls={{ $peerScheme }}://$(POD_NAME).{{ $domain }}:2380
-            # For the probes and Prometheus, which have no client certificate.
-            - --listen-metrics-urls=http://0.0.0.0:2381
-            {{- if $clientSecret }}
-            - --cert-file=/etc/walnut/client-tls/tls.crt
-            - --key-file=/etc/walnut/client-tls/tls.key
-            {{- end }}
-            {{- if .Values.tls.client.clientCertAuth }}
-            - --trusted-ca-file=/etc/walnut/client-tls/ca.crt
-            - --client-cert-auth
-            {{- end }}
-            {{- if $peerSecret }}
-            - --peer-cert-file=/etc/walnut/peer-tls/tls.crt
-            - --peer-key-file=/etc/walnut/peer-tls/tls.key
-            - --peer-trusted-ca-file=/etc/walnut/peer-tls/ca.crt
-            - --peer-client-cert-auth
-            # A pod's address changes, so no certificate names it. All pods share a certificate, which is valid for the first one's name.
-            - --peer-skip-client-san-verification
-            - --peer-cert-allowed-hostname={{ $name }}-0.{{ $domain }}
-            {{- end }}
-            {{- if $backup.url }}
-            - {{ printf "--backup-url=%s" $backup.url | quote }}
-            - {{ printf "--backup-retention=%s" $backup.retention | quote }}
-            {{- end }}
-            {{- range $backup.recipients }}
-            - {{ printf "--backup-recipient=%s" . | quote }}
-            {{- end }}
-            {{- if $backup.identitySecretName }}
-            - --backup-identity-file=/etc/walnut/backup-identity/identity
-            {{- end }}
-            {{- range .Values.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: { fieldPath: metadata.name }
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          {{- with $backup.credentialsSecretName }}
-          envFrom:
-            - secretRef: { name: {{ quote . }} }
-          {{- end }}
-          ports:
-            - { name: client, containerPort: 2379 }
-            - { name: peer, containerPort: 2380 }
-            - { name: metrics, containerPort: 2381 }
-          # /livez succeeds while a member waits for the others or restores a backup. A restart would not help it.
-          startupProbe:
-            httpGet: { path: /livez, port: metrics }
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 300
-          livenessProbe:
-            httpGet: { path: /livez, port: metrics }
-            periodSeconds: 10
-            timeoutSeconds: 10
-            failureThreshold: 8
-          readinessProbe:
-            httpGet: { path: /readyz, port: metrics }
-            periodSeconds: 5
-            timeoutSeconds: 5
-            failureThreshold: 3
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/etcd }
-            - { name: tmp, mountPath: /tmp }
-            - { name: members, mountPath: /etc/walnut/members, readOnly: true }
-            {{- range $folder, $secret := $secrets }}
-            {{- if $secret }}
-            - { name: {{ $folder }}, mountPath: /etc/walnut/{{ $folder }}, readOnly: true }
-            {{- end }}
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-      volumes:
-        - { name: tmp, emptyDir: {} }
-        - { name: members, configMap: { name: {{ $name }}-members } }
-        {{- range $folder, $secret := $secrets }}
-        {{- if $secret }}
-        - { name: {{ $folder }}, secret: { secretName: {{ quote $secret }} } }
-        {{- end }}
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+  template: {{- $pod | nindent 4 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -176,3 +32,8 @@ spec:
         resources:
           requests:
             storage: {{ .Values.storage.size }}
+{{- end }}
+
+{{- $statefulSet := include "walnut.statefulSet" . }}
+{{- include "walnut.checkUpgrade" (list . (fromYaml $statefulSet)) }}
+{{- $statefulSet }}

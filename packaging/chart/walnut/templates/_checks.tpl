@@ -1,0 +1,101 @@
+{{/*
+Rejects an upgrade that would harm the running cluster, before anything is sent. Kubernetes rejects some of these changes, too, but only after
+the services have been changed. Takes the root and the new StatefulSet. Without a cluster to ask, as in `helm template`, nothing is checked.
+*/}}
+{{- define "walnut.checkUpgrade" -}}
+{{- $root := first . -}}
+{{- $new := last . -}}
+{{- with lookup "apps/v1" "StatefulSet" $root.Release.Namespace $new.metadata.name -}}
+{{- include "walnut.checkFixedFields" (list . $new) -}}
+{{- include "walnut.checkMembers" (list $root . $new) -}}
+{{- else -}}
+{{- include "walnut.checkName" (list $root $new) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Under another name, the pods would get new volumes and found an empty cluster. A parent chart's release has other StatefulSets, too. */}}
+{{- define "walnut.checkName" -}}
+{{- $root := first . -}}
+{{- $new := last . -}}
+{{- range (lookup "apps/v1" "StatefulSet" $root.Release.Namespace "").items -}}
+{{- $isOfRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $root.Release.Name -}}
+{{- if and $isOfRelease (or $root.Chart.IsRoot (deepEqual .spec.selector $new.spec.selector)) -}}
+{{- fail (printf "the release has the StatefulSet %s, and %s would start without its data: set fullnameOverride to %s" .metadata.name $new.metadata.name .metadata.name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "walnut.checkFixedFields" -}}
+{{- $old := (first .).spec -}}
+{{- $new := (last .).spec -}}
+{{- if not (deepEqual $old.selector $new.selector) -}}
+{{- fail (printf "the selector cannot change: set selectorLabels to %s" (toJson $old.selector.matchLabels)) -}}
+{{- end -}}
+{{- if not $old.volumeClaimTemplates -}}
+{{- fail "the installed StatefulSet has no volumes to take over: save a snapshot, and restore it into a new release" -}}
+{{- end -}}
+{{- $oldClaim := (first $old.volumeClaimTemplates).spec -}}
+{{- $newClaim := (first $new.volumeClaimTemplates).spec -}}
+{{- if ne ($oldClaim.storageClassName | default "") ($newClaim.storageClassName | default "") -}}
+{{- fail (printf "the storage class cannot change: set storage.className to %q" ($oldClaim.storageClassName | default "")) -}}
+{{- end -}}
+{{- $size := $oldClaim.resources.requests.storage -}}
+{{- if ne (include "walnut.bytes" $size) (include "walnut.bytes" $newClaim.resources.requests.storage) -}}
+{{- fail (printf "the size in the StatefulSet cannot change: set storage.size to %s, and enlarge the claims themselves" $size) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The bytes of a quantity. Kubernetes stores 1.5Gi as 1536Mi. */}}
+{{- define "walnut.bytes" -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) | floor | int64 -}}
+{{- end -}}
+
+{{- define "walnut.checkMembers" -}}
+{{- $root := index . 0 -}}
+{{- $old := index . 1 -}}
+{{- $new := index . 2 -}}
+{{- $name := $new.metadata.name -}}
+{{- $members := splitList "\n" (include "walnut.members" $root | trim) -}}
+
+{{- /* Another chart has its list in a variable. */ -}}
+{{- $installed := list -}}
+{{- range (first $old.spec.template.spec.containers).env -}}
+{{- if and (eq .name "ETCD_INITIAL_CLUSTER") .value -}}
+{{- $installed = splitList "," .value | compact -}}
+{{- end -}}
+{{- end -}}
+{{- with lookup "v1" "ConfigMap" $root.Release.Namespace (printf "%s-members" $name) -}}
+{{- $installed = splitList "\n" (trim .data.members) -}}
+{{- end -}}
+{{- if and $installed (ne (first $installed) (first $members)) -}}
+{{- fail (printf "the peer URLs cannot change, from %s to %s: keep tls.peer and clusterDomain as they were installed" (first $installed) (first $members)) -}}
+{{- end -}}
+
+{{- $from := len $installed -}}
+{{- $to := len $members -}}
+{{- $majority := add1 (div $from 2) -}}
+{{- if lt $to $from -}}
+{{- if lt $to $majority -}}
+{{- $way := ternary (printf "Go to %d first, and wait until the other members are removed" $majority) "Two members cannot shrink" (lt $majority $from) -}}
+{{- fail (printf "replicas: going from %d to %d would lose the quorum. %s" $from $to $way) -}}
+{{- end -}}
+{{- if ne (dig "annotations" "walnut/pod-template" "" $old.metadata) (get $new.metadata.annotations "walnut/pod-template") -}}
+{{- fail (printf "replicas: going from %d to %d while the pods are restarted would interrupt the quorum. Change replicas in an upgrade of its own" $from $to) -}}
+{{- end -}}
+{{- $ready := 0 -}}
+{{- $remaining := 0 -}}
+{{- range $ordinal := until $from -}}
+{{- range dig "status" "conditions" list (lookup "v1" "Pod" $root.Release.Namespace (printf "%s-%d" $name $ordinal)) -}}
+{{- if and (eq .type "Ready") (eq .status "True") -}}
+{{- $ready = add1 $ready -}}
+{{- $remaining = add $remaining (ternary 1 0 (lt $ordinal $to)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- /* A cluster that was never founded, for want of nodes, has no quorum to lose. */ -}}
+{{- if and (ge $ready $majority) (lt $remaining $majority) -}}
+{{- fail (printf "replicas: going from %d to %d would lose the quorum, since only %d of the remaining pods are ready. Wait until %d are" $from $to $remaining $majority) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

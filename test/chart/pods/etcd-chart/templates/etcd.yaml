@@ -1,0 +1,80 @@
+# The release must be named etcd, in the namespace default.
+apiVersion: v1
+kind: ServiceAccount
+metadata: { name: etcd }
+---
+apiVersion: v1
+kind: Secret
+metadata: { name: etcd }
+data: { etcd-root-password: "{{ b64enc .Values.rootPassword }}" }
+---
+apiVersion: v1
+kind: Secret
+metadata: { name: etcd-jwt-token }
+data: { jwt-token.pem: "{{ b64enc .Values.tokenKey }}" }
+---
+apiVersion: v1
+kind: Service
+metadata: { name: etcd }
+spec:
+  selector: { app.kubernetes.io/name: etcd, app.kubernetes.io/instance: etcd, app.kubernetes.io/component: etcd }
+  ports: [{ name: client, port: 2379, targetPort: client }, { name: peer, port: 2380, targetPort: peer }]
+---
+apiVersion: v1
+kind: Service
+metadata: { name: etcd-headless }
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: etcd, app.kubernetes.io/instance: etcd, app.kubernetes.io/component: etcd }
+  ports: [{ name: client, port: 2379, targetPort: client }, { name: peer, port: 2380, targetPort: peer }]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: etcd }
+spec:
+  replicas: 3
+  serviceName: etcd-headless
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      &labels { app.kubernetes.io/name: etcd, app.kubernetes.io/instance: etcd, app.kubernetes.io/component: etcd }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 8Gi } } }
+  template:
+    metadata: { labels: *labels }
+    spec:
+      serviceAccountName: etcd
+      automountServiceAccountToken: false
+      securityContext:
+        {
+          runAsUser: 1001,
+          runAsGroup: 1001,
+          fsGroup: 1001,
+          runAsNonRoot: true,
+          seccompProfile: { type: RuntimeDefault },
+        }
+      volumes: [{ name: token-key, secret: { secretName: etcd-jwt-token } }]
+      containers:
+        - name: etcd
+          image: localhost/etcd:3.5
+          command: [etcd]
+          securityContext:
+            { readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+          volumeMounts: [{ name: data, mountPath: /bitnami/etcd }, { name: token-key, mountPath: /token }]
+          ports: [{ name: client, containerPort: 2379 }, { name: peer, containerPort: 2380 }]
+          readinessProbe: { httpGet: { path: /readyz, port: client }, periodSeconds: 5, timeoutSeconds: 5 }
+          env:
+            - { name: ETCD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: ETCD_DATA_DIR, value: /bitnami/etcd/data }
+            - { name: ETCD_AUTH_TOKEN, value: "jwt,priv-key=/token/jwt-token.pem,sign-method=RS256,ttl=10m" }
+            - { name: ETCD_LISTEN_CLIENT_URLS, value: "http://0.0.0.0:2379" }
+            - { name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380" }
+            - name: ETCD_ADVERTISE_CLIENT_URLS
+              value: http://$(ETCD_NAME).etcd-headless.default.svc.cluster.local:2379,http://etcd.default.svc.cluster.local:2379
+            - name: ETCD_INITIAL_ADVERTISE_PEER_URLS
+              value: http://$(ETCD_NAME).etcd-headless.default.svc.cluster.local:2380
+            - { name: ETCD_INITIAL_CLUSTER_TOKEN, value: etcd-cluster-k8s }
+            - name: ETCD_INITIAL_CLUSTER
+              value: "{{ range $n := until 3 }}{{ if $n }},{{ end }}etcd-{{ $n }}=http://etcd-{{ $n }}.etcd-headless.default.svc.cluster.local:2380{{ end }}"

@@ -1,0 +1,2 @@
+rootPassword: ""
+tokenKey: ""

@@ -17,6 +17,8 @@ jobs:
       image: node:20-bookworm
       # The tests create namespaces and mount file systems.
       options: --privileged --init
+    env:
+      DEBIAN_FRONTEND: noninteractive
     steps:
       - uses: actions/checkout@v4
         with:
@@ -30,10 +32,11 @@ jobs:
       - run: |
           apt-get -qq update
           apt-get -qq -y upgrade
-          apt-get -qq -y install binutils-aarch64-linux-gnu iproute2 qemu-user-static
+          apt-get -qq -y install binutils-aarch64-linux-gnu qemu-user-static
+          apt-get -qq -y install curl debootstrap iproute2 lintian man-db podman procps python3 systemd
       - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
       - run: npm run package -- --arm64
-      - run: npm run test:executable && npm run test:arm64
+      - run: npm run test:packages && npm run test:arm64
       - uses: actions/upload-artifact@v4
         with:
           name: packages
@@ -62,6 +65,12 @@ jobs:
       - name: Pack the chart
         run: |
           version=${GITHUB_REF_NAME#v}
+          # The released chart names the image that is pushed below.
+          if [ -n "$IMAGE_REPOSITORY" ]; then
+            sed -i "s|^  repository: localhost/walnut$|  repository: $IMAGE_REPOSITORY|" packaging/chart/walnut/values.yaml
+            grep -qxF "  repository: $IMAGE_REPOSITORY" packaging/chart/walnut/values.yaml
+          fi
+          helm lint --strict packaging/chart/walnut
           # Helm's name for the file is that of the npm tarball.
           helm package packaging/chart/walnut --version "$version" --app-version "$version" --destination chart
           mv "chart/walnut-$version.tgz" "release/walnut-$version-chart.tgz"

@@ -29,13 +29,14 @@ test("lintian reports no error", async (t) => {
 });
 
 const DEBIANS = [
-  { version: 12, etcd: { etcdserver: "3.4.23", etcdcluster: "3.4.0" } },
-  { version: 13, etcd: { etcdserver: "3.5.16", etcdcluster: "3.5.0" } },
+  { version: 12, installed: ["walnut"], etcd: { etcdserver: "3.4.23", etcdcluster: "3.4.0" } },
+  // Its smallest system has no adduser.
+  { version: 13, installed: ["adduser", "walnut"], etcd: { etcdserver: "3.5.16", etcdcluster: "3.5.0" } },
 ];
 
 for (const debian of DEBIANS) {
   const name = `Debian ${debian.version}`;
-  test(`${name}: on a clean machine`, async (t) => onCleanMachine(t, new DebianMachine(debian.version)));
+  test(`${name}: on a clean machine`, async (t) => onCleanMachine(t, debian));
   test(`${name}: Walnut takes 10,000 keys over from etcd-server, and gives them back with new ones`, async (t) =>
     takeOver(t, debian));
   test(`${name}: dpkg -i over etcd-server leaves the unit and etcdutl`, async () => {
@@ -50,8 +51,11 @@ for (const debian of DEBIANS) {
   });
 }
 
-async function onCleanMachine(t: TestContext, machine: DebianMachine): Promise<void> {
-  assert.match(await machine.install(PACKAGES.debian), /\b1 newly installed, 0 to remove|Installing: 1, Removing: 0/);
+async function onCleanMachine(t: TestContext, { version, installed }: (typeof DEBIANS)[number]): Promise<void> {
+  const machine = new DebianMachine(version);
+  const output = await machine.install(PACKAGES.debian);
+  assert.deepEqual(output.match(/(?<=^Setting up )\S+/gm), installed);
+  assert.match(output, /\b0 to remove|Removing: 0/);
 
   await t.test("the unit is valid and enabled, as etcd.service and as walnut.service", () => {
     assert.deepEqual([machine.unitState("etcd"), machine.unitState("walnut")], ["enabled", "alias"]);

@@ -37,7 +37,7 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["migrate --data-dir=default.etcd --target-version=3.5", /^/],
 ];
 /** These have tests of their own below. */
-const OTHERS = ["archive run", "archive hand-over", "archive fetch", "db salvage", "open"];
+const OTHERS = ["archive run", "archive hand-over", "archive fetch", "db salvage", "open", "top"];
 
 function bareMachine(): Root {
   const root = new Root();
@@ -102,6 +102,8 @@ test("the executable on a machine without Node", async (t) => {
     assert.match(readFileSync(`/proc/${server.pid}/maps`, "utf8"), /bcrypt-[\d.]+\.node/);
     assert.deepEqual(readdirSync(root.path("/tmp")), []);
   });
+
+  await t.test("top", async () => assert.match(await walnut("top --seconds=60"), /^greeting /m));
 
   await t.test("archive run", async () => {
     await walnut("snapshot save backup.db");

@@ -91,17 +91,29 @@ function startContainer(command: readonly string[], user?: Start["user"]): Progr
   return root.start(command, { ...inContainer(user), isFirstProcess: true });
 }
 
-/** Sends SIGTERM to process 1 of the container, and returns its exit code. */
-async function stopContainer(container: Program): Promise<number | null> {
-  process.kill(Number(host("pgrep", "--parent", String(container.pid))), "SIGTERM");
-  return (await container.ended).code;
+/** Runs a container during `body`, and then sends SIGTERM to its process 1, which must exit with 0. Returns its log. */
+async function withContainer(
+  command: readonly string[],
+  user: Start["user"],
+  body: (container: Program) => Promise<void>,
+): Promise<string> {
+  const container = startContainer(command, user);
+  try {
+    await body(container);
+  } finally {
+    // It has no child if the server has ended by itself.
+    const { stdout: pid } = await run("pgrep", ["--parent", String(container.pid)]);
+    if (pid !== "") process.kill(Number(pid), "SIGTERM");
+    await container.ended;
+  }
+  assert.equal((await container.ended).code, 0, container.describe());
+  return container.stderr;
 }
 
 for (const [version, { flags, probes }] of Object.entries(PODS)) {
   for (const user of [undefined, ANY_USER]) {
     test(`kubeadm's pod for etcd ${version}, as ${user === undefined ? "root" : "any user"}: probes and etcdctl`, async (t) => {
-      const container = startContainer([...KUBEADM, ...flags], user);
-      try {
+      const log = await withContainer([...KUBEADM, ...flags], user, async (container) => {
         await container.prints(READY);
         for (const path of probes)
           t.diagnostic(`${path} ${host("curl", "-sSf", `http://127.0.0.1:2381${path}`).trim()}`);
@@ -110,27 +122,25 @@ for (const [version, { flags, probes }] of Object.entries(PODS)) {
         // As with `kubectl exec`. The name shows that the image can resolve host names.
         const inside = ["etcdctl", "--endpoints=https://control-plane:2379", ...tlsFlags(PKI), "get", "/registry/a"];
         assert.equal(await root.run(inside, inContainer(user)), "/registry/a\n1\n");
-      } finally {
-        assert.equal(await stopContainer(container), 0, container.describe());
-      }
-      assert.match(container.stderr, /closed etcd server/);
+      });
+      assert.match(log, /closed etcd server/);
     });
   }
 }
 
 test("the default command starts a server", async () => {
   assert.deepEqual(config.Cmd, ["/usr/local/bin/etcd"]);
-  const container = startContainer(config.Cmd, ANY_USER);
-  await container.prints(READY);
-  assert.equal(host(reference().etcdctl, "user", "add", "ann:secret"), "User ann created\n");
-  assert.equal(await stopContainer(container), 0);
+  await withContainer(config.Cmd, ANY_USER, async (container) => {
+    await container.prints(READY);
+    assert.equal(host(reference().etcdctl, "user", "add", "ann:secret"), "User ann created\n");
+  });
 });
 
 test("SIGTERM ends a container that still waits for its cluster", async () => {
   const cluster = "--initial-cluster=default=http://localhost:2380,absent=http://127.0.0.3:2380";
-  const container = startContainer([...config.Cmd, cluster], ANY_USER);
-  await container.prints("starting an etcd server");
-  assert.equal(await stopContainer(container), 0);
+  await withContainer([...config.Cmd, cluster], ANY_USER, async (container) => {
+    await container.prints("starting an etcd server");
+  });
 });
 
 test("etcdctl without a command prints the help, and starts no server", async () => {

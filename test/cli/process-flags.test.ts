@@ -38,6 +38,17 @@ test(
   },
 );
 
+test("a member that is above its memory limit says so, and serves", async (t) => {
+  const testServers = TestServers.for(t);
+  const env = { WALNUT_MEMORY_LIMIT: "64MiB" };
+  const server = await testServers.start(walnut(), await testServers.memberConfig(), { env });
+  assert.equal(linesOf(server, "sized the caches and the heap for the memory limit")[0]?.["db-cache"], "8MiB");
+  for (let i = 0; i < 10; i++) await server.client.put("a", "x".repeat(1_000_000));
+  await server.stop();
+  assert.match(server.log.join("\n"), /the memory limit is too small[^]*triggering snapshot/);
+  assert.match(server.log.join("\n"), /memory use has reached 90% of the limit/);
+});
+
 test("--enable-pprof serves profiles, one at a time; without it there are none", async (t) => {
   const testServers = TestServers.for(t);
   const plain = await testServers.start(walnut(), await testServers.memberConfig());

@@ -61,10 +61,14 @@ export interface MemberOptions {
   readonly preVote: boolean;
   /** Applied entries between two snapshots (`--snapshot-count`); undefined selects 10,000, or 100,000 when the member acts as etcd 3.5. */
   readonly snapshotCount: number | undefined;
+  /** Bytes of applied entries after which a snapshot is taken earlier, because a start reads all entries since the last one; undefined for no limit. */
+  readonly snapshotBytes: number | undefined;
   /** Entries before a snapshot that are kept in memory for slow followers. */
   readonly catchUpEntries: number;
   /** Applied entries beyond this size leave the memory earlier; undefined selects 128 MiB, or a sixteenth of `db` if that is more. */
   readonly keptEntryBytes: number | undefined;
+  /** Size of the cache of `db`'s pages; undefined selects 256 MiB. */
+  readonly cacheBytes: number | undefined;
   /** Number of files to keep when old ones are purged; 0 keeps all. */
   readonly snapshotsKept: number;
   readonly segmentsKept: number;
@@ -156,8 +160,10 @@ export function defaultOptions(dataDir: string): MemberOptions {
     electionMs: 1000,
     preVote: true,
     snapshotCount: undefined,
+    snapshotBytes: undefined,
     catchUpEntries: CATCH_UP_ENTRIES,
     keptEntryBytes: undefined,
+    cacheBytes: undefined,
     snapshotsKept: SNAPSHOTS_KEPT,
     segmentsKept: SEGMENTS_KEPT,
     segmentBytes: SEGMENT_BYTES,

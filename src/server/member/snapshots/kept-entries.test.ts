@@ -49,3 +49,18 @@ test("a member drops large entries between its snapshots, and starts again with 
   await stopMember(second);
   assert.deepEqual([...first.failures, ...second.failures], []);
 });
+
+test("with `snapshotBytes`, a start reads only the entries of that size", async () => {
+  const disk = new SimDisk();
+  const options = { snapshotCount: 1_000, snapshotBytes: 5_000 };
+  const first = await startMember(machineOf(disk), options);
+  for (let i = 0; i < 40; i++)
+    await timePassesUntil(first, first.member.writes.put(putRequest(`key-${i}`, "x".repeat(1_000))));
+  await stopMember(first);
+  const second = await startMember(machineOf(disk), options);
+  const { firstIndex, appliedIndex } = second.member.observe();
+  assert.ok(appliedIndex - firstIndex < 10, `entries ${firstIndex} to ${appliedIndex}`);
+  assert.equal((await contentOf(second.member)).size, 40);
+  await stopMember(second);
+  assert.deepEqual([...first.failures, ...second.failures], []);
+});

@@ -30,6 +30,11 @@ export class KeptEntries {
     this.#entriesMin = catchUpEntries === CATCH_UP_ENTRIES ? 1 : Math.max(1, catchUpEntries);
   }
 
+  /** The memory that all entries applied since the start have taken. */
+  get appliedBytes(): number {
+    return this.#appliedBytes;
+  }
+
   /** @returns whether it is time to ask `droppableUpTo` */
   onApplied(entries: readonly Entry[]): boolean {
     let hasGroup = false;

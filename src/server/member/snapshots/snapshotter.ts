@@ -41,6 +41,8 @@ export class Snapshotter {
   readonly #kept: KeptEntries;
   /** Index of the newest snapshot, finished or in progress. */
   #index: number;
+  /** `appliedBytes` of the kept entries at that snapshot. */
+  #appliedBytes = 0;
   #running: Promise<void> | undefined;
   #isStopping = false;
   /** A snapshot is taken at the next opportunity, even if few entries were applied since the last one. */
@@ -85,13 +87,14 @@ export class Snapshotter {
     storage.compact(index);
   }
 
-  /** Starts a snapshot if one was requested, or enough entries were applied since the last one. A failure stops the member. */
+  /** Starts a snapshot if one was requested, or enough entries or bytes were applied since the last one. A failure stops the member. */
   maybeSnapshot(): void {
     const { lifecycle, current, own, member } = this.#dependencies;
     if (lifecycle.hasFailed || current.readsAllowed !== undefined) return; // the tables may be half changed
     const { appliedIndex } = current;
     const snapshotCount = this.#options.snapshotCount ?? own.behaviour.snapshotCount;
-    const isDue = appliedIndex - this.#index > snapshotCount;
+    const isLarge = this.#kept.appliedBytes - this.#appliedBytes > (this.#options.snapshotBytes ?? Infinity);
+    const isDue = appliedIndex - this.#index > (isLarge ? 0 : snapshotCount);
     const mustDrop = this.#index < this.#privateUpTo && this.#privateUpTo <= appliedIndex;
     const isRequested = mustDrop || (this.#isRequested && appliedIndex > this.#index);
     if (mustDrop) this.#isRequested = true; // so that it follows a running one
@@ -103,6 +106,7 @@ export class Snapshotter {
       "local-member-snapshot-count": snapshotCount,
     });
     this.#index = appliedIndex;
+    this.#appliedBytes = this.#kept.appliedBytes;
     this.#running = this.#snapshot()
       .catch((error: unknown) => member.fail(error))
       .finally(() => {

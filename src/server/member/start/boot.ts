@@ -20,7 +20,7 @@ import {
 } from "../../../storage/data-directory/index.js";
 import { invariant, CodedError, describeError } from "../../../base/errors.js";
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
-import { boltEngine, Backend, makeBoltEngine } from "../../../storage/mvcc/index.js";
+import { Backend, makeBoltEngine } from "../../../storage/mvcc/index.js";
 import {
   computeClusterId,
   encodeMember,
@@ -588,18 +588,20 @@ export async function openBackend(
   hooks: BootHooks,
   txid?: number,
 ): Promise<Backend> {
+  const cache = options.cacheBytes === undefined ? {} : { cacheBytes: options.cacheBytes };
+  const engine = makeBoltEngine(cache);
   try {
     return await Backend.open(
       platform,
       layout.dbPath,
       {
-        engine: boltEngine,
+        engine,
         batchIntervalMs: options.batchIntervalMs,
         batchWritesMax: options.batchWritesMax,
         onFailure: hooks.onBackendFailure,
         onCommit: hooks.timings.onCommit,
       },
-      txid === undefined ? boltEngine : makeBoltEngine({ txid }),
+      txid === undefined ? engine : makeBoltEngine({ ...cache, txid }),
     );
   } catch (error) {
     if (error instanceof CodedError && (error.code === "BOLT_LOCKED" || error.code === "DISK_LOCKED")) {

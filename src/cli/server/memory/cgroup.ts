@@ -1,0 +1,62 @@
+/**
+ * Finds the memory limit of this process's control group, version 1 or 2. `process.constrainedMemory()` reads only the process's own group, and
+ * misses the limit of a parent, such as a slice of systemd.
+ */
+import { posix } from "node:path";
+
+/** Returns the text of a file; undefined if it cannot be read. */
+export type ReadText = (path: string) => string | undefined;
+
+/** The limit in a file of the kernel. */
+export interface GroupLimit {
+  readonly bytes: number;
+  readonly file: string;
+}
+
+/** Above `memory.high` the kernel slows a process down so much that a member misses its heartbeats. */
+const FILES_V2 = ["memory.max", "memory.high"];
+const FILES_V1 = ["memory.limit_in_bytes", "memory.stat"];
+
+/** A file's only number, or the line of `memory.stat` that includes the parents that a container cannot see. */
+const LIMIT = /^(?:hierarchical_memory_limit )?(\d+)$/m;
+
+/** The lowest limit of the group and its parents; undefined if none is below the memory of the machine. */
+export function groupLimit(read: ReadText, machineBytes: number): GroupLimit | undefined {
+  let lowest: GroupLimit | undefined;
+  for (const file of limitFiles(read("/proc/self/cgroup") ?? "", read("/proc/self/mountinfo") ?? "")) {
+    const bytes = Number(LIMIT.exec(read(file) ?? "")?.[1] ?? Infinity);
+    if (bytes < (lowest?.bytes ?? machineBytes)) lowest = { bytes, file };
+  }
+  return lowest;
+}
+
+function limitFiles(groups: string, mounts: string): string[] {
+  // On a machine with both versions, a controller that version 1 has is missing in version 2.
+  const groupV1 = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(.*)$/m.exec(groups)?.[1];
+  const group = groupV1 ?? /^0::(.*)$/m.exec(groups)?.[1];
+  if (group === undefined) return [];
+  const [kind, names] = groupV1 === undefined ? [/ - cgroup2 /, FILES_V2] : [/ - cgroup \S* \S*\bmemory\b/, FILES_V1];
+  return mounts
+    .split("\n")
+    .filter((line) => kind.test(line))
+    .flatMap((line) => foldersOf(group, line))
+    .flatMap((folder) => names.map((name) => posix.join(folder, name)));
+}
+
+/** The folders of a group and of its parents in one mount, which may show only a part of the tree. */
+function foldersOf(group: string, mount: string): string[] {
+  const [, , , root = "", mountPoint = ""] = mount.split(" ").map(unescaped);
+  const [rootNames, groupNames] = [namesOf(root), namesOf(group)];
+  const below = groupNames.slice(rootNames.length);
+  if (rootNames.some((name, at) => name !== groupNames[at]) || below.includes("..")) return [];
+  return Array.from({ length: below.length + 1 }, (_, up) =>
+    posix.join(mountPoint, ...below.slice(0, below.length - up)),
+  );
+}
+
+const namesOf = (path: string): string[] => path.split("/").filter((name) => name !== "");
+
+/** The table of mounts has spaces and backslashes as octal numbers. */
+function unescaped(field: string): string {
+  return field.replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8)));
+}

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { SimClock } from "../../../../sim/clock.js";
+import { recordingLog } from "../../../../sim/log.js";
+import { mebibytes } from "../../../base/units.js";
+import { MemoryGuard } from "./guard.js";
+
+/** A process whose memory the test sets, in MiB. */
+class GuardedProcess {
+  readonly clock = new SimClock();
+  readonly log = recordingLog();
+  readonly guard: MemoryGuard;
+  live = 100;
+  garbage = 0;
+  collections = 0;
+
+  constructor(limit: number) {
+    const residentBytes = (): number => mebibytes(this.live + this.garbage);
+    const release = (): void => {
+      this.garbage = 0;
+      this.collections++;
+    };
+    const { clock, log } = this;
+    this.guard = new MemoryGuard({ bytes: mebibytes(limit), source: "test" }, { clock, log, residentBytes, release });
+    this.guard.start();
+  }
+
+  get warnings(): string[] {
+    return this.log.lines
+      .filter(({ level }) => level === "warn")
+      .map(({ message, fields }) => [message.split(";")[0], fields["suggested-limit"]].join(" ").trim());
+  }
+}
+
+test("garbage is collected from three quarters of the limit on, and causes no warning", () => {
+  const process = new GuardedProcess(1000);
+  process.garbage = 600;
+  process.clock.advance(1_000);
+  assert.equal(process.collections, 0);
+  process.garbage = 850;
+  process.clock.advance(1_000);
+  assert.deepEqual([process.collections, process.warnings], [1, []]);
+});
+
+test("memory that is in use is searched again only after it has grown", () => {
+  const process = new GuardedProcess(1000);
+  process.live = 800;
+  process.clock.advance(100_000);
+  assert.equal(process.collections, 1);
+  process.garbage = 50;
+  process.clock.advance(1_000);
+  assert.equal(process.collections, 2);
+});
+
+test("at 90% of the limit the log warns once a minute, also after a small growth", () => {
+  const process = new GuardedProcess(1000);
+  process.live = 890;
+  process.clock.advance(1_000);
+  assert.deepEqual(process.warnings, []);
+  process.live = 905;
+  process.clock.advance(1_000);
+  assert.deepEqual(process.warnings, ["memory use has reached 90% of the limit"]);
+  process.clock.advance(90_000);
+  assert.equal(process.warnings.length, 2);
+});
+
+test("garbage that stays just above 90% is not collected all the time", () => {
+  const process = new GuardedProcess(1000);
+  process.live = 895;
+  for (let i = 0; i < 100; i++) {
+    process.garbage = 10;
+    process.clock.advance(100);
+  }
+  assert.ok(process.collections <= 10, String(process.collections));
+  assert.deepEqual(process.warnings, []);
+});
+
+test("a start says once that a limit is too small, or too small for the data", () => {
+  for (const [limit, live, garbage, expected] of [
+    [512, 100, 300, []],
+    [128, 110, 0, ["the memory limit is too small 512MiB"]],
+    [512, 360, 0, ["the memory limit is too small for the data 768MiB"]],
+  ] as const) {
+    const process = Object.assign(new GuardedProcess(limit), { live, garbage });
+    process.guard.onStarted();
+    assert.deepEqual(process.warnings, expected);
+  }
+});

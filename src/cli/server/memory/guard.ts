@@ -1,0 +1,107 @@
+/**
+ * Keeps garbage from filling a memory limit, and warns when the limit is too small.
+ *
+ * A maximum size of the heap would not do that. Most of a server's memory is in buffers outside the heap, for which V8 has no limit, and a heap that
+ * reaches its maximum ends the process.
+ */
+import type { Clock, Log, LogFields } from "../../../base/platform/index.js";
+import { mebibytes } from "../../../base/units.js";
+import type { MemoryLimit } from "./limit.js";
+import { hasRoom, LIMIT_BYTES_MIN, type MemorySizes, sizesFor, suggestedLimit } from "./sizes.js";
+
+/** Short enough that a load cannot fill the last quarter of a limit between two checks. */
+const CHECK_MS = 20;
+const WARNING_PAUSE_MS = 60_000;
+/** Pause between collections that only find out whether a warning is due. */
+const CONFIRM_PAUSE_MS = 1_000;
+/** Growth between two collections, as a share of the limit: memory that is in use must not be searched for garbage again and again. */
+const GROWTH_SHARE = 1 / 20;
+
+export interface MemoryGuardDependencies {
+  readonly clock: Pick<Clock, "now" | "after">;
+  readonly log: Log;
+  residentBytes(): number;
+  /** Collects all garbage, and returns its memory to the system. */
+  release(): void;
+}
+
+export class MemoryGuard {
+  readonly sizes: MemorySizes;
+  readonly #limit: MemoryLimit;
+  readonly #d: MemoryGuardDependencies;
+  /** The least resident memory since the last collection. */
+  #lowBytes = 0;
+  #collectedAt = -Infinity;
+  #warnedAt = -Infinity;
+
+  constructor(limit: MemoryLimit, dependencies: MemoryGuardDependencies) {
+    this.#limit = limit;
+    this.#d = dependencies;
+    this.sizes = sizesFor(limit.bytes);
+  }
+
+  /** Logs the sizes, and guards until the process ends. Call it before the data is read, so that a start that is killed has logged why. */
+  start(): void {
+    const { member, collectBytes } = this.sizes;
+    this.#d.log.info("sized the caches and the heap for the memory limit", {
+      "memory-limit": sizeText(this.#limit.bytes),
+      source: this.#limit.source,
+      "db-cache": sizeText(member.cacheBytes),
+      "kept-entries": sizeText(member.keptEntryBytes),
+      "snapshot-after": sizeText(member.snapshotBytes),
+      "collect-garbage-above": sizeText(collectBytes),
+    });
+    if (this.#limit.bytes < LIMIT_BYTES_MIN)
+      this.#warn("the memory limit is too small; raise it, or the member may be killed under load", {
+        "suggested-limit": sizeText(LIMIT_BYTES_MIN),
+      });
+    this.#check();
+  }
+
+  /** Call it when the member has read its data. */
+  onStarted(): void {
+    if (hasRoom(this.#limit.bytes, this.#d.residentBytes())) return;
+    const bytes = this.#collect();
+    const suggested = suggestedLimit(bytes);
+    const wasSuggested = suggested === LIMIT_BYTES_MIN; // by `start`
+    if (hasRoom(this.#limit.bytes, bytes) || wasSuggested) return;
+    this.#warn("the memory limit is too small for the data; raise it, or the member may be killed under load", {
+      resident: sizeText(bytes),
+      "suggested-limit": sizeText(suggested),
+    });
+  }
+
+  #check(): void {
+    const { clock } = this.#d;
+    clock.after(CHECK_MS, () => this.#check());
+    const before = this.#d.residentBytes();
+    this.#lowBytes = Math.min(this.#lowBytes, before);
+    const hasGrown = before >= Math.max(this.sizes.collectBytes, this.#lowBytes + this.#limit.bytes * GROWTH_SHARE);
+    const mayWarn = clock.now() - this.#warnedAt >= WARNING_PAUSE_MS;
+    // Only what a collection leaves is worth a warning.
+    const mustConfirm =
+      mayWarn && before >= this.sizes.warnBytes && clock.now() - this.#collectedAt >= CONFIRM_PAUSE_MS;
+    if (!hasGrown && !mustConfirm) return;
+    const after = this.#collect();
+    if (after < this.sizes.warnBytes || !mayWarn) return;
+    this.#warnedAt = clock.now();
+    this.#warn("memory use has reached 90% of the limit; raise the limit, or the member may be killed", {
+      resident: sizeText(after),
+    });
+  }
+
+  /** Returns the resident memory that is left. */
+  #collect(): number {
+    this.#d.release();
+    this.#collectedAt = this.#d.clock.now();
+    this.#lowBytes = this.#d.residentBytes();
+    return this.#lowBytes;
+  }
+
+  #warn(message: string, fields: LogFields): void {
+    this.#d.log.warn(message, { "memory-limit": sizeText(this.#limit.bytes), ...fields });
+  }
+}
+
+/** In the form that `--memory-limit` accepts. */
+const sizeText = (bytes: number): string => `${Math.round(bytes / mebibytes(1))}MiB`;

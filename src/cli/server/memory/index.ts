@@ -1,0 +1,14 @@
+/** Fits a server process into its memory limit (docs/memory-limit.md). */
+import type { Log } from "../../../base/platform/index.js";
+import { NodeClock } from "../../../base/platform/node/clock.js";
+import { releaseGarbage } from "../../../base/platform/node/garbage.js";
+import { MemoryGuard } from "./guard.js";
+import type { MemoryLimit } from "./limit.js";
+
+/** Starts a guard for this process. */
+export function guardMemory(limit: MemoryLimit, log: Log): MemoryGuard {
+  const residentBytes = (): number => process.memoryUsage.rss();
+  const guard = new MemoryGuard(limit, { clock: new NodeClock(), log, residentBytes, release: releaseGarbage });
+  guard.start();
+  return guard;
+}

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { mebibytes } from "../../../base/units.js";
+import { hasRoom, sizesFor, suggestedLimit } from "./sizes.js";
+
+const partsOf = (limit: number): number[] =>
+  Object.values(sizesFor(mebibytes(limit)).member).map((bytes) => bytes / mebibytes(1));
+
+test("the parts grow with the limit from a minimum, and the cache only up to its default", () => {
+  assert.deepEqual(partsOf(64), [8, 8, 8]);
+  assert.deepEqual(partsOf(512), [80, 40, 40]);
+  assert.deepEqual(partsOf(1024), [208, 104, 104]);
+  assert.deepEqual(partsOf(4096), [256, 488, 488]);
+});
+
+test("a member has room under the limit that is suggested for it", () => {
+  assert.equal(suggestedLimit(mebibytes(100)), mebibytes(512));
+  for (const started of [400, 1_000, 30_000].map(mebibytes)) {
+    assert.equal(hasRoom(mebibytes(512), started), false);
+    assert.equal(hasRoom(suggestedLimit(started), started), true);
+  }
+});

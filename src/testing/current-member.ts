@@ -158,6 +158,10 @@ class ForwardedWatch implements WatchStream, WatchStreamReceiver {
     this.#stream = undefined;
   }
 
+  keys(): Iterable<string> {
+    return this.#stream?.keys() ?? [];
+  }
+
   // ---- from the client ----
 
   create(request: WatchCreation): void {

@@ -37,11 +37,14 @@ async function namesKnownTo(version: EtcdVersion): Promise<FlagName[]> {
   }
 }
 
-test("every flag but four is one of etcd's; 3.7 has the new name of each renamed flag, and not the former one", async () => {
+test("every flag that is not marked as Walnut's own is one of etcd's; 3.7 has the new name of each renamed flag, and not the former one", async () => {
   const known = new Map<EtcdVersion, FlagName[]>();
   for (const version of ETCD_VERSIONS) known.set(version, await namesKnownTo(version));
   const own = NAMES.filter((name) => ![...known.values()].flat().includes(name));
-  assert.deepEqual(own.sort(), ["client-cert-allowed-cn", "discovery-server-name", "emulate", "lease-revoke-rate"]);
+  assert.deepEqual(
+    own,
+    NAMES.filter((name) => flagDescription(name).isOwn === true),
+  );
   for (const name of NAMES) {
     const { renamedTo } = flagDescription(name);
     if (renamedTo === undefined) continue;

@@ -23,3 +23,16 @@ export async function runInSlices<Result>(
     until = clock.now() + REQUEST_SLICE_MS;
   }
 }
+
+/** Runs steps, and decides where other work comes between them. The first step runs at once. */
+export interface StepRunner {
+  runSteps<Result>(steps: Steps<Result>): Promise<Result>;
+}
+
+/** What paces the steps of a read: a runner, or only a clock. */
+export type Pace = StepRunner | Pick<Clock, "now" | "yield">;
+
+/** Runs steps with the runner, or else in slices. */
+export function runAtPace<Result>(steps: Steps<Result>, pace: Pace): Promise<Result> {
+  return "runSteps" in pace ? pace.runSteps(steps) : runInSlices(steps, pace);
+}

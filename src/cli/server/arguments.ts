@@ -117,7 +117,10 @@ export function parseEnvironment(
     ),
   );
   for (const [variable, value = ""] of Object.entries(environment)) {
-    if (!/^(ETCD_|WALNUT_AUTOPILOT|WALNUT_BACKUP|WALNUT_INITIAL_ROOT)/.test(variable) || OTHER_VARIABLES.has(variable))
+    if (
+      !/^(ETCD_|WALNUT_AUTOPILOT|WALNUT_BACKUP|WALNUT_MEMORY|WALNUT_REQUEST_LOG|WALNUT_INITIAL_ROOT)/.test(variable) ||
+      OTHER_VARIABLES.has(variable)
+    )
       continue;
     const name = byVariable.get(variable);
     if (name === undefined || value === "") {
@@ -187,7 +190,7 @@ function pathsIn(name: FlagName, text: string): string[] {
   // The logger of etcd reads `file://` itself.
   if (name === "log-outputs") return text.split(",").filter((output) => !output.startsWith("file://"));
   if (name === "auth-token") return text.match(/(?<=,(?:pub|priv)-key=)[^,]*/g) ?? [];
-  return /-(dir|file)$|^discovery-(cert|key|cacert)$/.test(name) ? [text] : [];
+  return /-(dir|file)$|^discovery-(cert|key|cacert)$|^request-log$/.test(name) ? [text] : [];
 }
 
 /** Returns a path that was set. @throws ArgumentError for a URL */

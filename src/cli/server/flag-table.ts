@@ -75,6 +75,13 @@ const MEMBER = {
     unit: "files",
     help: "Number of write-ahead log files to keep; 0 keeps all.",
   },
+  "memory-limit": {
+    isOwn: true,
+    hasOwnVariable: true,
+    kind: "text",
+    default: "",
+    help: "Memory for which the caches and the heap are sized, such as 512MiB or 2GiB, or off. By default the limit of the container or service, if it has one. The variable is WALNUT_MEMORY_LIMIT.",
+  },
   "quota-backend-bytes": {
     kind: "integer",
     default: "0",
@@ -434,6 +441,13 @@ const LOGGING = {
 } as const satisfies Flags;
 
 const MONITORING = {
+  "request-log": {
+    isOwn: true,
+    hasOwnVariable: true,
+    kind: "text",
+    default: "",
+    help: "Path of a file or named pipe that gets a JSON line for each request: who, from where, which call and key, and the outcome. The variable is WALNUT_REQUEST_LOG.",
+  },
   "enable-pprof": {
     kind: "boolean",
     default: "false",

@@ -15,6 +15,7 @@ import { withDiscoveredCluster } from "./discovery/discovered-cluster.js";
 import { EXIT_BUG, exitCodeOfFailure, exitCodeOfFailedStart, wasRemoved } from "./exit-codes.js";
 import { gatherFlags } from "./gather-flags.js";
 import { readInitialRootPassword } from "./initial-root-password.js";
+import { memoryLimitOf } from "./memory/limit.js";
 import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
@@ -54,6 +55,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const environment = rawEnvironment();
   const { given, warnings } = await gatherFlags(commandLine.given, environment);
   const meant = settingsOf(given);
+  const memoryLimit = memoryLimitOf(given);
   const initialRootPassword = await readInitialRootPassword(given);
   const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
   const settings = { ...meant, member: { ...meant.member, ...directories } };
@@ -79,6 +81,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
 
   // Loaded after the flags are checked, so that an invalid one is reported at once.
   const { MemberServer } = await import("../../server/embed/index.js");
+  const memory = memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, log);
   const bar = new BootProgressBar(reporter.textStream("stderr"));
   log.beforeEachLine(() => bar.close());
   let walnut: MemberServer;
@@ -89,7 +92,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
       {
         dataDir,
         advertiseClientUrls,
-        member,
+        member: { ...member, ...memory?.sizes.member },
         listenClientUrls: settings.listenClientUrls,
         listenClientHttpUrls: settings.listenClientHttpUrls,
         listenMetricsUrls: settings.listenMetricsUrls,
@@ -107,6 +110,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         processMetrics: true,
         extensiveMetrics: settings.extensiveMetrics,
         slowCallMs: settings.slowCallMs,
+        requestLog: settings.requestLog,
         enablePprof: settings.enablePprof,
         unsafeNoFsync: settings.unsafeNoFsync,
         stopServiceOnDefragmentation: settings.stopServiceOnDefragmentation,
@@ -128,6 +132,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
     bar.close();
   }
   for (const { message, fields } of warningsOfVersion(given, walnut.member.serverVersion())) log.warn(message, fields);
+  memory?.onStarted();
   reporter.ready(walnut.clientUrls, settings.member.dataDir);
   stopOnSignals(walnut, log);
   await notifyReady(log);

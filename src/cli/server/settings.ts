@@ -52,6 +52,7 @@ export interface ServerSettings {
   readonly extensiveMetrics: boolean;
   readonly http: ClientHttpOptions;
   readonly enablePprof: boolean;
+  readonly requestLog: string | undefined;
   readonly unsafeNoFsync: boolean;
   readonly stopServiceOnDefragmentation: boolean;
   readonly log: {
@@ -172,6 +173,7 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     autopilot,
     backup: backupOf(given),
     slowCallMs: duration("warning-unary-request-duration"),
+    requestLog: text("request-log") || undefined,
     enablePprof: toggle("enable-pprof"),
     unsafeNoFsync: toggle("unsafe-no-fsync"),
     stopServiceOnDefragmentation: gates.StopGRPCServiceOnDefrag,

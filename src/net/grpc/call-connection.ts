@@ -2,7 +2,7 @@
 import type { BodyInParts, BodyOnDemand, ErrorCode, Http2Stream, OutgoingFields } from "../http2/index.js";
 import type { DeadlineWheel } from "./deadline-wheel.js";
 import type { GzipQueue } from "./gzip-queue.js";
-import type { CallObserver, ClientSecurity, ErrorMapper, Traffic } from "./handler.js";
+import type { CallMeter, CallObserver, ClientSecurity, ConnectionMeters, ErrorMapper, Traffic } from "./handler.js";
 import type { RepeatableMemory } from "./repeatable-messages.js";
 
 /** An HTTP/2 stream, whatever data the connection attaches to it. */
@@ -36,6 +36,7 @@ export interface CallConnection<Call> extends StreamConnection {
   readonly messageBytesMax: number;
   readonly streamWindowBytes: number;
   readonly observer: CallObserver | undefined;
+  readonly meters: ConnectionMeters | undefined;
   readonly mapError: ErrorMapper;
   readonly wheel: DeadlineWheel;
   readonly traffic: Traffic;
@@ -59,6 +60,8 @@ export interface CallConnection<Call> extends StreamConnection {
     body: Uint8Array,
     trailers: OutgoingFields,
   ): void;
+  /** Lets the meter of a call with a large answer decide when the queued data is sent, until little is left. */
+  sendInTurnsOf(meter: CallMeter): void;
   answerInParts(
     stream: CallStream,
     head: OutgoingFields,

@@ -17,6 +17,7 @@ import type { CallConnection, CallStream } from "./call-connection.js";
 import { WheelEntry } from "./deadline-wheel.js";
 import { Deframer, encodeStatusText, messagePrefix, PREFIX_BYTES, tooLarge, writePrefix } from "./framing.js";
 import type {
+  CallMeter,
   ClientSecurity,
   Handler,
   MessageCounters,
@@ -85,6 +86,10 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   readonly #began: number;
   /** Since when the client has to send a message or to read the answer; `Infinity` if it has to do neither. */
   waitsSince: number;
+  #meter: CallMeter | undefined = undefined;
+  /** What a meter that is created later has missed. */
+  #unmeteredRequest: Uint8Array | undefined = undefined;
+  #unmeteredSentBytes = 0;
 
   constructor(
     connection: CallConnection<ServerCall>,
@@ -118,6 +123,9 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     }
     return this.#abortController.signal;
   }
+  get meter(): CallMeter | undefined {
+    return this.#meter ?? this.#useMeter(this.#connection.meters?.meterOf(this, this.#route.handler!.kind));
+  }
   get stream(): CallStream {
     return this.#stream;
   }
@@ -149,7 +157,10 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** Starts the call after its headers. `ended`: there is no body. */
   begin(ended: boolean): void {
     const { handler, refusal } = this.#route;
-    if (handler !== undefined) this.#connection.observer?.started(this.path, handler.kind);
+    if (handler !== undefined) {
+      this.#connection.observer?.started(this.path, handler.kind);
+      if (handler.kind !== "unary") this.#meter = this.#connection.meters?.meterOf(this, handler.kind);
+    }
     if (refusal !== undefined) this.refuse(refusal);
     else if (handler!.kind === "bidirectional") this.#runBidirectional(handler!.handle);
     if (ended) this.#endInput();
@@ -290,6 +301,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   #takeMessage(message: Uint8Array): void {
     this.#connection.traffic.receivedBytes += message.length;
+    if (this.#meter !== undefined) this.#meter.onReceived(message);
+    else if (this.#connection.meters !== undefined) this.#unmeteredRequest ??= message;
     if (this.#messages !== undefined) this.#guard(() => this.#messages!.take(message));
     else if (!this.#hasRequest) this.#takeRequest(message);
   }
@@ -362,7 +375,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   answerInParts(message: MessageInParts): void {
     if (this.#answersLater) this.#settle();
     if (this.#state !== "running") return;
-    this.#connection.traffic.sentBytes += message.size;
+    this.#countSent(message.size);
     if (this.#route.gzip) {
       this.#sendCompressed((then) => this.#connection.gzipQueue.compressParts(message, then));
       this.#end(OK_TRAILERS, GrpcStatus.ok);
@@ -371,6 +384,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     this.#headSent = true;
     this.#close(GrpcStatus.ok);
     writePrefix(sharedPrefix, message.size, false);
+    const { meter } = this;
+    if (meter !== undefined) this.#connection.sendInTurnsOf(meter);
     this.#connection.answerInParts(this.#stream, this.#route.head, sharedPrefix, message, OK_TRAILERS);
     this.#connection.ended(this);
   }
@@ -395,7 +410,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
       return;
     }
     this.#headSent = true;
-    this.#connection.traffic.sentBytes += message.length;
+    this.#countSent(message.length);
     this.#close(GrpcStatus.ok);
     writePrefix(sharedPrefix, message.length, false);
     this.#connection.answer(this.#stream, this.#route.head, sharedPrefix, message, OK_TRAILERS);
@@ -489,7 +504,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** False if the queue is full: wait for `onDrain`. */
   send(message: Uint8Array): boolean {
     this.#sendHead();
-    this.#connection.traffic.sentBytes += message.length;
+    this.#countSent(message.length);
     if (!this.#route.gzip) return this.#sendFrame(message, false);
     this.#sendCompressed((then) => this.#connection.gzipQueue.compress(message, then));
     return false;
@@ -516,7 +531,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     if (this.#route.gzip || beginning > sharedBeginning.length) return this.send(Buffer.concat([head, body]));
     this.#sendHead();
     const size = head.length + body.length;
-    this.#connection.traffic.sentBytes += size;
+    this.#countSent(size);
     writePrefix(sharedBeginning, size, false);
     for (let i = 0; i < head.length; i++) sharedBeginning[PREFIX_BYTES + i] = head[i]!;
     return this.#queue(sharedBeginning.subarray(0, beginning), body);
@@ -525,7 +540,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   sendLarge(head: Uint8Array, pieces: readonly Uint8Array[]): boolean {
     this.#sendHead();
     const size = pieces.reduce((sum, { length }) => sum + length, head.length);
-    this.#connection.traffic.sentBytes += size;
+    this.#countSent(size);
     if (this.#route.gzip) {
       const parts = [head.slice(), ...pieces];
       this.#sendCompressed((then) => this.#connection.gzipQueue.compressParts({ size, parts: () => parts }, then));
@@ -553,7 +568,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** The messages are not compressed, which gRPC allows on any stream. */
   sendRepeatable(messages: readonly MessagePieces[], repeat: RepeatMessages): boolean {
     this.#sendHead();
-    for (const pieces of messages) this.#connection.traffic.sentBytes += sizeOf(pieces);
+    for (const pieces of messages) this.#countSent(sizeOf(pieces));
     const pieces = framed(messages);
     // Fill the window in any case: only a client that reads on causes the messages to be generated again.
     const sent = Math.max(0, Math.min(this.#windowLeft, sizeOf(pieces)));
@@ -582,6 +597,12 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   onLost(): void {
     this.#connection.reset(this.#stream, ErrorCode.internalError);
     this.abort();
+  }
+
+  #countSent(bytes: number): void {
+    this.#connection.traffic.sentBytes += bytes;
+    if (this.#meter === undefined) this.#unmeteredSentBytes += bytes;
+    else this.#meter.onSent(bytes);
   }
 
   #queue(prefix: Uint8Array, body: Uint8Array): boolean {
@@ -678,9 +699,23 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   #observeEnd(status: number): void {
     const { handler } = this.#route;
-    const { observer } = this.#connection;
-    if (handler === undefined || observer === undefined) return;
-    observer.ended(this.path, handler.kind, status, this.#connection.timeOfTurn() - this.#began, this.peer);
+    const { observer, meters } = this.#connection;
+    if (handler === undefined || (observer === undefined && meters === undefined)) return;
+    const tookMs = this.#connection.timeOfTurn() - this.#began;
+    observer?.ended(this.path, handler.kind, status, tookMs, this.peer);
+    if (meters === undefined) return;
+    if (status !== GrpcStatus.ok || this.#meter !== undefined) this.meter!.onEnded(status, tookMs);
+    else {
+      const bytes = (this.#unmeteredRequest?.length ?? 0) + this.#unmeteredSentBytes;
+      this.#useMeter(meters.meterOfAnswered(this, bytes, tookMs))?.onEnded(status, tookMs);
+    }
+  }
+
+  #useMeter(meter: CallMeter | undefined): CallMeter | undefined {
+    if (meter === undefined) return undefined;
+    if (this.#unmeteredRequest !== undefined) meter.onReceived(this.#unmeteredRequest);
+    if (this.#unmeteredSentBytes > 0) meter.onSent(this.#unmeteredSentBytes);
+    return (this.#meter = meter);
   }
 
   /** The deadline has passed; or, after the end of the call, the time that the client has to stop sending. */

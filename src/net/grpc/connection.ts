@@ -32,7 +32,15 @@ import { ServerCall } from "./call.js";
 import type { CallConnection, HttpCallConnection } from "./call-connection.js";
 import { type DeadlineWheel, WheelEntry } from "./deadline-wheel.js";
 import { GzipQueue } from "./gzip-queue.js";
-import type { CallObserver, ClientSecurity, ErrorMapper, Traffic } from "./handler.js";
+import type {
+  CallMeter,
+  CallObserver,
+  ClientSecurity,
+  ConnectionMeters,
+  ErrorMapper,
+  Meters,
+  Traffic,
+} from "./handler.js";
 import type { GrpcLimits } from "./limits.js";
 import { HttpCall, type HttpCallHandler } from "./http-call.js";
 import type { LimitLog } from "./limit-log.js";
@@ -55,6 +63,7 @@ export interface ConnectionHost {
   readonly router: Router;
   readonly mapError: ErrorMapper;
   readonly observer: CallObserver | undefined;
+  readonly meters: Meters | undefined;
   readonly limitLog: LimitLog;
   readonly wheel: DeadlineWheel;
   /** Handles requests other than gRPC; without it they are rejected. */
@@ -93,6 +102,9 @@ const SLACK_SHARE = 1 / 4;
 /** Calls of a method that continue with one write: streams send only in a later turn, and all would find room. */
 const UNPARKED_MAX = 256;
 
+/** Queued data up to this size does not wait for the client's turn. */
+const SENT_AT_ONCE_BYTES_MAX = 64 * 1024;
+
 /** Number of tolerated pings before a connection is closed, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
 /**
@@ -122,6 +134,7 @@ export class GrpcConnection
   readonly #socket: Duplex;
   readonly peer: string;
   readonly security: ClientSecurity | undefined;
+  readonly meters: ConnectionMeters | undefined;
   readonly #http2: Http2Connection<ConnectionCall>;
   readonly #startedAt: number;
   /** The time at which the current input arrived, or of the last periodic check. */
@@ -132,6 +145,9 @@ export class GrpcConnection
   #writingSince = 0;
   #written: Uint8Array = NO_BYTES;
   readonly #onWritten = (): void => this.#finishWrite();
+  /** The meter of the newest large answer while one is sent, and whether its turn is awaited. */
+  #largeSender: CallMeter | undefined;
+  #awaitsTurn = false;
 
   /** Calls of this turn with a deadline, or whose client may still send; most end within the turn. */
   #newCalls: ServerCall[] = [];
@@ -167,6 +183,7 @@ export class GrpcConnection
     this.#socket = socket;
     this.peer = peer;
     this.security = security;
+    this.meters = host.meters?.();
     this.now = host.now();
     this.#startedAt = this.now;
     this.#receivedAt = this.now;
@@ -233,6 +250,9 @@ export class GrpcConnection
   ): void {
     this.#http2.answer(stream, head, prefix, body, trailers);
     this.flushSoon();
+  }
+  sendInTurnsOf(meter: CallMeter): void {
+    this.#largeSender = meter;
   }
   answerInParts(
     stream: Http2Stream<ConnectionCall>,
@@ -452,7 +472,10 @@ export class GrpcConnection
     }
     const call = new ServerCall(this, stream, fields, route, this.now);
     stream.user = call;
-    if (route.handler !== undefined) stream.group = route.path;
+    if (route.handler !== undefined) {
+      stream.group = route.path;
+      stream.isUrgent = route.handler.kind !== "serverStreaming" && route.handler.isUrgent === true;
+    }
     if (route.timeoutMs !== undefined) this.#newCalls.push(call);
     call.begin(ended);
   }
@@ -539,9 +562,39 @@ export class GrpcConnection
     if (this.#closed || this.#closingAt !== undefined) return;
     if (!this.#writing) {
       if (this.#parked !== undefined) this.#unpark(this.#parked);
-      if (this.#http2.hasQueue) this.#http2.pump();
-      if (this.#http2.outputBytes > 0) this.#write();
+      if (this.#largeSender !== undefined) this.#sendLarge(this.#largeSender);
+      else this.#sendQueued();
     }
+    this.#closeIfDone();
+  }
+
+  #sendQueued(): void {
+    if (this.#http2.hasQueue) this.#http2.pump();
+    if (this.#http2.outputBytes > 0) this.#write();
+  }
+
+  /** Queued data waits for the client's turn. What is in the output already, as small answers are, does not. */
+  #sendLarge(meter: CallMeter): void {
+    const { bytes, unreadBytes } = this.#http2.queued;
+    if (bytes - unreadBytes <= SENT_AT_ONCE_BYTES_MAX) {
+      this.#largeSender = undefined;
+      return this.#sendQueued();
+    }
+    if (this.#http2.hasQueue && !this.#awaitsTurn) {
+      this.#awaitsTurn = true;
+      meter.sendInTurn(() => this.#onTurn());
+    }
+    if (!this.#writing && this.#http2.outputBytes > 0) this.#write();
+  }
+
+  #onTurn(): void {
+    this.#awaitsTurn = false;
+    if (this.#closed || this.#closingAt !== undefined || this.#writing) return; // the end of the write asks again
+    this.#sendQueued();
+    this.#closeIfDone();
+  }
+
+  #closeIfDone(): void {
     if (this.#http2.fault !== undefined) this.#beginClosing();
     else if (this.#http2.isDrained && this.#http2.outputBytes === 0) this.#beginClosing();
   }

@@ -13,6 +13,7 @@ import { Deframer, encodeStatusText, frameMessage, parseTimeout } from "./framin
 import {
   BoundPort,
   type Call,
+  type CallMeter,
   GRPC_SERVER_DEFAULTS,
   GrpcError,
   GrpcServer,
@@ -534,4 +535,31 @@ test("each call is observed at its start and at its end with the status", async 
   await failure("/t.T/Bad");
   await failure("/t.T/Unknown");
   assert.deepEqual(seen, ["/t.T/Echo unary", "/t.T/Echo 0", "/t.T/Bad unary", "/t.T/Bad 2"]);
+});
+
+test("a unary call gets a meter when it asks, fails or is chosen at its end; that is told the whole call once", async (t) => {
+  const seen: string[] = [];
+  const meterOf = (): CallMeter => ({
+    onReceived: (message) => seen.push(`received ${text(message)}`),
+    onSent: (bytes) => seen.push(`sent ${bytes}`),
+    onEnded: (status) => seen.push(`ended ${status}`),
+    sendInTurn: (work) => work(),
+  });
+  const { unary, failure } = await grpcFixture(
+    t,
+    {
+      "/t.T/Echo": echo,
+      "/t.T/Ask": { kind: "unary", handle: (_request, call) => Buffer.from(String(call.meter === call.meter)) },
+      "/t.T/Bad": { kind: "unary", handle: () => Promise.reject(new Error("bad")) },
+    },
+    { meters: () => ({ meterOf, meterOfAnswered: (_call, bytes) => (bytes === 12 ? meterOf() : undefined) }) },
+  );
+  await unary("/t.T/Echo", Buffer.from("left out"));
+  assert.deepEqual(seen.splice(0), []);
+  await unary("/t.T/Echo", Buffer.from("chosen"));
+  assert.deepEqual(seen.splice(0), ["received chosen", "sent 6", "ended 0"]);
+  await unary("/t.T/Ask", Buffer.from("a"));
+  assert.deepEqual(seen.splice(0), ["received a", "sent 4", "ended 0"]);
+  await failure("/t.T/Bad", Buffer.from("b"));
+  assert.deepEqual(seen.splice(0), ["received b", "ended 2"]);
 });

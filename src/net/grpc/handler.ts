@@ -26,7 +26,37 @@ export interface Call {
    * first use.
    */
   readonly signal: AbortSignal;
+  /** Undefined on a server without meters. That of a unary call is created on first use. */
+  readonly meter?: CallMeter | undefined;
 }
+
+/** Follows one call, for a server that knows who uses it. Sizes are those of messages without compression. */
+export interface CallMeter {
+  /** @param message stays valid, and must not change */
+  onReceived(message: Uint8Array): void;
+  onSent(bytes: number): void;
+  /** Called once. A large answer may still be on its way. */
+  onEnded(status: number, tookMs: number): void;
+  /** Calls `work`, which sends the next piece of a large answer, when it is the client's turn: now or later. */
+  sendInTurn(work: () => void): void;
+}
+
+/** Makes the meter of a call that has a handler. */
+export type MeterFactory = (call: Call, kind: HandlerKind) => CallMeter;
+
+/** Makes the meters of a connection's calls. A stream has one from its start; most unary calls never need one. */
+export interface ConnectionMeters {
+  meterOf(call: Call, kind: HandlerKind): CallMeter;
+  /**
+   * Called when a unary call has succeeded without a meter. If it returns one, that is told the whole call.
+   *
+   * @param bytes size of the request and the answer
+   */
+  meterOfAnswered(call: Call, bytes: number, tookMs: number): CallMeter | undefined;
+}
+
+/** Called once for each connection. */
+export type Meters = () => ConnectionMeters;
 
 /**
  * A message that is generated while it is sent, so that a large one is never in memory twice and does not block the
@@ -105,6 +135,8 @@ export type Handler =
        * once. Such a call must not wait for other calls.
        */
       readonly hasLargeAnswers?: boolean;
+      /** Whether its answers are sent before the queued data of other calls on the connection. For small ones that must not be late. */
+      readonly isUrgent?: boolean;
       /** Returns the answer, a promise, or undefined to answer later through the call, which needs no promise. */
       readonly handle: (request: Uint8Array, call: UnaryCall) => Uint8Array | Promise<Uint8Array> | undefined;
     }
@@ -121,6 +153,8 @@ export type Handler =
   | {
       /** Client streaming is a bidirectional call with one answer. */
       readonly kind: "bidirectional";
+      /** As for unary calls. */
+      readonly isUrgent?: boolean;
       readonly handle: (stream: MessageStream, call: Call) => void;
     };
 

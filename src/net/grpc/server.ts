@@ -19,7 +19,7 @@ import { setImmediate } from "../../base/platform/node/real-time.js";
 import { BufferPool } from "./buffer-pool.js";
 import { type ConnectionHost, GrpcConnection, type HttpCallService } from "./connection.js";
 import { DeadlineWheel } from "./deadline-wheel.js";
-import type { CallObserver, ClientSecurity, ErrorMapper, HandlerTable, Traffic } from "./handler.js";
+import type { CallObserver, ClientSecurity, ErrorMapper, HandlerTable, Meters, Traffic } from "./handler.js";
 import { LimitLog } from "./limit-log.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
 import { Router } from "./route.js";
@@ -60,6 +60,7 @@ export interface GrpcServerDependencies {
   readonly handlers: HandlerTable;
   readonly mapError: ErrorMapper;
   readonly observer?: CallObserver;
+  readonly meters?: Meters | undefined;
   /** For warnings about clients that reach a limit. */
   readonly log?: Log | undefined;
   /** Handles HTTP/2 requests other than gRPC: an `HttpServer`. Without it they are rejected. */
@@ -88,7 +89,7 @@ export class GrpcServer {
   #onAllClosed: (() => void) | undefined;
 
   constructor(options: GrpcServerOptions, dependencies: GrpcServerDependencies) {
-    const { clock, handlers, mapError, observer, log = silentLog, plain } = dependencies;
+    const { clock, handlers, mapError, observer, meters, log = silentLog, plain } = dependencies;
     const { streamsMax, messageBytesMax, pingGapMsMin, keepAliveMs, keepAliveTimeoutMs } = options;
     const { gzip = true, limits = GRPC_LIMITS } = options;
     observer?.serves?.(handlers);
@@ -104,6 +105,7 @@ export class GrpcServer {
       router: new Router(handlers, gzip),
       mapError,
       observer,
+      meters,
       limitLog: new LimitLog(log),
       wheel: this.#wheel,
       buffers: new BufferPool(limits.spareBytesMax),

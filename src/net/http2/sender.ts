@@ -64,7 +64,7 @@ export class Sender<User> {
   #buffer: Uint8Array = NO_BYTES;
   #end = 0;
   readonly #ring = new Fifo<Http2Stream<User>>();
-  /** Streams of the ring whose turn came while the connection's window was closed; they are first when it opens. */
+  /** Streams of the ring whose turn came while the connection's window was closed, and urgent ones; they are first when it is open. */
   readonly #starved = new Fifo<Http2Stream<User>>();
 
   /** The client's windows: for the connection, and for a new stream. */
@@ -322,7 +322,7 @@ export class Sender<User> {
   #enterRing(stream: Http2Stream<User>): void {
     if (stream.inRing) return;
     stream.inRing = true;
-    this.#ring.push(stream);
+    (stream.isUrgent ? this.#starved : this.#ring).push(stream);
   }
 
   /**

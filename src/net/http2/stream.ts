@@ -62,6 +62,8 @@ export class Http2Stream<User> {
   queueMarkBytes = 0;
   /** Whether the stream is in the sender's ring. */
   inRing = false;
+  /** Whether it enters the ring at the front. */
+  isUrgent = false;
   /** Whether the sender was paused. */
   awaitsDrain = false;
 

@@ -22,9 +22,11 @@ import type { Metrics } from "../member/metrics.js";
 import type { AnswerBehaviour } from "../../base/versions/index.js";
 import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./access-control.js";
 import { type ClientError, clientErrorIn } from "./errors.js";
-import { createHttpTable, createMetricsTable, type HttpDependencies } from "./http.js";
+import { createHttpTable, createMetricsTable, type HttpDependencies, onlyGet } from "./http.js";
 import { answersOf } from "./request-handling.js";
 import { createHandlers } from "./services.js";
+import type { ClientUsage } from "./usage/client-usage.js";
+import { USAGE_PATH } from "../usage/index.js";
 import type { ServingState } from "./serving-state.js";
 
 export interface ClientPortDependencies {
@@ -33,6 +35,8 @@ export interface ClientPortDependencies {
   readonly metrics: Metrics;
   readonly exposition: HttpDependencies["exposition"];
   readonly observer?: CallObserver;
+  /** Counts the calls by client, and shares the member among them. */
+  readonly usage?: ClientUsage;
   /** For warnings about clients that reach a limit. */
   readonly log?: Log;
   readonly serving?: ServingState;
@@ -90,7 +94,7 @@ export function serveClientPort(
   dependencies: ClientPortDependencies,
   { traffic = "grpc+http", http: httpOptions, tls, allowPlaintext = false, ...options }: ClientPortOptions = {},
 ): SharedPort {
-  const { clock, observer, log } = dependencies;
+  const { clock, observer, usage, log } = dependencies;
   const own = createHandlers(dependencies);
   const handlers = dependencies.wrap?.(own) ?? own;
   const http =
@@ -102,6 +106,7 @@ export function serveClientPort(
       clock,
       handlers,
       log,
+      meters: usage && (() => usage.connectionMeters()),
       mapError: errorMapper(dependencies),
       ...(http === undefined ? {} : { plain: http }),
       ...(observer === undefined ? {} : { observer }),
@@ -138,17 +143,25 @@ function httpServer(
   handlers: HandlerTable,
   options: ClientHttpOptions,
 ): HttpServer {
-  const { clock, member, observer } = dependencies;
+  const { clock, member, observer, usage } = dependencies;
   const bytesMax = messageBytesMax(dependencies);
   const observed = observer === undefined ? {} : { observer };
   const mapError = errorMapper(dependencies);
   const answers = (): AnswerBehaviour => answersOf(member);
   const gateway = options.gateway
-    ? new Gateway({ messageBytesMax: bytesMax, answers }, { clock, handlers, mapError, ...observed })
+    ? new Gateway(
+        { messageBytesMax: bytesMax, answers },
+        { clock, handlers, mapError, meterOf: usage?.meterOf, ...observed },
+      )
     : undefined;
   if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);
   const sockets = gateway && new GatewaySockets(gateway, clock);
   const table = new Map([...createHttpTable(dependencies), ...(dependencies.moreEndpoints ?? [])]);
+  if (usage !== undefined)
+    table.set(
+      USAGE_PATH,
+      onlyGet((request) => usage.answer(request)),
+    );
   return new HttpServer(
     {
       bodyBytesMax: bytesMax,

@@ -22,7 +22,7 @@ export function healthHandlers(dependencies: ServiceDependencies): [string, Hand
   // Like etcd, only the server as a whole has a status, under the empty name.
   const statusOf = (service: string): HealthCheckResponse_ServingStatus =>
     service === "" ? serving.status : SERVICE_UNKNOWN;
-  return [
+  const handlers: [string, Handler][] = [
     [
       "/grpc.health.v1.Health/Check",
       unary(dependencies, HealthCheckRequest, HealthCheckResponse, ({ service }) => {
@@ -55,4 +55,5 @@ export function healthHandlers(dependencies: ServiceDependencies): [string, Hand
       },
     ],
   ];
+  return handlers.map(([path, handler]) => [path, { ...handler, isUrgent: true }]);
 }

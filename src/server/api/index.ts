@@ -17,4 +17,6 @@ export { profileEndpoints } from "./profiles.js";
 export { ServingState } from "./serving-state.js";
 export { SlowCalls } from "./slow-calls.js";
 export { serveStandIn, type StandInDependencies } from "./stand-in.js";
+export type { RequestLog } from "./usage/call-account.js";
+export { ClientUsage } from "./usage/client-usage.js";
 export { createHandlers } from "./services.js";

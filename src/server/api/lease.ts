@@ -62,6 +62,7 @@ export function leaseHandlers(dependencies: ServiceDependencies): [string, Handl
       path("LeaseKeepAlive"),
       {
         kind: "bidirectional",
+        isUrgent: true,
         handle: (stream, call) => {
           checkCall(dependencies, call, "stream", false);
           new KeepAlives(stream, member, contextOf(call)).begin(call);

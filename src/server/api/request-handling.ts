@@ -5,12 +5,13 @@ import type { Call, Handler } from "../../net/grpc/handler.js";
 import { GrpcError } from "../../net/grpc/status.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { BinaryWriter } from "../../base/proto/binary.js";
-import type { CallContext } from "../member/contract.js";
+import type { CallContext, ClientShare } from "../member/contract.js";
 import type { MemberServices } from "../member/services.js";
 import type { Metrics, Tally } from "../member/metrics.js";
 import { type AnswerBehaviour, ANSWERS } from "../../base/versions/index.js";
 import { ApiError, CLIENT_ERRORS, MalformedRequest } from "./errors.js";
 import type { ServingState } from "./serving-state.js";
+import { CallAccount } from "./usage/call-account.js";
 
 /** The functions that are generated for each message. */
 export interface Codec<Message> {
@@ -145,6 +146,10 @@ class Context implements CallContext {
 
   get signal(): AbortSignal {
     return this.#call.signal;
+  }
+
+  get share(): ClientShare | undefined {
+    return CallAccount.of(this.#call);
   }
 }
 

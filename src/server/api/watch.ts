@@ -41,6 +41,8 @@ import { CLIENT_ERRORS, MalformedRequest, toClientError } from "./errors.js";
 import { WatchTimes } from "./metrics/watch-times.js";
 import { ProgressRequests } from "./progress-requests.js";
 import { checkCall, contextOf, type ServiceDependencies } from "./request-handling.js";
+import { CallAccount } from "./usage/call-account.js";
+import { WatchAccount } from "./usage/watch-account.js";
 
 export function watchHandlers(dependencies: ServiceDependencies): [string, Handler][] {
   const { member } = dependencies;
@@ -109,6 +111,8 @@ class WatchCall implements WatchStreamReceiver {
   #queueSizedFor = 0;
   #watch: WatchStream | undefined;
   #progress: ProgressRequests | undefined;
+  #account: CallAccount | undefined;
+  #watchAccount: WatchAccount | undefined;
 
   constructor(stream: MessageStream, { member, clock }: ServiceDependencies, encoding: Encoding, times: WatchTimes) {
     this.#stream = stream;
@@ -123,6 +127,7 @@ class WatchCall implements WatchStreamReceiver {
     // A client that has finished sending still receives events: as in etcd, only the end of the call closes the stream.
     this.#stream.onClose = () => {
       this.#progress?.close();
+      this.#watchAccount?.close();
       this.#watch?.close();
     };
     const watch = this.#member.watches.open(
@@ -131,6 +136,10 @@ class WatchCall implements WatchStreamReceiver {
       contextOf(call),
     );
     this.#watch = watch;
+    this.#account = CallAccount.of(call);
+    // A stream that has ended at once would never be removed.
+    if (this.#account !== undefined && this.#account.abandoned === undefined)
+      this.#watchAccount = new WatchAccount(this.#account, watch);
     this.#stream.onMessage = (bytes) => this.#receive(watch, bytes);
     this.#stream.onDrain = () => this.#resume(watch);
   }
@@ -143,6 +152,7 @@ class WatchCall implements WatchStreamReceiver {
     const { requestUnion: request } = decodeWatchRequest(bytes);
     switch (request?.$case) {
       case "createRequest":
+        this.#watchAccount?.onCreateRequest(request.value);
         watch.create(toWatchCreation(request.value));
         return;
       case "cancelRequest":
@@ -171,6 +181,7 @@ class WatchCall implements WatchStreamReceiver {
 
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
     this.#times.beginEvents();
+    this.#account?.turnTo(watcher.span.key);
     this.#guarded(() => {
       const { id, options } = watcher;
       const { raftTerm } = this.#member.requests.header();
@@ -228,6 +239,7 @@ class WatchCall implements WatchStreamReceiver {
 
   onNotice({ revision, watchId, created, canceled, compactRevision, refusal }: WatchNotice): void {
     this.#times.beginNotice();
+    if (created) this.#watchAccount?.onCreateResponse(refusal);
     this.#guarded(() => {
       const header = { ...this.#member.requests.header(), revision };
       const cancelReason = refusal === undefined ? "" : cancelReasonOf(refusal);

@@ -34,6 +34,8 @@ export interface Tokens {
   issue(assigned: string, username: string, revision: number): Promise<string>;
   /** Undefined for an unknown or expired token. @param checksIssueTime false accepts a token whose time of issue is in the future */
   find(token: string, checksIssueTime?: boolean): Bearer | undefined | Promise<Bearer | undefined>;
+  /** The user of a token that was issued or verified here before. It does not check the expiry, and changes nothing. */
+  peek(token: string): string | undefined;
   /** The log index that must be applied here before `find` can decide about the token; 0 when it can decide immediately. */
   indexOf(token: string): number;
   /** Ends all tokens of a user, who was deleted or has a new password. */

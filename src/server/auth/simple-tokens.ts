@@ -82,6 +82,10 @@ export class SimpleTokens implements Tokens {
     return session;
   }
 
+  peek(token: string): string | undefined {
+    return this.#sessions.get(token)?.username;
+  }
+
   /** One more than the index in the token. etcd waits only for that index, and may then miss a token that the next entry creates. */
   indexOf(token: string): number {
     const form = FORM.exec(token);

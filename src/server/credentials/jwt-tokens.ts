@@ -75,6 +75,10 @@ export class JwtTokens implements Tokens {
     return undefined;
   }
 
+  peek(token: string): string | undefined {
+    return this.#cache.get(token)?.username;
+  }
+
   async #verify(token: string, checksIssueTime: boolean): Promise<Bearer | undefined> {
     const now = this.#d.clock.wallNow();
     try {

@@ -18,6 +18,9 @@ export class NoTokens implements Tokens {
   find(): undefined {
     return undefined;
   }
+  peek(): undefined {
+    return undefined;
+  }
   indexOf(): number {
     return 0;
   }

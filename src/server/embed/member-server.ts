@@ -97,7 +97,10 @@ async function startOnce(options: ServerOptions, { platform, control, backup }: 
       member: new EmbeddedMember(member),
       urls: surroundings.ports,
       parts: () => member,
-      stop: () => inTurn(stopServing(member, ports), () => backup?.unfollow()),
+      stop: () => {
+        const stopped = inTurn(stopServing(member, ports), () => backup?.unfollow());
+        return inTurn(stopped, () => surroundings.requestLog?.close());
+      },
     };
   } catch (error) {
     await surroundings.close();
@@ -128,8 +131,17 @@ async function startPiloted(
     backup,
     onFailure,
   });
-  await server.start();
-  return { member: embedded!, urls: surroundings.ports, parts: () => newest!, stop: () => server.stop() };
+  const closeLog = (): Promise<void> | undefined => surroundings.requestLog?.close();
+  await server.start().catch(async (error: unknown) => {
+    await closeLog();
+    throw error;
+  });
+  return {
+    member: embedded!,
+    urls: surroundings.ports,
+    parts: () => newest!,
+    stop: () => inTurn(server.stop(), closeLog),
+  };
 }
 
 /** The second step is also taken if the first fails. */

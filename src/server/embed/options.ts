@@ -60,6 +60,8 @@ export interface ServerOptions {
   readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log };
   /** Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's `--unsafe-no-fsync`). For tests. */
   readonly unsafeNoFsync?: boolean;
+  /** Path of a file or named pipe that gets a JSON line for each request (docs/request-log.md). */
+  readonly requestLog?: string | undefined;
   /** Serve profiles of this process below `/debug/pprof/` on the client URLs (etcd's `--enable-pprof`). */
   readonly enablePprof?: boolean;
   /** Report NOT_SERVING in the health service while the member defragments (etcd's feature gate `StopGRPCServiceOnDefrag`). */

@@ -3,7 +3,7 @@
  * serve when there is one.
  */
 import { urlAsPathFault } from "../../base/url-as-path.js";
-import { profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../api/index.js";
+import { ClientUsage, profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../api/index.js";
 import type { Credentials } from "../auth/index.js";
 import { AUTOPILOT_METRICS } from "../autopilot/index.js";
 import { BACKUP_METRICS } from "../backup/index.js";
@@ -28,6 +28,7 @@ import {
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
+import { RequestLogFile } from "./request-log-file.js";
 import { throwInvalidOptions, usesGeneratedCertificate } from "./tls.js";
 
 const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
@@ -42,11 +43,13 @@ export class Surroundings {
   #refresh: (() => void) | undefined;
   /** The client ports, with the URLs that the system chose. */
   readonly ports: BoundClientPorts;
+  /** Shared with the next surroundings. Close it after the last member has stopped. */
+  readonly requestLog: RequestLogFile | undefined;
 
   private constructor(
     options: ServerOptions,
     platform: Platform,
-    parts: Pick<Surroundings, "ports"> & {
+    parts: Pick<Surroundings, "ports" | "requestLog"> & {
       readonly metrics: PrometheusMetrics;
       readonly credentials: Credentials;
       readonly peerPort: OpenPeerPort | undefined;
@@ -58,6 +61,7 @@ export class Surroundings {
     this.#credentials = parts.credentials;
     this.#peerPort = parts.peerPort;
     this.ports = parts.ports;
+    this.requestLog = parts.requestLog;
   }
 
   /**
@@ -85,8 +89,8 @@ export class Surroundings {
     };
     checkClientPorts(clientOptions);
     checkPeerPort({ listenPeerUrls, peerTls });
-    for (const path of [options.dataDir, options.member?.walDir ?? ""]) {
-      const fault = urlAsPathFault(path, "give dataDir and walDir as paths on this machine");
+    for (const path of [options.dataDir, options.member?.walDir ?? "", options.requestLog ?? ""]) {
+      const fault = urlAsPathFault(path, "give dataDir, walDir and requestLog as paths on this machine");
       if (fault !== undefined) throwInvalidOptions(fault);
     }
     const dataDir = absolutePath(options.dataDir);
@@ -115,10 +119,14 @@ export class Surroundings {
       options.member?.initialAdvertisePeerUrls,
       { ...platform, metrics },
     );
+    let requestLog = former?.requestLog;
     try {
+      if (options.requestLog !== undefined)
+        requestLog ??= await RequestLogFile.open(options.requestLog, platform.clock);
       const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
-      return new Surroundings(options, platform, { metrics, credentials, peerPort, ports });
+      return new Surroundings(options, platform, { metrics, credentials, peerPort, ports, requestLog });
     } catch (error) {
+      await requestLog?.close();
       await peerPort?.peers.close();
       throw error;
     }
@@ -222,6 +230,7 @@ export class Surroundings {
       metrics,
       exposition: (version) => metrics.exposition(version),
       observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
+      usage: new ClientUsage({ clock: platform.clock, member, log: this.requestLog }),
       log: platform.log,
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
@@ -234,6 +243,7 @@ export class Surroundings {
   /** Closes the ports of a member that did not start. */
   async close(): Promise<void> {
     await this.ports.close();
+    await this.requestLog?.close();
     await this.disconnect();
   }
 

@@ -2,7 +2,7 @@
  * A call from the JSON gateway, as the handler sees it. Metadata are derived from the HTTP headers like in etcd's
  * gateway (grpc-gateway).
  */
-import type { MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
+import type { CallMeter, MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
 import type { HttpRequest } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { Clock, Timer } from "../../base/platform/clock.js";
@@ -49,6 +49,7 @@ export class GatewayCall implements UnaryCall {
   readonly #deadline: Timer | undefined;
   readonly #clock: Clock;
   #hasEnded = false;
+  meter: CallMeter | undefined;
   /** Set by the code that runs the handler. */
   onAnswer: (message: Uint8Array) => void = () => undefined;
   /** Called for every end without an answer: an error of the handler, the deadline, or `CLIENT_CANCELED`. */

@@ -8,7 +8,6 @@
  * - At most one message of a request is kept in memory, and none above the size limit of the handlers.
  */
 import type {
-  Call,
   CallObserver,
   ErrorMapper,
   Handler,
@@ -16,6 +15,7 @@ import type {
   HandlerTable,
   MessageCounters,
   MessageStream,
+  MeterFactory,
   Traffic,
 } from "../../net/grpc/handler.js";
 import {
@@ -41,6 +41,7 @@ export interface GatewayDependencies {
   readonly handlers: HandlerTable;
   readonly mapError: ErrorMapper;
   readonly observer?: CallObserver;
+  readonly meterOf?: MeterFactory | undefined;
 }
 
 export interface GatewayOptions {
@@ -87,17 +88,19 @@ export class Gateway implements HttpTable {
   readonly #handlers: HandlerTable;
   readonly #mapError: ErrorMapper;
   readonly #observer: CallObserver | undefined;
+  readonly #meterOf: MeterFactory | undefined;
   readonly #messageBytesMax: number;
   readonly #answers: () => AnswerBehaviour;
   /** Size of the messages, as if they had been sent over gRPC. */
   readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #serve: HttpHandler = (request) => this.#answer(request);
 
-  constructor(options: GatewayOptions, { clock, handlers, mapError, observer }: GatewayDependencies) {
+  constructor(options: GatewayOptions, { clock, handlers, mapError, observer, meterOf }: GatewayDependencies) {
     this.#clock = clock;
     this.#handlers = handlers;
     this.#mapError = mapError;
     this.#observer = observer;
+    this.#meterOf = meterOf;
     this.#messageBytesMax = options.messageBytesMax;
     this.#answers = options.answers ?? (() => ANSWERS[OLDEST_VERSION]);
   }
@@ -129,6 +132,7 @@ export class Gateway implements HttpTable {
   async #call(request: HttpRequest, route: GatewayRoute, handler: Handler): Promise<HttpAnswer> {
     const timeoutMs = timeoutOf(request);
     const call = new GatewayCall(route.path, request, timeoutMs, this.#clock);
+    call.meter = this.#meterOf?.(call, handler.kind);
     const observed = new ObservedCall(this.#observer, this.traffic, handler, call, this.#clock);
     try {
       if (handler.kind === "bidirectional")
@@ -414,18 +418,24 @@ async function runUnary(
   });
 }
 
-/** Reports a call to the metrics. `end` has no effect before `begin`. */
+/** Reports a call to the metrics and its meter. `end` has no effect before `begin`. */
 class ObservedCall {
   readonly #observer: CallObserver | undefined;
   readonly #traffic: Traffic;
   readonly #kind: HandlerKind;
-  readonly #call: Call;
+  readonly #call: GatewayCall;
   readonly #clock: Clock;
   readonly #began: number;
   #state: "new" | "running" | "ended" = "new";
   #counters: MessageCounters | undefined;
 
-  constructor(observer: CallObserver | undefined, traffic: Traffic, { kind }: Handler, call: Call, clock: Clock) {
+  constructor(
+    observer: CallObserver | undefined,
+    traffic: Traffic,
+    { kind }: Handler,
+    call: GatewayCall,
+    clock: Clock,
+  ) {
     this.#observer = observer;
     this.#traffic = traffic;
     this.#kind = kind;
@@ -443,18 +453,22 @@ class ObservedCall {
   onReceived(message: Uint8Array): void {
     this.#traffic.receivedBytes += message.length;
     this.#counters?.received.add(1);
+    this.#call.meter?.onReceived(message);
   }
 
   onSent({ length }: { readonly length: number }): void {
     this.#traffic.sentBytes += length;
     this.#counters?.sent.add(1);
+    this.#call.meter?.onSent(length);
   }
 
   end(status: number): void {
     if (this.#state !== "running") return;
     this.#state = "ended";
-    const { path, peer } = this.#call;
-    this.#observer?.ended(path, this.#kind, status, this.#clock.now() - this.#began, peer);
+    const { path, peer, meter } = this.#call;
+    const tookMs = this.#clock.now() - this.#began;
+    this.#observer?.ended(path, this.#kind, status, tookMs, peer);
+    meter?.onEnded(status, tookMs);
   }
 }
 

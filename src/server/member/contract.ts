@@ -35,6 +35,7 @@ import type {
   AuthenticateRequest,
   AuthenticateResponse,
 } from "../../base/proto/generated/etcdserverpb/auth.js";
+import type { StepRunner } from "../../base/platform/slices.js";
 import type { EncodedPairs } from "../../storage/mvcc/index.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type { Member } from "../../storage/membership/member.js";
@@ -57,6 +58,16 @@ export interface CallContext {
    * the gateway's own.
    */
   readonly commonName?: string | undefined;
+  /** Undefined for calls within the process, whose long reads take no turns with others. */
+  readonly share?: ClientShare | undefined;
+}
+
+/** A client's share of the member's thread (docs/fairness.md). It runs the steps of a long read in the client's turns. */
+export interface ClientShare extends StepRunner {
+  /** The same for all calls of the client. */
+  readonly client: string;
+  /** Counts work that was done elsewhere, for a key in Latin-1. */
+  charge(ms: number, key: string): void;
 }
 
 /** The part of `AbortSignal` that a member needs, so that this module stays pure. */
@@ -98,6 +109,10 @@ export interface LeaseList {
 
 /** Permission checks. Each rejects with the AuthError that etcd returns, and allows everything while authentication is disabled. */
 export interface AccessChecks {
+  /** Whether authentication is enabled. */
+  readonly isEnabled: boolean;
+  /** The user of a token that is known here, for reports. It checks nothing, and does not renew the token. */
+  userOfToken(token: string): string | undefined;
   /** Any user. For granting leases, listing leases without keys, members and alarms. */
   requireUser(context: CallContext | undefined): Promise<void>;
   /** A user with the role root. */

@@ -155,7 +155,7 @@ export class KeyRows implements OrderedRows {
     return this.#block(row).numbers[numberOf(row) + SUB]! >= 0;
   }
 
-  /** The numbers of all rows in use; for tests. */
+  /** The numbers of all rows in use. */
   *all(): Generator<number> {
     for (let row = 0; row < this.#used; row++) if (this.versionOf(row) !== FREE) yield row;
   }

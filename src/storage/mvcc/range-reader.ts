@@ -44,9 +44,9 @@ const NUMBERS_MASK = 0x3fff;
 const COMPARED_BYTES_MAX = 256 * 1024;
 const COMPARISON_BYTES = 128;
 /** Time limit of one reading step: each key may be on a page that has to be read from disk. */
-const READING_MS_MAX = 1;
+const READING_MS_MAX = 0.25;
 /** Bytes that one step reads at most, except for the last pair. */
-const READING_BYTES_MAX = 512 * 1024;
+const READING_BYTES_MAX = 128 * 1024;
 /** On a cold file: keys whose pages are read together, and attempts after which they are read synchronously. */
 const FETCHED_KEYS = 64;
 const FETCH_ROUNDS_MAX = 6;

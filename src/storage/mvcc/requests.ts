@@ -10,8 +10,7 @@ import { EMPTY_BYTES } from "../../base/bytes.js";
 import { InvariantError } from "../../base/errors.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
-import type { Clock } from "../../base/platform/clock.js";
-import { runInSlices } from "../../base/platform/slices.js";
+import { type Pace, runAtPace } from "../../base/platform/slices.js";
 import {
   type CompactionRequest,
   type CompactionResponse,
@@ -90,22 +89,18 @@ export function* packedRangeInSteps(view: Pick<ReadView, "read">, request: Range
 export async function applyRangeInSlices(
   store: Store,
   request: RangeRequest,
-  clock: Pick<Clock, "now" | "yield">,
+  pace: Pace,
   { uncounted = false }: { readonly uncounted?: boolean } = {},
 ): Promise<RangeResponse> {
   return withCompactionsPaused(store, [request.revision], () =>
-    runInSlices(rangeInSteps(store, request, uncounted), clock),
+    runAtPace(rangeInSteps(store, request, uncounted), pace),
   );
 }
 
 /** The same as encoded bytes, for callers that need no objects. */
-export async function readRangeInSlices(
-  store: Store,
-  request: RangeRequest,
-  clock: Pick<Clock, "now" | "yield">,
-): Promise<EncodedRange> {
+export async function readRangeInSlices(store: Store, request: RangeRequest, pace: Pace): Promise<EncodedRange> {
   const span = spanOf(request.key, request.rangeEnd);
-  return withCompactionsPaused(store, [request.revision], () => runInSlices(store.read(span, request), clock));
+  return withCompactionsPaused(store, [request.revision], () => runAtPace(store.read(span, request), pace));
 }
 
 export async function withCompactionsPaused<Answer>(

@@ -453,7 +453,8 @@ function transaction(
   s: StoreFixture,
   model: History,
   operations: readonly (
-    { kind: "put"; key: string; value: string } | { kind: "delete"; key: string; end: string | undefined }
+    | { kind: "put"; key: string; value: string }
+    | { kind: "delete"; key: string; end: string | undefined }
   )[],
 ): void {
   const txn = s.store.write();

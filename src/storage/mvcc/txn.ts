@@ -6,8 +6,7 @@
  */
 import { type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
-import type { Clock } from "../../base/platform/clock.js";
-import { runInSlices } from "../../base/platform/slices.js";
+import { type Pace, runAtPace } from "../../base/platform/slices.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type {
   PutRequest,
@@ -56,7 +55,7 @@ export interface EncodedTxn {
 export async function readTxnInSlices(
   store: Store,
   request: TxnRequest,
-  clock: Pick<Clock, "now" | "yield">,
+  pace: Pace,
   rules = DEFAULT_RULES,
 ): Promise<EncodedTxn> {
   const { revision, compactRevision } = store;
@@ -66,12 +65,12 @@ export async function readTxnInSlices(
     .filter((asked) => asked > 0 && asked >= compactRevision);
   return withCompactionsPaused(store, [revision, ...readable], async () => {
     const isLong = request.compare.some(({ rangeEnd }) => rangeEnd.length > 0);
-    const plan = isLong ? await runInSlices(planInSteps(view, request), clock) : planOf(store, request);
+    const plan = isLong ? await runAtPace(planInSteps(view, request), pace) : planOf(store, request);
     forEachOperation(plan, (operation) => checkRangeOperation({ revision, compactRevision }, operation));
     const ranges: EncodedRange[] = [];
     for (const { operation } of plan.steps) {
       const range = rangeReadOf(rangeOf(operation), rules);
-      ranges.push(await runInSlices(view.read(spanOf(range.key, range.rangeEnd), range), clock));
+      ranges.push(await runAtPace(view.read(spanOf(range.key, range.rangeEnd), range), pace));
     }
     return { succeeded: plan.succeeded, revision, ranges };
   });

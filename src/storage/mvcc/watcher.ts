@@ -7,6 +7,10 @@ import type { WatchEvent } from "./watch-event.js";
 export interface WatchReceiver {
   /** Whether it accepts more events. When this changes back to true, `Watchers.resume` must be called. */
   readonly isReady: boolean;
+  /** The receivers of one client take one turn together at reading the history. It must not change once there is a watcher. */
+  readonly client?: string | undefined;
+  /** Called with the time that a step of a scan for this watcher took. */
+  onScanned?(watcher: Watcher, ms: number): void;
   /**
    * The changes of one revision; for an unsynced watcher, possibly those of several revisions, in order.
    *

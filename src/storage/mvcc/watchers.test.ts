@@ -867,7 +867,8 @@ test("after random operations each watcher has received exactly the changes of a
 function transaction(
   s: StoreFixture,
   changes: readonly (
-    { kind: "put"; key: string; value: string } | { kind: "delete"; key: string; end: string | undefined }
+    | { kind: "put"; key: string; value: string }
+    | { kind: "delete"; key: string; end: string | undefined }
   )[],
 ): Row[] {
   const main = s.store.revision + 1;

@@ -13,7 +13,7 @@
  *              ready again        └─── stalled
  *
  * A scan reads a bounded part of the history once for all watchers of the queue that need it. It begins at the next revision of the first
- * watcher in the queue, so each one makes progress in its turn, however many revisions the others need.
+ * watcher in the queue, so each one makes progress in its turn, however many revisions the others need. Clients take turns at being first.
  *
  * A transaction may have hundreds of thousands of changes. All synced watchers are then delayed without reading the changes. Later turns
  * find out which of them watch a changed key; these get the changes from the history, and the others continue.
@@ -42,6 +42,7 @@ import type { Change, HistoryVisitor, Observer } from "./store.js";
 import { WatchEvent, type FindPrevious } from "./watch-event.js";
 import type { Watcher, WatchReceiver } from "./watcher.js";
 import { WatcherGroups } from "./watcher-groups.js";
+import { WatcherQueue } from "./watcher-queue.js";
 
 /** The interface to the store that watchers need. */
 export interface WatchedStore extends History {
@@ -94,12 +95,14 @@ export class Watchers implements Observer {
   /** Number of watchers that are delayed, unsynced or stalled. */
   #unsyncedCount = 0;
   /** Unsynced watchers whose receivers were ready when last checked, in the order in which they are served. */
-  readonly #queue = new Set<Watcher>();
+  readonly #queue = new WatcherQueue();
   readonly #stalled = new Map<WatchReceiver, Set<Watcher>>();
   /** Receivers that are ready again; their stalled watchers return to the queue, a few at a time. */
   readonly #resuming = new Set<WatchReceiver>();
   /** The current scan for watchers of the queue. */
   #scan: Steps<void> | undefined;
+  /** The watcher in whose turn it runs. */
+  #scanLeader: Watcher | undefined;
   /** Transactions whose events are still to be sent; the first one is being processed. */
   readonly #large: LargeTransaction[] = [];
   #delivery: Steps<void> | undefined;
@@ -370,17 +373,20 @@ export class Watchers implements Observer {
 
   /**
    * Runs one step of the pending work: reads a part of the history, or sends events that were read. Takes a few milliseconds at most.
+   *
+   * @returns the watcher in whose turn the step was, if it was one of a scan
    */
-  catchUp(): void {
+  catchUp(): Watcher | undefined {
     const store = this.#store;
-    if (store === undefined) return;
+    if (store === undefined) return undefined;
     for (const receiver of this.#resuming) this.#requeueStalled(receiver);
     if (this.#rereads.size > 0) this.#continueReread(store, this.#rereads.first!);
     // Alternate between the two, so that neither waits until the other has no work.
     this.#isDeliveryNext = !this.#isDeliveryNext;
     const hasQueue = this.#scan !== undefined || this.#queue.size > 0;
     if (this.#large.length > 0 && (this.#isDeliveryNext || !hasQueue)) this.#continueDelivery(store, this.#large[0]!);
-    else if (hasQueue) this.#continueScan(store);
+    else if (hasQueue) return this.#continueScan(store);
+    return undefined;
   }
 
   #continueReread(store: WatchedStore, reread: Reread): void {
@@ -402,9 +408,12 @@ export class Watchers implements Observer {
     return batch.events.length > 0 ? batch.events : undefined;
   }
 
-  #continueScan(store: WatchedStore): void {
+  #continueScan(store: WatchedStore): Watcher | undefined {
     this.#scan ??= this.#serveQueue(store);
-    if (this.#scan.next().done === true) this.#scan = undefined;
+    const isDone = this.#scan.next().done === true;
+    const leader = this.#scanLeader;
+    if (isDone) this.#scan = this.#scanLeader = undefined;
+    return leader;
   }
 
   #continueDelivery(store: WatchedStore, transaction: LargeTransaction): void {
@@ -469,6 +478,7 @@ export class Watchers implements Observer {
   *#serveQueue(store: WatchedStore): Steps<void> {
     const compacted: Watcher[] = [];
     const chosen = this.#choose(store, compacted);
+    this.#scanLeader = chosen[0];
     for (const watcher of compacted) {
       // A notification of another watcher may have cancelled it.
       if (watcher.state === "compacted") watcher.receiver.onCompacted(watcher, store.compactRevision);
@@ -552,11 +562,7 @@ export class Watchers implements Observer {
         chosen.push(watcher);
       }
     }
-    // Move them to the end of the queue, so that the others are served next.
-    for (const watcher of chosen) {
-      this.#queue.delete(watcher);
-      this.#queue.add(watcher);
-    }
+    this.#queue.moveToEnd(chosen);
     return chosen;
   }
 

@@ -45,6 +45,7 @@ const NO_TOKENS: Tokens = {
   assign: () => "",
   issue: () => Promise.resolve(""),
   find: () => undefined,
+  peek: () => undefined,
   indexOf: () => 0,
   invalidate: () => undefined,
   enable: () => undefined,

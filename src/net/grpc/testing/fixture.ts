@@ -6,7 +6,7 @@ import * as grpc from "@grpc/grpc-js";
 import { type HttpHandler, HttpServer } from "../../http/index.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import type { Log } from "../../../base/platform/log.js";
-import type { Call, CallObserver, Handler } from "../handler.js";
+import type { Call, CallObserver, Handler, Meters } from "../handler.js";
 import { type PortTls, SharedPort } from "../port.js";
 import { GRPC_SERVER_DEFAULTS, GrpcServer, type GrpcServerOptions } from "../server.js";
 
@@ -57,6 +57,7 @@ export async function grpcFixture(
     /** Whether the HTTP handlers are also served over HTTP/2. */
     plain?: boolean;
     observer?: CallObserver;
+    meters?: Meters;
     clock?: Clock;
     log?: Log;
     tls?: TlsOptions;
@@ -76,6 +77,7 @@ export async function grpcFixture(
       handlers: new Map(Object.entries(handlers)),
       mapError: (error) => ({ status: 2, text: error instanceof Error ? error.message : String(error) }),
       ...(parts.observer === undefined ? {} : { observer: parts.observer }),
+      meters: parts.meters,
       ...(parts.plain === true ? { plain: http } : {}),
     },
   );

@@ -73,6 +73,8 @@ export class FakeMember implements MemberServices {
   adminError: Error | undefined;
   /** All other calls are permitted. Authentication is disabled, so its calls fail. */
   readonly access: AccessChecks = {
+    isEnabled: false,
+    userOfToken: () => undefined,
     requireUser: () => Promise.resolve(),
     requireAdmin: () => (this.adminError === undefined ? Promise.resolve() : Promise.reject(this.adminError)),
     requireRead: () => Promise.resolve(),
@@ -443,6 +445,10 @@ export class FakeWatch implements WatchStream {
   constructor(receiver: WatchStreamReceiver, options: WatchStreamOptions) {
     this.receiver = receiver;
     this.options = options;
+  }
+
+  keys(): string[] {
+    return this.created.map(({ span }) => span.key);
   }
 
   create(request: WatchCreation): void {

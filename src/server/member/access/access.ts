@@ -79,6 +79,14 @@ export class Access implements AccessChecks, WatchPermissions {
       : this.#callerOfBearer(bearer);
   }
 
+  get isEnabled(): boolean {
+    return this.#d.current.tables.auth.isEnabled;
+  }
+
+  userOfToken(token: string): string | undefined {
+    return this.#d.tokens.peek(token.startsWith(BEARER_PREFIX) ? token.slice(BEARER_PREFIX.length) : token);
+  }
+
   usesCommonNames(): boolean {
     return this.#options.clientCertAuth && this.#d.current.tables.auth.isEnabled;
   }

@@ -83,7 +83,7 @@ export class KeyReads {
       requests.withHeader(
         await this.#range(request, context, (store, read) => {
           const isOneKey = read.rangeEnd.length === 0;
-          return isOneKey ? applyRange(store, read) : applyRangeInSlices(store, read, clock);
+          return isOneKey ? applyRange(store, read) : applyRangeInSlices(store, read, context?.share ?? clock);
         }),
       ),
     );
@@ -92,8 +92,9 @@ export class KeyReads {
   /** Like `range`, with the pairs in packed bytes, ready to be sent. */
   readRange(request: RangeRequest, context?: CallContext): Promise<EncodedRangeResponse> {
     const { slow, clock } = this.#d;
+    const pace = context?.share ?? clock;
     return slow.whileRanging(request, async () =>
-      this.#answerOf(await this.#range(request, context, (store, read) => readRangeInSlices(store, read, clock))),
+      this.#answerOf(await this.#range(request, context, (store, read) => readRangeInSlices(store, read, pace))),
     );
   }
 
@@ -106,7 +107,7 @@ export class KeyReads {
       lifecycle.assertRunning();
       const uncounted = !piece.countOnly;
       return current.read(({ store }) =>
-        times.whileRanging(() => applyRangeInSlices(store, piece, clock, { uncounted })),
+        times.whileRanging(() => applyRangeInSlices(store, piece, context?.share ?? clock, { uncounted })),
       );
     });
     for await (const piece of pieces) {
@@ -127,7 +128,7 @@ export class KeyReads {
         isSerializableTxn(request),
         context,
         (checks, caller) => checks.txn(caller, request),
-        (store) => readTxnInSlices(store, request, clock, own.answers),
+        (store) => readTxnInSlices(store, request, context?.share ?? clock, own.answers),
       );
       return { header: { ...requests.header(), revision }, succeeded, ranges: ranges.map(rangeResponseInTxn) };
     };

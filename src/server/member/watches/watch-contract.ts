@@ -57,6 +57,8 @@ export interface WatchStream {
   resume(): void;
   /** Reads events again that were passed to `onEvents`, also after the end. `done` is called later, with undefined if they are compacted. */
   reread(watcher: Watcher, revisions: RevisionRange, done: (events: WatchEvents | undefined) => void): void;
+  /** The first key of each watcher, in Latin-1. */
+  keys(): Iterable<string>;
   /** Closes the stream, because the client has gone. */
   close(): void;
 }

@@ -170,7 +170,9 @@ export class WatchStreams {
       watchers.beginTurn();
       const pacer = new BackgroundPacer(this.#d.clock, { pausePerMs: PAUSE_PER_MS });
       while (watchers.hasWork) {
-        watchers.catchUp();
+        const began = this.#d.clock.now();
+        const served = watchers.catchUp();
+        served?.receiver.onScanned?.(served, this.#d.clock.now() - began);
         if (!pacer.isSliceOver) continue;
         await pacer.pause();
         watchers.beginTurn();
@@ -207,6 +209,8 @@ class Stream implements WatchStream, WatchReceiver {
   /** Pending requests; the first one is running. */
   #waiting: (() => void | Promise<void>)[] = [];
   #hasBacklog = false;
+  /** Set with the first watcher, when the user is known. */
+  client: string | undefined;
 
   constructor(receiver: WatchStreamReceiver, watchers: Watchers, context: CallContext, callbacks: StreamCallbacks) {
     this.#receiver = receiver;
@@ -250,6 +254,7 @@ class Stream implements WatchStream, WatchReceiver {
       this.#reject(error);
       return;
     }
+    this.client ??= this.#context.share?.client;
     this.#watchers.add(watcher);
     this.#byId.set(watcher.id, watcher);
     if (request.reportsProgress) this.#ticking ??= this.#callbacks.startTicking(() => this.#tick());
@@ -340,6 +345,10 @@ class Stream implements WatchStream, WatchReceiver {
     this.#notify({ watchId: NO_WATCH_ID });
   }
 
+  *keys(): Iterable<string> {
+    for (const { span, state } of this.#byId.values()) if (state !== "compacted") yield span.key;
+  }
+
   resume(): void {
     this.#watchers.resume(this);
   }
@@ -375,6 +384,10 @@ class Stream implements WatchStream, WatchReceiver {
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void {
     if (watcher.options.reportsProgress) (this.#hadEvents ??= new Set()).add(watcher);
     this.#receiver.onEvents(watcher, events, revision);
+  }
+
+  onScanned({ span }: Watcher, ms: number): void {
+    this.#context.share?.charge(ms, span.key);
   }
 
   onCompacted(watcher: Watcher, compactRevision: number): void {

@@ -1,0 +1,82 @@
+/** The accounts of a member's calls, and the page `/walnut/usage` that reports them. */
+import { CodedError } from "../../../base/errors.js";
+import type { Clock } from "../../../base/platform/clock.js";
+import { runInSlices } from "../../../base/platform/slices.js";
+import type { Call, ConnectionMeters, MeterFactory } from "../../../net/grpc/handler.js";
+import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../../net/grpc/index.js";
+import { GrpcStatus } from "../../../net/grpc/status.js";
+import type { MemberServices } from "../../member/services.js";
+import { FairQueue, RecentUsage, USAGE_SECONDS_MAX, type UsagePage, type Watching } from "../../usage/index.js";
+import { toClientError } from "../errors.js";
+import { type Accounts, CallAccount, type RequestLog } from "./call-account.js";
+import { ConnectionAccounts } from "./connection-accounts.js";
+
+export interface ClientUsageDependencies {
+  readonly clock: Clock;
+  readonly member: Pick<MemberServices, "access" | "name" | "memberId">;
+  readonly log?: RequestLog | undefined;
+}
+
+const SECONDS_DEFAULT = 5;
+
+export class ClientUsage implements Accounts {
+  readonly #member: ClientUsageDependencies["member"];
+  #connections = 0;
+  readonly clock: Clock;
+  readonly log: RequestLog | undefined;
+  readonly recent: RecentUsage;
+  readonly queue: FairQueue;
+  /** The open watch streams. Their watchers are counted only for a report. */
+  readonly watching = new Set<Watching>();
+
+  constructor({ clock, member, log }: ClientUsageDependencies) {
+    this.#member = member;
+    this.clock = clock;
+    this.log = log;
+    this.recent = new RecentUsage(clock);
+    this.queue = new FairQueue(clock);
+  }
+
+  /** For each gRPC connection. */
+  connectionMeters(): ConnectionMeters {
+    return new ConnectionAccounts(this, this.#connections++);
+  }
+
+  /** For the gateway, whose calls cost so much more that each is counted. */
+  readonly meterOf: MeterFactory = (call, kind) => new CallAccount(this, call, kind);
+
+  /** The user of the call's token, or else the common name of its certificate, also without authentication; empty without either. */
+  userOf(call: Call): string {
+    const { access } = this.#member;
+    const token = access.isEnabled ? (call.metadata("token") ?? call.metadata("authorization")) : undefined;
+    return (token === undefined ? call.security?.commonName : access.userOfToken(token)) ?? "";
+  }
+
+  /** Answers `GET /walnut/usage`. It shows keys and users, so it needs root where authentication is on. */
+  async answer(request: HttpRequest): Promise<HttpAnswer> {
+    const refusal = await this.#refusalOf(request);
+    if (refusal !== undefined) return refusal;
+    const seconds = Number(request.query.get("seconds") ?? SECONDS_DEFAULT);
+    if (!Number.isInteger(seconds) || seconds < 1 || seconds > USAGE_SECONDS_MAX)
+      return plainAnswer(400, `seconds must be a whole number from 1 to ${USAGE_SECONDS_MAX}`);
+    const page: UsagePage = {
+      member: { name: this.#member.name, id: this.#member.memberId.toString(16) },
+      droppedLogLines: this.log?.droppedLines ?? null,
+      ...(await runInSlices(this.recent.report(seconds, this.watching), this.clock)),
+    };
+    return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
+  }
+
+  async #refusalOf(request: HttpRequest): Promise<HttpAnswer | undefined> {
+    const token = request.header("authorization");
+    const context = { signal: request.signal, commonName: request.security?.commonName };
+    try {
+      await this.#member.access.requireAdmin(token === undefined ? context : { ...context, token });
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      const { status, text } = toClientError(error);
+      return plainAnswer(status === GrpcStatus.permissionDenied ? 403 : 401, text);
+    }
+  }
+}

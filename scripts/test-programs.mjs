@@ -19,6 +19,7 @@ const PACKAGES = {
   "python3-etcd3": "/usr/bin/python3 -c 'import etcd3'",
   "python3-grpcio": "/usr/bin/python3 -c 'import grpc'",
   strace: "command -v strace",
+  tmux: "command -v tmux",
   "util-linux": "command -v setpriv",
   "xz-utils": "command -v xz",
 };

@@ -52,6 +52,7 @@ export const SUITES = {
         "python3-etcd3",
         "python3-grpcio",
         "strace",
+        "tmux",
         "util-linux",
         "xz-utils",
       ],

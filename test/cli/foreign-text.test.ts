@@ -138,6 +138,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["db", "salvage", DIR, "-o", "salvaged.db"], // it has no damage
     ["export", damaged],
     ["open", missing],
+    ["top", "--endpoints", `unix://${missing}:0`, "--dial-timeout=100ms"], // top.test.ts has its screens
     ["archive", "verify", missing],
     ["archive", "hand-over", `file:///${missing}`, "--cluster-id", "1"],
     ["archive", "run", missing, "--to", "archive"],

@@ -335,7 +335,7 @@ test("the table has every command that reads a source", () => {
     ([, command]) =>
       /<(file|path|dir)/.test(command.usage()) || command.options.some(({ long }) => long === "--data-dir"),
   );
-  const onlyWriting = ["archive fetch", "archive hand-over", "snapshot save"];
+  const withoutSource = ["archive fetch", "archive hand-over", "snapshot save", "top"];
   const names = [...commandsOf(offlineProgram(() => undefined)), ...withPath].map(([name]) => name);
-  assert.deepEqual(Object.keys(TABLE).sort(), names.filter((name) => !onlyWriting.includes(name)).sort());
+  assert.deepEqual(Object.keys(TABLE).sort(), names.filter((name) => !withoutSource.includes(name)).sort());
 });

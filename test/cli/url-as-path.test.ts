@@ -47,6 +47,7 @@ const WORDS: Readonly<Record<string, string>> = {
   defrag: "--data-dir PATH",
   migrate: "--data-dir PATH --target-version 3.5",
   "check v2store": "--data-dir PATH",
+  top: `--endpoints ${NO_SERVER} --cacert PATH`,
   "make-mirror": `${NO_SERVER} --endpoints ${NO_SERVER} --dest-cacert PATH`,
 };
 
@@ -112,6 +113,7 @@ test("each path of the server refuses a URL: as a flag, as a variable, in the fi
   assert.throws(() => parseConfigFile(`data-dir: ${URL}`, "etcd.yml"), REFUSAL);
   assert.throws(() => settingsOf(new Map([["name", URL]])), REFUSAL);
   await assert.rejects(Walnut.start({ dataDir: URL }), REFUSAL);
+  await assert.rejects(Walnut.start({ dataDir: join(folder, "data"), requestLog: URL }), REFUSAL);
   parseArguments(["--log-outputs=stderr,file:///var/log/etcd.log", `--data-dir=./${URL}`]);
 });
 

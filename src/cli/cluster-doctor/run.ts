@@ -1,11 +1,10 @@
 /** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/tools/doctor-endpoints.md). */
 import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
-import { type ClusterVerdict, type Connection, judgeCluster, variableOf } from "../../tools/cluster-doctor/index.js";
-import { CommandFailure, ExitCode } from "../commands/failure.js";
-import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
+import { type ClusterVerdict, judgeCluster } from "../../tools/cluster-doctor/index.js";
 import { cleanEnvironment } from "../environment.js";
-import { flagsToRepeat, globalsOf, withClientErrors } from "../offline/client-flags.js";
+import { globalsOf, withClientErrors } from "../offline/client-flags.js";
 import { print } from "../offline/print.js";
+import { connectionOf, parseEndpoints } from "./connection.js";
 import type { ClusterFlags } from "./flags.js";
 import { reportJson, reportText } from "./report.js";
 
@@ -26,21 +25,6 @@ export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
     else print(...reportText(facts, report, { width, hint: secretHint({ ...flags }) }));
     return EXIT_CODES[report.verdict];
   });
-}
-
-function parseEndpoints(text: string): string[] {
-  const endpoints = text.split(",").flatMap((endpoint) => endpoint.trim() || []);
-  if (endpoints.length === 0) throw new CommandFailure(ExitCode.error, "--endpoints needs the URL of a member");
-  if (endpoints.some((endpoint) => /^(https?:\/\/)?[^/]*@/.test(endpoint))) {
-    throw new CommandFailure(ExitCode.error, "--endpoints cannot have a user or a password: use --user");
-  }
-  return endpoints;
-}
-
-function connectionOf(given: Flags): Connection {
-  const environment = cleanEnvironment();
-  const variables = GLOBAL_FLAGS.map(({ name }) => name).filter((name) => environment[variableOf(name)] !== undefined);
-  return { flags: flagsToRepeat(given), variables };
 }
 
 /** How the commands get a secret that was on the command line. */

@@ -33,6 +33,7 @@ export const OFFLINE_SINGLE: readonly string[] = [
   "open",
   "recover",
   "sizes",
+  "top",
   "undo",
 ];
 

@@ -223,6 +223,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut snapshot status backup.db -w table",
   ],
   status: ["Show the status of endpoints; short for `endpoint status`", "walnut status -w table"],
+  top: ["Show which clients load a running server", "walnut top --endpoints=http://127.0.0.1:2379 --json"],
   txn: [
     "Run a transaction that is read from standard input",
     "walnut txn --interactive",

@@ -62,7 +62,9 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
     const fromEnvironment = io.env[variable] ?? "";
     // The parser gives text, or true for a switch without a value.
     const option = options[flag.name.replace(/-(\w)/g, (_dash, letter: string) => letter.toUpperCase())] as
-      string | true | undefined;
+      | string
+      | true
+      | undefined;
     if (option !== undefined && io.env[variable] !== undefined) {
       throw new CommandFailure(
         ExitCode.error,

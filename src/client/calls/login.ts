@@ -21,6 +21,11 @@ const NEEDS_NEW_TOKEN: readonly string[] = [
   "etcdserver: user name is empty",
 ];
 
+/** Whether a call has failed because it had no valid token. */
+export function isTokenProblem(error: unknown): boolean {
+  return error instanceof RpcError && NEEDS_NEW_TOKEN.includes(error.text);
+}
+
 /** The metadata of calls with one token. The lists are kept, because a channel caches their encoding. */
 export interface Credentials {
   readonly plain: Metadata;
@@ -61,7 +66,7 @@ export class Login {
 
   /** Whether a new token may remove the error. A server that rejects a token has not executed the call. */
   canRemedy(error: unknown): boolean {
-    return this.#user !== undefined && error instanceof RpcError && NEEDS_NEW_TOKEN.includes(error.text);
+    return this.#user !== undefined && isTokenProblem(error);
   }
 
   /** The next call gets a new token, unless another one has already replaced these credentials. */

@@ -1,10 +1,12 @@
 /** Judges a running cluster from plain facts: `walnut doctor --endpoints`. `gather/` reads the facts. */
-export { type Connection, variableOf } from "./command-lines.js";
+export { usualMs } from "./checks/disks.js";
+export { commandLine, type Connection, LONG_COMMAND, variableOf } from "./command-lines.js";
 export {
   backupOf,
   CHECK_NAMES,
   type CheckName,
   type ClusterFacts,
+  type Histogram,
   isKnown,
   type MemberFacts,
   type PilotFacts,

@@ -24,7 +24,8 @@ export function checkDisks(cluster: ClusterView): Outcome {
   };
 }
 
-function usualMs({ count, buckets }: Histogram): number {
+/** The time within which 99 % have ended; Infinity if that is beyond the last bucket. */
+export function usualMs({ count, buckets }: Histogram): number {
   return buckets.find((bucket) => bucket.count >= count * (1 - SLOW_SHARE_MAX))?.upToMs ?? Infinity;
 }
 

@@ -13,6 +13,7 @@ import {
   RpcError,
   UnreachableError,
 } from "../../../client/index.js";
+import { isTokenProblem } from "../../../client/calls/login.js";
 import { isTransient } from "../../../client/errors.js";
 import { type Alarm, isKnown, type Journal, type KeysHash, type MemberState, type Unknown } from "../facts.js";
 import { parseBackupPage } from "./backup-page.js";
@@ -38,6 +39,7 @@ export class EndpointProbe {
   readonly endpoint: string;
   readonly #options: ClientOptions;
   readonly #client: Client;
+  #needsLogin = false;
 
   /** @param options with a token, if one is needed: a login of its own would double the time of a call */
   constructor(endpoint: string, options: ClientOptions) {
@@ -46,24 +48,34 @@ export class EndpointProbe {
     this.#client = singleClient(endpoint, options);
   }
 
+  /** Whether the member has rejected the token, or asked for one. */
+  get needsLogin(): boolean {
+    return this.#needsLogin;
+  }
+
   /** Takes at most three timeouts. The read waits for the end of an election, so a later `sample` shows the result. */
   async visit(): Promise<Visit | Unknown> {
-    let list: Visit["list"];
-    try {
-      const { header, members } = await this.#client.memberList(false); // its own list, which needs no quorum
-      list = { clusterId: (header?.clusterId ?? 0n).toString(16), members };
-    } catch (error) {
-      list = { unknown: reasonOf(error) };
-      if (unreachableIn(error) !== undefined) return list;
-    }
+    const { list, isUnreachable } = await this.list();
+    if (isUnreachable && !isKnown(list)) return list;
     const [read, sample, metrics, backup] = await Promise.all([
       this.#read(),
       this.sample(),
-      this.#metrics(),
+      this.metrics(),
       this.#backup(),
     ]);
     if (!isKnown(sample)) return sample;
     return { probe: this, sample, read, list, metrics, backup };
+  }
+
+  /** The member's own list of the members, which needs no quorum. */
+  async list(): Promise<{ readonly list: Visit["list"]; readonly isUnreachable: boolean }> {
+    try {
+      const { header, members } = await this.#client.memberList(false);
+      return { list: { clusterId: (header?.clusterId ?? 0n).toString(16), members }, isUnreachable: false };
+    } catch (error) {
+      this.#needsLogin ||= isTokenProblem(error);
+      return { list: { unknown: reasonOf(error) }, isUnreachable: unreachableIn(error) !== undefined };
+    }
   }
 
   /** Takes at most two timeouts. */
@@ -71,7 +83,8 @@ export class EndpointProbe {
     try {
       return sampleOfStatus(await this.#client.status(this.endpoint));
     } catch (error) {
-      const metrics = await this.#metrics();
+      this.#needsLogin ||= isTokenProblem(error);
+      const metrics = await this.metrics();
       const sample = isKnown(metrics) ? sampleOfMetrics(metrics) : undefined;
       return sample ?? { unknown: unreachableIn(error)?.reason ?? `${this.endpoint}: ${reasonOf(error)}` };
     }
@@ -101,6 +114,12 @@ export class EndpointProbe {
     const { token } = this.#options;
     const page = await this.#page("/walnut/autopilot", "", token ? { authorization: token } : {});
     return isKnown(page) && page.status === 200 ? parseJournal(page.text) : undefined;
+  }
+
+  async metrics(): Promise<Metrics | Unknown> {
+    const page = await this.#page("/metrics");
+    if (!isKnown(page)) return page;
+    return page.status === 200 ? new Metrics(page.text) : { unknown: `/metrics: HTTP status ${page.status}` };
   }
 
   close(): void {
@@ -135,12 +154,6 @@ export class EndpointProbe {
     if (/"health":"true"/.test(page.text)) return { failure: null };
     const reason = /"reason":"([^"]+)/.exec(page.text)?.[1];
     return reason === undefined ? { unknown: `/health: HTTP status ${page.status}` } : { failure: reason };
-  }
-
-  async #metrics(): Promise<Metrics | Unknown> {
-    const page = await this.#page("/metrics");
-    if (!isKnown(page)) return page;
-    return page.status === 200 ? new Metrics(page.text) : { unknown: `/metrics: HTTP status ${page.status}` };
   }
 
   async #page(

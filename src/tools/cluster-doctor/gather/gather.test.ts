@@ -11,6 +11,7 @@ import { startCluster, startEtcd } from "../../../testing/index.js";
 import { type ClusterFacts, isKnown } from "../facts.js";
 import { type ClusterReport, judgeCluster } from "../judge-cluster.js";
 import { gatherFacts } from "./index.js";
+import { isDowngrade } from "./log-in.js";
 
 /** For servers that answer: a busy machine must not look like a fault. */
 const PATIENT = { dialTimeoutMs: 20_000, callTimeoutMs: 20_000, proxyVariables: {} };
@@ -158,4 +159,20 @@ test("an expired certificate is named, although it keeps the client from connect
     report.facts.certificates.map(({ use }) => use),
     ["server", "authority"],
   );
+});
+
+test("a token for endpoints with TLS is not for a URL without it", () => {
+  const isWithheld = (named: string, url: string): boolean => isDowngrade(url, { endpoints: [named], ...BRIEF });
+  assert.equal(isWithheld("https://127.0.0.1:1", "http://127.0.0.1:2"), true);
+  assert.equal(isWithheld("https://127.0.0.1:1", "https://127.0.0.1:2"), false);
+  assert.equal(isWithheld("http://127.0.0.1:1", "http://127.0.0.1:2"), false);
+});
+
+test("a URL that gets no token is asked without the user", async (t) => {
+  const etcd = await startEtcd();
+  t.after(() => etcd.stop());
+  await enableAuthentication(clientOf(t, etcd.url));
+  const options = { endpoints: [etcd.url], ...PATIENT, user: { name: "root", password: "secret" } };
+  assert.equal((await gatherFacts(options, [], () => true)).listProblem, null);
+  assert.match((await gatherFacts(options, [], () => false)).listProblem!, /no user is logged in/);
 });

@@ -20,7 +20,7 @@ import {
   type Unknown,
 } from "../facts.js";
 import { EndpointProbe, type Visit } from "./endpoint-probe.js";
-import { logIn } from "./log-in.js";
+import { isDowngrade, logIn, withoutUser } from "./log-in.js";
 import { readClientCertificates, readPeerCertificates } from "./read-certificates.js";
 import {
   type Listed,
@@ -44,14 +44,19 @@ interface Sampled {
  * Asks the endpoints, and the client URLs of the members that are not among them.
  *
  * @param skipped checks whose facts need not be gathered
+ * @param getsToken whether the user's token is sent to a URL
  * @throws LoginError for a wrong name or password. What a member does is a fact, never an error.
  */
-export async function gatherFacts(client: ClientOptions, skipped: readonly CheckName[] = []): Promise<ClusterFacts> {
+export async function gatherFacts(
+  client: ClientOptions,
+  skipped: readonly CheckName[] = [],
+  getsToken = (url: string): boolean => !isDowngrade(url, client),
+): Promise<ClusterFacts> {
   const endpoints = [...new Set(client.endpoints.map((endpoint) => asUrl(endpoint, client)))];
   const login = await logIn({ ...client, endpoints }); // 1 timeout
   const probes: EndpointProbe[] = [];
   const visitAll = async (urls: readonly string[]): Promise<[string, Visit | Unknown][]> => {
-    const added = urls.map((url) => new EndpointProbe(url, login.options));
+    const added = urls.map((url) => new EndpointProbe(url, getsToken(url) ? login.options : withoutUser(client)));
     probes.push(...added);
     return Promise.all(added.map(async (probe) => [probe.endpoint, await probe.visit()]));
   };
@@ -84,7 +89,7 @@ export async function gatherFacts(client: ClientOptions, skipped: readonly Check
 }
 
 /** For the printed commands: `walnut diff` takes an address without a scheme for a path. */
-function asUrl(endpoint: string, client: ClientOptions): string {
+export function asUrl(endpoint: string, client: ClientOptions): string {
   if (/^unixs?:|:\/\//.test(endpoint)) return endpoint;
   return `${usesTls(endpoint, client) ? "https" : "http"}://${endpoint}`;
 }

@@ -1,5 +1,6 @@
 /** Gets one token for all members. A login needs a quorum, so the check goes on without the user if there is none. */
 import { AuthDefinition, type ClientOptions, LoginError, RpcError } from "../../../client/index.js";
+import { usesTls } from "../../../client/http-page.js";
 import { reasonOf, singleClient } from "./endpoint-probe.js";
 
 /** The outcome of a login. */
@@ -32,6 +33,16 @@ export async function logIn({ user, ...options }: ClientOptions): Promise<Login>
   } finally {
     for (const client of clients) client.close();
   }
+}
+
+/** The options without a user and a token. */
+export function withoutUser({ user: _user, token: _token, ...options }: ClientOptions): ClientOptions {
+  return options;
+}
+
+/** Whether a URL is plain text, although the user has named only endpoints with TLS. A token must not be sent there. */
+export function isDowngrade(url: string, options: ClientOptions): boolean {
+  return !usesTls(url, options) && options.endpoints.every((endpoint) => usesTls(endpoint, options));
 }
 
 /** Returns an answer that every member would give, and throws any other error. */

@@ -1,0 +1,118 @@
+/** Reads the load of running members: from Walnut's own report, or else from etcd's metrics and a watch (docs/tools/top.md). It only reads. */
+import { monotonicNow, wallNow } from "../../base/platform/node/real-time.js";
+import { fetchPage } from "../../client/http-page.js";
+import type { ClientOptions } from "../../client/index.js";
+import type { UsagePage } from "../../server/usage/report.js";
+import { reasonOf, timeout } from "../cluster-doctor/gather/endpoint-probe.js";
+import { logIn } from "../cluster-doctor/gather/log-in.js";
+import { type Counters, countersOf, loadOfCounters } from "./etcd-metrics.js";
+import { readReport } from "./member-report.js";
+import { type Load, loadOfReport, sumOfLoads } from "./rates.js";
+import { WatchedWrites } from "./watched-writes.js";
+
+export { type RateRow, type Rates, type TableName, TABLES } from "./rates.js";
+
+/** What an endpoint has answered. `source` is null if it has not, and `problem` then says why. */
+export interface EndpointState {
+  readonly endpoint: string;
+  readonly source: "walnut" | "metrics" | null;
+  readonly problem: string | null;
+}
+
+/** The load of all endpoints that have answered. */
+export interface Top extends Load {
+  /** In ISO 8601. */
+  readonly time: string;
+  readonly seconds: number;
+  readonly endpoints: readonly EndpointState[];
+  /** What is missing, in sentences. */
+  readonly notes: readonly string[];
+}
+
+interface Reading extends EndpointState {
+  readonly load?: Load;
+  readonly page?: UsagePage;
+}
+
+const MISSING_IN_ETCD =
+  "etcd does not report users, addresses, the keys of reads or slow requests. Prefixes show only changed keys, from a watch.";
+
+/** Close it after use. */
+export class TopReader {
+  readonly #options: ClientOptions;
+  readonly #seconds: number;
+  /** With the token of the newest login. */
+  #loggedIn: ClientOptions | undefined;
+  /** By endpoint, the oldest first. */
+  readonly #counters = new Map<string, Counters[]>();
+  #writes: WatchedWrites | undefined;
+
+  /** @param seconds the period of the rates, 1 to 60 */
+  constructor(options: ClientOptions, seconds: number) {
+    this.#options = options;
+    this.#seconds = seconds;
+  }
+
+  /** The rates of etcd are zero until the second call. @throws LoginError for a wrong name or password */
+  async read(): Promise<Top> {
+    const options = (this.#loggedIn ??= (await logIn(this.#options)).options);
+    const readings = await Promise.all([...new Set(options.endpoints)].map((each) => this.#readAt(each, options)));
+    // A member may be named twice, by different addresses.
+    const distinct = readings.filter(
+      ({ page }, i) =>
+        page === undefined || readings.findIndex((each) => each.page?.member.id === page.member.id) === i,
+    );
+    const loads = distinct.flatMap(({ load }) => load ?? []);
+    const hasEtcd = readings.some(({ source }) => source === "metrics");
+    // A watch sees the writes through all members, so beside Walnut's reports it would count some twice.
+    if (hasEtcd && !readings.some(({ page }) => page !== undefined)) {
+      this.#writes ??= new WatchedWrites(this.#options);
+      loads.push({ ...sumOfLoads([]), prefixes: this.#writes.rows(this.#seconds) });
+    }
+    return {
+      time: new Date(wallNow()).toISOString(),
+      seconds: this.#seconds,
+      endpoints: readings.map(({ endpoint, source, problem }) => ({ endpoint, source, problem })),
+      notes: [
+        ...(hasEtcd ? [MISSING_IN_ETCD] : []),
+        ...(this.#writes?.problem === undefined ? [] : [`The watch has ended: ${this.#writes.problem}`]),
+        ...distinct.flatMap(({ page }) =>
+          page?.droppedLogLines
+            ? [`The request log of ${page.member.name} has dropped ${page.droppedLogLines} lines.`]
+            : [],
+        ),
+      ],
+      ...sumOfLoads(loads),
+    };
+  }
+
+  close(): void {
+    this.#writes?.close();
+  }
+
+  async #readAt(endpoint: string, options: ClientOptions): Promise<Reading> {
+    const answer = await readReport(endpoint, options, this.#seconds);
+    if (answer.kind === "report")
+      return { endpoint, source: "walnut", problem: null, page: answer.page, load: loadOfReport(answer.page) };
+    if (answer.kind === "failed") {
+      if (answer.mayNeedLogin) this.#loggedIn = undefined;
+      return { endpoint, source: null, problem: answer.problem };
+    }
+    try {
+      const { text } = await fetchPage(endpoint, "/metrics", options, timeout(options.callTimeoutMs));
+      return this.#readingOfMetrics(endpoint, text);
+    } catch (error) {
+      return { endpoint, source: null, problem: reasonOf(error) };
+    }
+  }
+
+  #readingOfMetrics(endpoint: string, page: string): Reading {
+    const now = countersOf(page, monotonicNow());
+    if (now === undefined) return { endpoint, source: null, problem: "it serves no metrics of etcd at /metrics" };
+    const earlier = this.#counters.get(endpoint) ?? [];
+    const first = earlier.findLastIndex(({ at }) => at <= now.at - this.#seconds * 1000);
+    const kept = [...earlier.slice(Math.max(0, first)), now];
+    this.#counters.set(endpoint, kept);
+    return { endpoint, source: "metrics", problem: null, load: loadOfCounters(kept[0]!, now) };
+  }
+}

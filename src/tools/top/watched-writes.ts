@@ -1,0 +1,50 @@
+/** Counts the writes to an etcd by prefix, from one watch of all keys. */
+import { NodeClock } from "../../base/platform/node/clock.js";
+import { runToCompletion } from "../../base/steps.js";
+import { Client, type ClientOptions, WatchCreateRequest } from "../../client/index.js";
+import { RecentUsage } from "../../server/usage/recent-usage.js";
+import { reasonOf } from "../cluster-doctor/gather/endpoint-probe.js";
+import { loadOfReport, NO_RATES, type RateRow } from "./rates.js";
+
+const ALL_KEYS = WatchCreateRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) });
+
+/** Close it after use. */
+export class WatchedWrites {
+  readonly #client: Client;
+  readonly #usage = new RecentUsage(new NodeClock());
+  /** Why the watch has ended. */
+  problem: string | undefined;
+
+  constructor(options: ClientOptions) {
+    this.#client = new Client(options);
+    this.#follow().catch((error: unknown) => (this.problem = reasonOf(error)));
+  }
+
+  /** Each changed key counts as a call. */
+  rows(seconds: number): RateRow[] {
+    const { prefixes } = loadOfReport(runToCompletion(this.#usage.report(seconds, [])));
+    return prefixes.map(({ name, callsPerSecond, receivedBytesPerSecond }) => ({
+      name,
+      ...NO_RATES,
+      callsPerSecond,
+      receivedBytesPerSecond,
+    }));
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  async #follow(): Promise<void> {
+    for await (const { events, canceled, cancelReason } of this.#client.watch(ALL_KEYS).answers()) {
+      if (canceled) this.problem = cancelReason || "the server has canceled it";
+      for (const { kv } of events) {
+        if (kv === undefined) continue;
+        const row = this.#usage.prefixOf(kv.key, 0, kv.key.length);
+        row.calls++;
+        row.receivedBytes += kv.key.length + kv.value.length;
+        row.loadMs++; // a full table keeps the rows with the most load
+      }
+    }
+  }
+}

@@ -201,7 +201,10 @@ async function pageFiles() {
   const { output } = await page.generate({ format: "iife", strict: true });
   return [
     ["page/page.js", output[0].code.replace(/^\/\/# sourceMappingURL=.*\n?/gm, "")],
-    ...["index.html", "style.css"].map((name) => [`page/${name}`, readFileSync(join(source, name), "utf8")]),
+    ...["index.html", "style.css", "live.css", "timeline.css"].map((name) => [
+      `page/${name}`,
+      readFileSync(join(source, name), "utf8"),
+    ]),
   ];
 }
 

@@ -1,5 +1,5 @@
 // Lists what the package exports, from the sources: names, kinds and documentation. Used by generate-reference.mjs and list-interface.mjs.
-// It relies on the sources' format (prettier), so it needs no compiler.
+// It relies on the sources' format (oxfmt), so it needs no compiler.
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { entryPoints } from "./entry-points.mjs";

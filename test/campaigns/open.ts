@@ -74,7 +74,7 @@ try {
   console.log(`first read of the log: ${Math.round(performance.now() - first)} ms`);
   console.log(`first read of the keys: ${Math.round(await timeOf(page, "keys", "a.tile"))} ms`);
   const views = {
-    timeline: ["timeline", "ol.requests"],
+    timeline: ["timeline", ".tl-bars i"],
     keys: ["keys", "a.tile"],
     "a prefix": [`keys?key=${idOf("/registry/pods/")}`, "a.tile"],
     "a namespace": [`keys?key=${idOf("/registry/pods/namespace-5/")}`, "a.tile"],

@@ -21,7 +21,8 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../support/tree.js";
-import { Chromium, type Page } from "./chromium.js";
+import { Chromium } from "./chromium.js";
+import { checkHarmless, has, idOf } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-page-"));
@@ -48,41 +49,13 @@ function zeroSector(walFolder: string, offset: number): void {
   closeSync(file);
 }
 
-const idOf = (key: string): string => Buffer.from(key).toString("base64url");
 const title = (text: string): string => `document.querySelector("h1")?.textContent === ${JSON.stringify(text)}`;
-
-/** Nothing failed, nothing was loaded from elsewhere, and no text became HTML. */
-async function checkHarmless(page: Page, url: string): Promise<void> {
-  assert.deepEqual(page.problems, []);
-  assert.deepEqual(
-    page.requests.filter((request) => !request.startsWith(url) && !request.startsWith("data:")),
-    [],
-  );
-  assert.equal(
-    await page.evaluate(
-      "document.title.includes('broken') || document.querySelector('main img, main script') !== null",
-    ),
-    false,
-  );
-}
 
 test("every view can be reached and used with the keyboard, and keys and values stay text", async () => {
   const before = fingerprint(healthy);
   const open = await startOpen(healthy);
   const page = await browser.open(open.url);
-  await page.until(title("Healthy"));
-
-  await page.tabTo('a[href="#/timeline"]');
-  await page.press("Enter");
-  await page.until("document.querySelector('ol.requests')");
-  await page.tabTo("#moment");
-  const last = await page.evaluate<number>("document.querySelector('#moment').valueAsNumber");
-  for (let i = 0; i < 3; i++) await page.press("ArrowLeft");
-  await page.until(`document.querySelector('.commands pre')?.textContent.includes(" --to ${last - 3} ")`);
-
-  await page.tabTo(".code button");
-  await page.press("Enter");
-  await page.until("/Copied|Selected/.test(document.activeElement.textContent)");
+  await page.until(`${title("Healthy")} && ${has("#as-of", "As of")}`);
 
   await page.tabTo('a[href="#/keys"]');
   await page.press("Enter");
@@ -93,13 +66,16 @@ test("every view can be reached and used with the keyboard, and keys and values 
   const second = await page.evaluate<string>("document.activeElement.title");
   assert.notEqual(second, first);
   await page.press("Enter");
-  await page.until("document.querySelector('h1').textContent !== 'All keys'");
+  await page.until("document.querySelector('h1.key')");
 
   await page.tabTo("#key");
   await page.send("Input.insertText", { text: HTML });
   await page.press("Enter");
   await page.until("document.querySelector('article pre')");
   assert.equal(await page.evaluate("document.querySelector('article pre').textContent"), HTML);
+
+  await page.evaluate(`location.hash = "#/search?text=GONE"`);
+  await page.until(has(".found li", "app/gone (deleted)"));
 
   await page.evaluate(`location.hash = "#/versions?key=${idOf("large/one")}"`);
   await page.until(title("large/one"));
@@ -119,7 +95,6 @@ test("no view is wider than the window, light or dark, from 400 to 1280 pixels",
   if (pictures !== undefined) mkdirSync(pictures, { recursive: true });
   const views = {
     verdict: "verdict",
-    timeline: "timeline?index=40",
     keys: "keys",
     prefix: `keys?key=${idOf("/registry/pods/")}`,
     versions: `versions?key=${idOf("app/config")}`,
@@ -130,12 +105,12 @@ test("no view is wider than the window, light or dark, from 400 to 1280 pixels",
   for (const [name, path] of Object.entries({ healthy, damaged })) {
     const open = await startOpen(path);
     const page = await browser.open(open.url);
-    await page.until("document.querySelector('h1')");
+    await page.until("document.querySelector('h1:not(.waiting)')");
     for (const [view, address] of Object.entries(views)) {
-      if (name === "damaged" && view !== "verdict" && view !== "timeline") continue;
+      if (name === "damaged" && view !== "verdict") continue;
       await page.evaluate(`document.querySelector("h1").remove(); location.hash = "#/${address}"`);
       if (view === "verdict") await page.evaluate("dispatchEvent(new HashChangeEvent('hashchange'))");
-      const ready = { timeline: "ol.requests", keys: ".parts" }[view] ?? "h1";
+      const ready = { keys: ".parts" }[view] ?? "h1:not(.waiting)";
       await page.until(`document.querySelector(${JSON.stringify(ready)})`);
       for (const scheme of ["light", "dark"] as const) {
         for (const width of [1280, 400]) {

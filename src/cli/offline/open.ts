@@ -6,12 +6,12 @@
 import { spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import type { ExplorerPlace } from "../../tools/explorer/index.js";
+import type { ExplorerPlace, LiveCluster } from "../../tools/explorer/index.js";
 import { maybeDatabaseOf } from "../../tools/inspect/source-parts.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
 import { checkBackupFlags, withLog } from "./backup/sources.js";
-import { addClientFlags, clientsOf, withClientErrors } from "./client-flags.js";
+import { addClientFlags, globalsOf, withClientErrors } from "./client-flags.js";
 import { LOCAL_TIME } from "./local-time.js";
 import { addCommand, type OfflineContext } from "./offline-command.js";
 import { note, print } from "./print.js";
@@ -69,25 +69,39 @@ async function open(platform: ReadingPlatform, path: string | undefined, flags: 
     const walDir = flags.walDir === undefined ? undefined : resolve(flags.walDir);
     return serve(platform, { path: source.path, walDir }, flags);
   }
-  const endpoint = source.given;
-  const clients = await clientsOf({ ...flags, endpoints: undefined });
+  const [{ LiveCluster }, { connectionOf, parseEndpoints }] = await Promise.all([
+    import("../../tools/explorer/index.js"),
+    import("../cluster-doctor/connection.js"),
+  ]);
+  const endpoints = parseEndpoints(flags.endpoints ?? source.given);
+  const { client } = await globalsOf({ ...flags, endpoints: undefined });
+  // A server that does not answer is reported here, not on the page.
+  const live = await LiveCluster.open({
+    client: { ...client, endpoints },
+    connection: connectionOf({ ...flags }),
+    wording: { key: shownKey },
+    onBug: reportBug,
+  });
   try {
-    const client = clients.open(endpoint);
-    await client.status(endpoint); // a server that does not answer is reported here, not on the page
-    return await serve(platform, { client, endpoint }, flags);
+    return await serve(platform, live.place, flags, live);
   } finally {
-    clients.close();
+    live.close();
   }
 }
 
 /** Serves the page until the process is interrupted. */
-async function serve(platform: ReadingPlatform, place: ExplorerPlace, { port, browser }: OpenFlags): Promise<number> {
+async function serve(
+  platform: ReadingPlatform,
+  place: ExplorerPlace,
+  { port, browser }: OpenFlags,
+  live?: LiveCluster,
+): Promise<number> {
   const { Explorer, serveExplorer } = await import("../../tools/explorer/index.js");
   const { verdictParts } = await import("./doctor-report.js");
   return withTemporaryFolder(async (scratch) => {
     const wording = { time: LOCAL_TIME, key: shownKey, verdict: verdictParts };
     const explorer = await Explorer.open({ ...platform, wording }, place, scratch);
-    const server = await serveExplorer(explorer, port, reportBug).catch((error: NodeJS.ErrnoException) => {
+    const server = await serveExplorer(explorer, port, reportBug, live).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EADDRINUSE" && error.code !== "EACCES") throw error;
       note(`port ${port} cannot be used (${error.code}): choose another --port`);
       return undefined;
@@ -98,6 +112,7 @@ async function serve(platform: ReadingPlatform, place: ExplorerPlace, { port, br
     if (browser) openBrowser(server.url);
     await interrupted;
     await server.close();
+    live?.close(); // ends a copy from a member that hangs
     await explorer.close();
     return 0;
   });

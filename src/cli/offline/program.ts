@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { CommanderError } from "commander";
 import { describeFailure } from "../../base/errors.js";
 import { emulateOption } from "../commands/emulate-option.js";
+import { registerTop } from "../top/command.js";
 import { registerArchive } from "./archive.js";
 import { registerDb } from "./db.js";
 import { registerDiff } from "./diff.js";
@@ -30,6 +31,7 @@ const COMMANDS: readonly RegisterCommands[] = [
   registerOpen,
   registerRecover,
   registerSizes,
+  registerTop,
   registerUndo,
   registerWal,
 ];

@@ -12,8 +12,10 @@ import { logSourceOf, type LogSource } from "../history/index.js";
 import { databaseOf, maybeDatabaseFile, maybeDatabaseOf, maybeLogOf, type FoundLog } from "../inspect/source-parts.js";
 import { findSource, type Source } from "../inspect/source.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
+import { fileTimes } from "../../base/platform/node/file-times.js";
+import { wallNow } from "../../base/platform/node/real-time.js";
 import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
-import type { SourceView } from "./views.js";
+import type { AsOf, SourceView } from "./views.js";
 
 /** Paths that can be read now. For a running member, `db` is a copy, also in `log`. */
 export interface SourceFiles {
@@ -32,6 +34,10 @@ export class DataSource {
   #copied: SourceFiles | undefined;
   /** The copy of a running server's database. */
   #snapshot: DatabaseFile | undefined;
+  readonly #openedAt = wallNow();
+  /** Of the first read since `forget`: everything that is kept is at least as new. */
+  #readAt: number | undefined;
+  #revision: number | undefined;
 
   private constructor(d: ExplorerDependencies, place: ExplorerPlace, view: SourceView, scratch: string) {
     this.#d = d;
@@ -42,7 +48,8 @@ export class DataSource {
 
   /** @throws SourceError if a path has neither a log nor a database */
   static async open(d: ExplorerDependencies, place: ExplorerPlace, scratch: string): Promise<DataSource> {
-    if ("client" in place) return new DataSource(d, place, { name: place.endpoint, kind: "server" }, scratch);
+    if ("client" in place)
+      return new DataSource(d, place, { name: place.name ?? place.endpoint, kind: "server" }, scratch);
     const { source, log } = await find(d.disk, place);
     if (log === undefined) await databaseOf(d.disk, source);
     const kind = maybeDatabaseFile(source) !== undefined ? "file" : source.kind === "archive" ? "archive" : "directory";
@@ -52,6 +59,29 @@ export class DataSource {
   /** Whether a server had the database open when it was last read. */
   get isInUse(): boolean {
     return this.#isInUse;
+  }
+
+  /** Whether the database of a running server is copied already. */
+  get hasSnapshot(): boolean {
+    return this.#snapshot !== undefined;
+  }
+
+  /** Call it before a read whose result is kept. */
+  noteRead(): void {
+    this.#readAt ??= wallNow();
+  }
+
+  /** The moment that the views show. */
+  async asOf(): Promise<AsOf> {
+    const { place } = this;
+    const [time, revision] = [this.#readAt ?? wallNow(), this.#revision ?? null];
+    if ("client" in place) return { how: "copy", time, revision };
+    if (place.name !== undefined) return { how: "fetched", time: this.#openedAt, revision };
+    if (this.#isInUse) return { how: "copy", time, revision };
+    const written = this.view.kind === "file" ? (await fileTimes(place.path))?.modifiedMs : undefined;
+    return written === undefined || written > time
+      ? { how: "read", time, revision }
+      : { how: "written", time: written, revision };
   }
 
   /** A path for a temporary file. */
@@ -71,6 +101,7 @@ export class DataSource {
   async files(onProgress: OnProgress): Promise<SourceFiles> {
     if (this.#copied !== undefined) return this.#copied;
     if ("client" in this.place) return { log: undefined, db: undefined };
+    this.noteRead();
     const { disk } = this.#d;
     const found = await find(disk, this.place);
     const log = found.log && (await logSourceOf(disk, found.log));
@@ -91,13 +122,19 @@ export class DataSource {
     const onCopy = (done: number, total: number): void => onProgress("Copying the database", done, total);
     const d = { ...this.#d, temporaryFolder: this.folder };
     if ("client" in this.place) {
-      this.#snapshot ??= await openDatabase(d, this.place, onCopy);
+      if (this.#snapshot === undefined) {
+        const { client, endpoint } = this.place;
+        const time = wallNow();
+        this.#snapshot = await openDatabase(d, { client, endpoint }, onCopy);
+        [this.#readAt, this.#revision] = [time, this.#snapshot.revision];
+      }
       return work(this.#snapshot);
     }
     const { log, db = this.place.path } = await this.files(onProgress);
     const { onDamage: _, ...strict } = d; // otherwise each view would salvage the file again
     const workOn = async (path: string): Promise<Value> => {
       const database = await openDatabase(strict, { path }, onCopy);
+      this.#revision ??= database.revision;
       try {
         return await work(database);
       } finally {
@@ -131,6 +168,7 @@ export class DataSource {
   /** Removes copies, so that the next view shows the present state. */
   async forget(): Promise<void> {
     this.#copied = undefined;
+    this.#readAt = this.#revision = undefined;
     for (const path of [this.#copyPath, this.#salvagedPath]) await rm(path, { force: true });
     const snapshot = this.#snapshot;
     this.#snapshot = undefined;

@@ -1,5 +1,6 @@
 /** What the explorer needs from the program that starts it. */
 import type { Client } from "../../client/index.js";
+import type { Connection } from "../cluster-doctor/index.js";
 import type { OnDamage } from "../database-view/index.js";
 import type { TimeText } from "../history/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
@@ -28,7 +29,8 @@ export interface ExplorerDependencies {
 export type ExplorerPlace =
   /** `name` is shown instead of the path of a temporary folder. */
   | { readonly path: string; readonly walDir?: string | undefined; readonly name?: string }
-  | { readonly client: Client; readonly endpoint: string };
+  /** `name` is shown instead of the endpoint. `connection` has the flags for printed commands. */
+  | { readonly client: Client; readonly endpoint: string; readonly name?: string; readonly connection?: Connection };
 
 /** Reports the progress of a read. It throws to end a read that nobody waits for any more. */
 export type OnProgress = (step: string, done: number, total: number) => void;

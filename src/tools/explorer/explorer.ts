@@ -7,15 +7,17 @@ import { shellWord } from "../../base/shell-word.js";
 import { BufferCollector } from "../database-view/buffer-collector.js";
 import { RpcError } from "../../client/index.js";
 import { SourceError } from "../inspect/source-parts.js";
+import { NoLogError } from "./timeline/no-log-error.js";
 import { DataSource } from "./data-source.js";
 import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
 import { KeyCatalog } from "./key-catalog.js";
 import { type KeysMode, readFileSizes, readKeys } from "./keys-view.js";
-import { readMoment } from "./moment-view.js";
 import { bytesOfId } from "./name.js";
-import { readTimeline } from "./timeline-view.js";
+import { Timeline } from "./timeline/timeline.js";
+import { searchCatalog, searchRequestOf } from "./search-view.js";
 import { type Examined, examine, verdictView } from "./verdict-view.js";
 import { readVersions } from "./versions-view.js";
+import type { AsOf } from "./views.js";
 
 /** Characters of JSON that are kept. */
 const KEPT_MAX = 16 * 1024 * 1024;
@@ -31,6 +33,7 @@ type Read = (onProgress: OnProgress) => Promise<unknown>;
 export class Explorer {
   readonly #d: ExplorerDependencies;
   readonly #source: DataSource;
+  readonly #timeline: Timeline;
   /** The JSON of views, the latest use last. */
   readonly #kept = new Map<string, string>();
   #keptLength = 0;
@@ -44,6 +47,10 @@ export class Explorer {
   private constructor(d: ExplorerDependencies, source: DataSource) {
     this.#d = d;
     this.#source = source;
+    this.#timeline = new Timeline(d, source, {
+      directory: () => this.#directory(),
+      examine: (onProgress) => this.#examine(onProgress),
+    });
   }
 
   /**
@@ -61,8 +68,10 @@ export class Explorer {
    * @throws CodedError if the source cannot be read
    */
   async read(request: ViewRequest, signal: AbortSignal, onProgress: OnProgress): Promise<string | undefined> {
+    if (request.view === "source") return JSON.stringify(this.#source.view); // a new page must not wait for a long read
     const name = `${request.view}?${request.parameters.toString()}`;
-    const work = this.#readOf(request);
+    const ofTimeline = this.#timeline.readOf(request.view, request.parameters);
+    const work = ofTimeline ?? this.#readOf(request);
     if (work === undefined) return undefined;
     return this.#inTurn(async () => {
       const known = this.#kept.get(name);
@@ -72,6 +81,7 @@ export class Explorer {
         return known;
       }
       signal.throwIfAborted();
+      this.#source.noteRead();
       // The first read is worth finishing: every view of the log needs it.
       const isNeeded = request.view === "verdict" || request.view === "timeline";
       const json = JSON.stringify(
@@ -81,10 +91,15 @@ export class Explorer {
           onProgress(step, done, total);
         }),
       );
-      this.#keep(name, json);
+      if (ofTimeline === undefined) this.#keep(name, json); // the timeline keeps what it has read itself
       this.#collector.note(Number.MAX_SAFE_INTEGER);
       return json;
     });
+  }
+
+  /** The moment that the views show. */
+  asOf(): Promise<AsOf> {
+    return this.#source.asOf();
   }
 
   /** The next views show the present state of the files. */
@@ -93,6 +108,7 @@ export class Explorer {
       this.#kept.clear();
       this.#keptLength = 0;
       this.#examined = undefined;
+      await this.#timeline.forget();
       await this.#catalog?.close();
       this.#catalog = undefined;
       await this.#source.forget();
@@ -112,17 +128,8 @@ export class Explorer {
       return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
     };
     switch (view) {
-      case "source":
-        return () => Promise.resolve(this.#source.view);
       case "verdict":
         return async (onProgress) => verdictView(this.#d, await this.#examine(onProgress));
-      case "timeline":
-        return (onProgress) => this.#timeline(onProgress);
-      case "moment": {
-        const [index, time] = [number("index"), number("time")];
-        if (index === undefined && time === undefined) return undefined;
-        return (onProgress) => this.#moment(index === undefined ? { time: time! } : { index }, onProgress);
-      }
       case "keys": {
         const mode = MODES.find((each) => each === (parameters.get("mode") ?? "largest"));
         if (key === undefined || mode === undefined) return undefined;
@@ -130,6 +137,12 @@ export class Explorer {
       }
       case "file":
         return (onProgress) => this.#file(onProgress);
+      case "search": {
+        const search = searchRequestOf(parameters);
+        return (
+          search && (async (onProgress) => searchCatalog(this.#d.wording, await this.#readCatalog(onProgress), search))
+        );
+      }
       case "versions": {
         if (key === undefined || key.length === 0) return undefined;
         const options = { skip: number("skip") ?? 0, replays: parameters.get("replay") === "1" };
@@ -144,19 +157,6 @@ export class Explorer {
     const { path, walDir } = this.#directory();
     this.#examined ??= await examine(this.#d, path, walDir, onProgress);
     return this.#examined;
-  }
-
-  async #timeline(onProgress: OnProgress): Promise<unknown> {
-    const { facts } = await this.#examine(onProgress);
-    if (facts.log.state === "missing") throw new NoLogError(facts.layout.walDir);
-    return readTimeline(this.#d, facts.layout.walDir, facts, onProgress);
-  }
-
-  async #moment(at: { readonly index: number } | { readonly time: number }, onProgress: OnProgress): Promise<unknown> {
-    const { facts } = await this.#examine(onProgress);
-    const { log, db } = await this.#source.files(onProgress);
-    if (log === undefined) throw new NoLogError(facts.layout.walDir);
-    return readMoment(this.#d, { ...this.#directory(), log, db, facts }, at, onProgress);
   }
 
   async #readCatalog(onProgress: OnProgress): Promise<KeyCatalog> {
@@ -213,13 +213,6 @@ export class Explorer {
 }
 
 const MODES: readonly KeysMode[] = ["largest", "directly", "each"];
-
-/** The source has no log. */
-class NoLogError extends Error {
-  constructor(place: string) {
-    super(`${place} has no log: open a data directory to see what happened`);
-  }
-}
 
 /** The message of an error that the files, the system or a server caused; undefined for a bug. */
 export function messageOf(error: unknown): string | undefined {

@@ -7,9 +7,11 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { readOwnFile } from "../../base/platform/node/own-files.js";
-import { monotonicNow } from "../../base/platform/node/real-time.js";
-import { type Explorer, messageOf } from "./explorer.js";
+import { monotonicNow, wallNow } from "../../base/platform/node/real-time.js";
+import type { OnProgress } from "./dependencies.js";
+import { type Explorer, messageOf, type ViewRequest } from "./explorer.js";
 import { admit } from "./guard.js";
+import type { LiveCluster } from "./live/live-cluster.js";
 import { PAGE_FOLDER } from "./page-folder.js";
 import type { AnswerLine } from "./views.js";
 
@@ -19,6 +21,8 @@ const PROGRESS_INTERVAL_MS = 100;
 const FILES: Readonly<Record<string, { readonly file: string; readonly type: string }>> = {
   "": { file: "index.html", type: "text/html; charset=utf-8" },
   "style.css": { file: "style.css", type: "text/css; charset=utf-8" },
+  "timeline.css": { file: "timeline.css", type: "text/css; charset=utf-8" },
+  "live.css": { file: "live.css", type: "text/css; charset=utf-8" },
   "page.js": { file: "page.js", type: "text/javascript; charset=utf-8" },
 };
 
@@ -58,15 +62,17 @@ export interface ExplorerServer {
  *
  * @param port 0 for any free port
  * @param onBug receives errors that no source causes
+ * @param live the live views, for a running server
  */
 export async function serveExplorer(
   explorer: Explorer,
   port: number,
   onBug: (error: unknown) => void,
+  live?: LiveCluster,
 ): Promise<ExplorerServer> {
   const secret = randomBytes(SECRET_BYTES).toString("base64url");
   const server = createServer((request, response) => {
-    answer(explorer, addressOf(server).port, secret, request, response).catch((error: unknown) => {
+    answer({ explorer, live }, addressOf(server).port, secret, request, response).catch((error: unknown) => {
       onBug(error);
       response.destroy();
     });
@@ -87,8 +93,14 @@ export async function serveExplorer(
 
 const addressOf = (server: Server): AddressInfo => server.address() as AddressInfo;
 
+/** What has the views. */
+interface Views {
+  readonly explorer: Explorer;
+  readonly live: LiveCluster | undefined;
+}
+
 async function answer(
-  explorer: Explorer,
+  views: Views,
   port: number,
   secret: string,
   request: IncomingMessage,
@@ -105,12 +117,12 @@ async function answer(
     return;
   }
   if (path === "api/forget") {
-    await explorer.forget();
+    await views.explorer.forget();
     return end(response, 204, "");
   }
   const view = /^api\/([a-z]+)$/.exec(path)?.[1];
   if (view === undefined) return end(response, 404, "Not found");
-  await answerView(explorer, { view, parameters }, response);
+  await answerView(views, { view, parameters }, response);
 }
 
 function end(response: ServerResponse, status: number, text: string): void {
@@ -118,11 +130,20 @@ function end(response: ServerResponse, status: number, text: string): void {
   response.end(text);
 }
 
-async function answerView(
-  explorer: Explorer,
-  request: Parameters<Explorer["read"]>[0],
-  response: ServerResponse,
-): Promise<void> {
+/** The fields of the result's line, as JSON; undefined if there is no such view, or a parameter is invalid. */
+async function readFields(
+  { explorer, live }: Views,
+  request: ViewRequest,
+  signal: AbortSignal,
+  onProgress: OnProgress,
+): Promise<string | undefined> {
+  const current = await live?.read(request, signal);
+  if (current !== undefined) return `"result":${JSON.stringify(current)}`;
+  const json = await explorer.read(request, signal, onProgress);
+  return json && `"result":${json},"asOf":${JSON.stringify(await explorer.asOf())}`;
+}
+
+async function answerView(views: Views, request: ViewRequest, response: ServerResponse): Promise<void> {
   const controller = new AbortController();
   response.once("close", () => controller.abort());
   let reported = monotonicNow();
@@ -134,17 +155,18 @@ async function answerView(
     response.write(`${JSON.stringify(line)}\n`);
   };
   try {
-    const json = await explorer.read(request, controller.signal, (step, done, total) => {
+    const fields = await readFields(views, request, controller.signal, (step, done, total) => {
       const now = monotonicNow();
       if (now - reported < PROGRESS_INTERVAL_MS) return;
       reported = now;
       write({ kind: "progress", step, done, total });
     });
-    if (json === undefined) return end(response, 400, "No such view, or an invalid parameter");
+    if (fields === undefined) return end(response, 400, "No such view, or an invalid parameter");
     begin();
-    response.end(`{"kind":"result","result":${json}}\n`);
+    response.end(`{"kind":"result",${fields},"now":${wallNow()}}\n`);
   } catch (error) {
-    if (controller.signal.aborted) return; // nobody waits for the answer
+    // Nobody waits for the answer. At the end of the command, reads fail before their connections report that they are closed.
+    if (controller.signal.aborted || response.socket?.destroyed !== false) return;
     const message = messageOf(error);
     if (message === undefined) throw error;
     write({ kind: "error", message });

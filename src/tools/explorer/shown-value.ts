@@ -5,6 +5,7 @@ import { describeValue } from "../kubernetes/describe-value.js";
 import { fieldManagers } from "../kubernetes/field-managers.js";
 import { formatJson, isJsonObject, type JsonObject } from "../kubernetes/json.js";
 import { readShownValue } from "../kubernetes/shown-value.js";
+import type { VersionView } from "./views.js";
 
 /** Characters of a value on the page; the rest can be had from `walnut export`. */
 const TEXT_MAX = 64 * 1024;
@@ -12,11 +13,25 @@ const TEXT_MAX = 64 * 1024;
 const COMPARED_BYTES_MAX = 256 * 1024;
 const MANAGERS_MAX = 5;
 const FIELDS_MAX = 5;
+const YAML_LINES = 20;
+
+type ValueText = Pick<VersionView, "value" | "syntax" | "isCut" | "isMasked">;
 
 /** @param key as text: it says which values are Secrets */
-export function valueText(key: string, value: Uint8Array): { readonly text: string; readonly isCut: boolean } {
+export function valueText(key: string, value: Uint8Array): ValueText {
   const text = describeValue(key, value, { hideManagedFields: true });
-  return { text: text.slice(0, TEXT_MAX), isCut: text.length > TEXT_MAX };
+  const { kind, masked } = readShownValue(key, value, {});
+  const shown = text.slice(0, TEXT_MAX);
+  const isYaml = kind === "object" || (kind === "text" && looksLikeYaml(shown));
+  const syntax = kind === "json" ? "json" : isYaml ? "yaml" : "text";
+  return { value: shown, syntax, isCut: text.length > TEXT_MAX, isMasked: masked !== undefined };
+}
+
+/** Whether most of its first lines are fields, items or comments. */
+function looksLikeYaml(text: string): boolean {
+  const lines = text.split("\n", YAML_LINES).filter((line) => line.trim() !== "");
+  const matching = lines.filter((line) => /^\s*(?:-(?:--|\s)|#|[\w./-]+:(?:\s|$))/.test(line));
+  return lines.length > 1 && matching.length * 2 > lines.length;
 }
 
 /** What changed between two values, in the form in which they are shown. */

@@ -3,11 +3,12 @@ import { type KeyVersion, readKeyHistory, whatHappened } from "../history/index.
 import { fileTimes } from "../../base/platform/node/file-times.js";
 import { listSegments } from "../../storage/wal/index.js";
 import type { DataSource } from "./data-source.js";
-import type { ExplorerDependencies, OnProgress, Wording } from "./dependencies.js";
+import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
 import { nameOf, namesAbove } from "./name.js";
 import { requestView } from "./request-view.js";
 import { managerLines, valueChanges, valueText } from "./shown-value.js";
 import { readStoredVersions } from "./stored-versions.js";
+import { undoCommands, undoOfFiles, undoOfServer, type UndoSource } from "./undo-commands.js";
 import type { VersionsView, VersionView } from "./views.js";
 
 /** Versions on a page. */
@@ -31,7 +32,16 @@ export async function readVersions(
   const end = Math.max(0, versions.length - skip);
   const start = Math.max(0, end - VERSIONS_MAX);
   const shown: VersionView[] = [];
-  for (let i = end - 1; i >= start; i--) shown.push(versionView(d.wording, key, versions[i]!, versions[i - 1]));
+  const { place } = source;
+  const undo =
+    "client" in place
+      ? undoOfServer(place.connection ?? { flags: {}, variables: [] }, place.endpoint)
+      : undoOfFiles(place.name ?? place.path, place.walDir);
+  for (let i = end - 1; i >= start; i--) {
+    const { entry } = versions[i]!;
+    const view = versionView({ key, undo }, versions[i]!, versions[i - 1], i === versions.length - 1);
+    shown.push(entry === undefined ? view : { ...view, request: requestView(d.wording, entry) });
+  }
   return {
     key: nameOf(d.wording, key),
     above: namesAbove(d.wording, key),
@@ -80,25 +90,27 @@ async function readAll(
 
 const STEPS = { database: "Reading the keys", log: "Reading the log", replay: "Replaying the log" } as const;
 
-function versionView(
-  wording: Wording,
-  key: Uint8Array,
+const NO_VALUE = { value: null, syntax: "text", isCut: false, isMasked: false } as const;
+
+/** A version without its request. @param before the version before it, if that is known */
+export function versionView(
+  { key, undo }: { readonly key: Uint8Array; readonly undo: UndoSource },
   version: KeyVersion,
   before: KeyVersion | undefined,
+  isNewest: boolean,
 ): VersionView {
-  const { revision, value, entry, isCertain } = version;
+  const { revision, value, isCertain } = version;
   const name = Buffer.from(key).toString();
-  const shown = value === undefined ? undefined : valueText(name, value);
   const old = before?.deleted === true ? undefined : before?.value;
   return {
     revision: revision ?? null,
     what: whatHappened(version),
     isCertain,
-    request: entry === undefined ? null : requestView(wording, entry),
+    request: null,
     changes: value === undefined || old === undefined ? [] : valueChanges(name, old, value),
-    value: shown?.text ?? null,
+    ...(value === undefined ? NO_VALUE : valueText(name, value)),
     valueBytes: value?.length ?? 0,
-    isCut: shown?.isCut ?? false,
     managers: value === undefined ? [] : managerLines(name, value),
+    undo: undoCommands(undo, key, version, isNewest),
   };
 }

@@ -33,19 +33,6 @@ export interface VerdictView {
   readonly waysOut: readonly CommandsView[];
 }
 
-/** The log from its first to its last entry. Positions are indexes of entries. */
-export interface TimelineView {
-  readonly first: number;
-  readonly last: number;
-  readonly segments: readonly { readonly name: string; readonly first: number; readonly bytes: number }[];
-  readonly snapshots: readonly { readonly index: number; readonly state: string }[];
-  /** The last entry whose effects `db` has; null if it cannot be read. */
-  readonly db: number | null;
-  readonly damage: readonly { readonly index: number; readonly place: string; readonly reason: string }[];
-  /** The written bytes of consecutive entries, and the time of the first of them. */
-  readonly activity: readonly { readonly index: number; readonly bytes: number; readonly time: string }[];
-}
-
 /** A request in the log, without values. */
 export interface RequestView {
   readonly index: number;
@@ -53,16 +40,6 @@ export interface RequestView {
   readonly member: string;
   readonly user: string;
   readonly text: string;
-}
-
-/** A chosen moment: after the entry `index`. */
-export interface MomentView {
-  readonly index: number;
-  /** The requests around it. */
-  readonly requests: readonly RequestView[];
-  readonly ways: readonly CommandsView[];
-  /** What is uncertain or impossible, in sentences. */
-  readonly notes: readonly string[];
 }
 
 /** What a set of keys takes in the file. */
@@ -122,10 +99,16 @@ export interface VersionView {
   /** Without credentials; null for a deletion, or if it is not known. */
   readonly value: string | null;
   readonly valueBytes: number;
+  /** How `value` is highlighted. */
+  readonly syntax: "json" | "yaml" | "text";
+  /** Whether credentials in `value` are masked. */
+  readonly isMasked: boolean;
   /** Whether `value` is only the beginning. */
   readonly isCut: boolean;
   /** The clients that set fields of a Kubernetes object, the latest first. */
   readonly managers: readonly string[];
+  /** Null if neither its revision nor its request is known. */
+  readonly undo: CommandsView | null;
 }
 
 /** The versions of a key, the newest first. */
@@ -142,8 +125,31 @@ export interface VersionsView {
   readonly canReplay: boolean;
 }
 
+/** One step of a search for keys. */
+export interface SearchView {
+  readonly keys: readonly { readonly key: Name; readonly isDeleted: boolean }[];
+  /** The keys that this step has looked at, and those after them; null if their number is not known. */
+  readonly searched: number;
+  readonly unsearched: number | null;
+  /** The ID of the key at which the next step begins; null at the end. */
+  readonly next: string | null;
+  /** When a running server was read, in milliseconds since 1970. */
+  readonly time: number | null;
+}
+
+/** The moment that a view which is not live shows. */
+export interface AsOf {
+  /** A `copy` of a running server's or member's database, files that were `read`, a file that was `written`, or a backup that was `fetched`. */
+  readonly how: "copy" | "read" | "written" | "fetched";
+  /** In milliseconds since 1970. */
+  readonly time: number;
+  /** Null before the database was read. */
+  readonly revision: number | null;
+}
+
 /** A line of an answer. Progress lines precede the result or the error, which is the last one. */
 export type AnswerLine<View> =
   | { readonly kind: "progress"; readonly step: string; readonly done: number; readonly total: number }
-  | { readonly kind: "result"; readonly result: View }
+  /** `now` is the clock of `walnut open`, which may run on another machine than the browser. */
+  | { readonly kind: "result"; readonly result: View; readonly now: number; readonly asOf?: AsOf }
   | { readonly kind: "error"; readonly message: string };

@@ -1,28 +1,61 @@
 /** Fetches views, and shows the progress of long reads. */
-import type { AnswerLine } from "../views.js";
+import type { AnswerLine, AsOf } from "../views.js";
 import { byId, element } from "./dom.js";
+import { setClock } from "./real-time.js";
 
 /** Shorter reads show no progress. */
 const QUIET_MS = 150;
 
-/** @throws Error with a message for the user */
-export async function fetchView<View>(view: string, query: URLSearchParams, signal: AbortSignal): Promise<View> {
+/**
+ * @param onAsOf gets the moment that the view shows, unless it is live
+ * @throws Error with a message for the user
+ */
+export async function fetchView<View>(
+  view: string,
+  query: URLSearchParams,
+  signal: AbortSignal,
+  onAsOf?: (asOf: AsOf) => void,
+): Promise<View> {
   const status = new Status();
+  try {
+    const { result, asOf } = await fetchResult<View>(view, query, signal, status);
+    if (asOf !== undefined) onAsOf?.(asOf);
+    return result;
+  } finally {
+    status.end();
+  }
+}
+
+/** The same without progress, for the answers that keep a live view current. */
+export async function fetchQuietly<View>(view: string, query: URLSearchParams, signal: AbortSignal): Promise<View> {
+  return (await fetchResult<View>(view, query, signal, undefined)).result;
+}
+
+/** The message of an error. */
+export const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+async function fetchResult<View>(
+  view: string,
+  query: URLSearchParams,
+  signal: AbortSignal,
+  status: Status | undefined,
+): Promise<Extract<AnswerLine<View>, { kind: "result" }>> {
   try {
     const response = await fetch(`api/${view}?${query.toString()}`, { signal });
     if (!response.ok || response.body === null) throw new Error(await response.text());
     for await (const line of linesOf(response.body)) {
       const answer = JSON.parse(line) as AnswerLine<View>;
-      if (answer.kind === "result") return answer.result;
       if (answer.kind === "error") throw new Error(answer.message);
-      status.show(answer.step, answer.done, answer.total);
+      if (answer.kind === "progress") status?.show(answer.step, answer.done, answer.total);
+      else {
+        setClock(answer.now);
+        return answer;
+      }
     }
     throw new Error("The answer ended too early. The terminal of walnut open has the error.");
   } catch (error) {
     if (error instanceof TypeError) throw new Error("walnut open does not run any more.", { cause: error });
     throw error;
-  } finally {
-    status.end();
   }
 }
 

@@ -16,19 +16,23 @@ export function commandsOf({ title, loses, commands }: CommandsView): HTMLElemen
     ),
   );
   if (commands.length === 0) return section;
-  const text = commands.join("\n");
-  const code = element("pre", { tabindex: "0", "aria-label": "Commands" }, text);
+  section.append(copyable(element("pre", { tabindex: "0", "aria-label": "Commands" }, commands.join("\n"))));
+  return section;
+}
+
+/** A text with a button that copies it as it is at that moment. */
+export function copyable(code: HTMLElement): HTMLElement {
   const label = element("span", { role: "status" }, "Copy");
-  const button = on(element("button", { type: "button" }, label), "click", () => {
-    navigator.clipboard.writeText(text).then(
+  const button = on(element("button", { type: "button", "data-unchanged": true }, label), "click", () => {
+    const shown = button.previousElementSibling!;
+    navigator.clipboard.writeText(shown.textContent).then(
       () => (label.textContent = "Copied"),
       () => {
-        getSelection()?.selectAllChildren(code); // a browser without permission: the user copies it
+        getSelection()?.selectAllChildren(shown); // a browser without permission: the user copies it
         label.textContent = "Selected";
       },
     );
     window.setTimeout(() => (label.textContent = "Copy"), SHOWN_MS);
   });
-  section.append(element("div", { class: "code" }, code, button));
-  return section;
+  return element("div", { class: "code" }, code, button);
 }

@@ -21,7 +21,7 @@ export function keysPage(view: KeysView): HTMLElement[] {
     element("h1", { tabindex: "-1", class: isRoot ? undefined : "key" }, isRoot ? "All keys" : prefix.text),
     ...(tiles.length === 0
       ? [element("p", {}, "There are no keys here.")]
-      : [element("p", {}, amountText(total), ...below(shared, parts)), legend(), treemap(tiles)]),
+      : [element("p", { class: "lead" }, amountText(total), ...below(shared, parts)), legend(), treemap(tiles)]),
     ...(isDivided ? [partTable(parts, prefix)] : []),
     ...(keys.length === 0 ? [] : [keyTable(view)]),
   ];
@@ -79,13 +79,18 @@ function partLink({ prefix, kind }: PartView): string {
   return linkTo("keys", { key: prefix.id, mode });
 }
 
+/** Of a running server, only the copy has a deleted key. */
+function keyLink({ key, isDeleted }: KeySizeView): string {
+  return linkTo("versions", { key: key.id, copy: isDeleted ? 1 : undefined });
+}
+
 /** The largest keys, and the rest as one area. */
 function keyTiles({ keys, prefix, total }: KeysView): Tile[] {
   const tiles = keys.map((key): Tile => {
     const bytes = bytesOf(key);
     const label = shorten(key.key, prefix);
     const description = `${key.key.text}: ${sizeText(bytes)}, ${countText(key.versions, "version")}`;
-    const link = linkTo("versions", { key: key.key.id });
+    const link = keyLink(key);
     return { label, description, bytes, historyBytes: key.historyBytes, link };
   });
   const shown = keys.reduce((sum, key) => sum + bytesOf(key), 0);
@@ -113,7 +118,7 @@ function partTable(parts: readonly PartView[], within: Name): HTMLElement {
 
 function keyTable({ keys, total, prefix }: KeysView): HTMLElement {
   const rows = keys.map((key) => {
-    const link = element("a", { href: linkTo("versions", { key: key.key.id }) }, shorten(key.key, prefix));
+    const link = element("a", { href: keyLink(key) }, shorten(key.key, prefix));
     const name = element("span", {}, link, key.isDeleted ? " (deleted)" : undefined);
     return row(name, key, key.versions.toLocaleString("en"));
   });

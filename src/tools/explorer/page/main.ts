@@ -1,29 +1,46 @@
 /** The page of `walnut open`: shows the view that the address names. */
-import type { FileView, KeysView, MomentView, SourceView, TimelineView, VerdictView, VersionsView } from "../views.js";
+import type { FileView, KeysView, SourceView, VerdictView, VersionsView } from "../views.js";
 import { addressOf, idOfText, linkTo } from "./address.js";
-import { fetchView, forget } from "./answers.js";
+import { fetchView, forget, textOf } from "./answers.js";
+import { clearCurrency, showAsOf } from "./currency.js";
 import { byId, element, on } from "./dom.js";
 import { filePart, keysPage } from "./keys.js";
-import { type Choice, type Timeline, timelinePage } from "./timeline.js";
+import { showBrowse, showCounts } from "./live/browse.js";
+import { showCluster } from "./live/cluster.js";
+import { showLiveKey } from "./live/key.js";
+import { showLeases } from "./live/leases.js";
+import { showSearch } from "./search.js";
+import { hasTimeline, showTimeline } from "./timeline.js";
 import { goUp } from "./trail.js";
 import { verdictPage } from "./verdict.js";
 import { versionsPage } from "./versions.js";
+
+/** After this time the last view gives way to the title of the one that is being read. */
+const WAITING_MS = 300;
 
 const main = byId("main");
 let source: SourceView = { name: "", kind: "directory" };
 /** Ends the reads of the view that is being left. */
 let reading = new AbortController();
-/** The timeline on the page, so that another moment does not need another one. */
-let timeline: Timeline | undefined;
+let waiting = 0;
 
-const views = (): [view: string, title: string][] =>
-  source.kind === "directory"
-    ? [
-        ["verdict", "Verdict"],
-        ["timeline", "Timeline"],
-        ["keys", "Keys"],
-      ]
-    : [["keys", "Keys"]];
+const isLive = (): boolean => source.kind === "server";
+const COUNTS_WAIT_MS = 1_500;
+
+/** The view that lists keys. */
+const keysView = (): string => (isLive() ? "browse" : "keys");
+
+const views = (): [view: string, title: string][] => {
+  const all: [view: string, title: string, isShown: boolean][] = [
+    ["cluster", "Cluster", isLive()],
+    ["verdict", "Verdict", source.kind === "directory"],
+    ["browse", "Keys", isLive()],
+    ["leases", "Leases", isLive()],
+    ["timeline", "Timeline", hasTimeline(source)],
+    ["keys", isLive() ? "Sizes" : "Keys", true],
+  ];
+  return all.filter(([, , isShown]) => isShown).map(([view, title]) => [view, title]);
+};
 
 async function show(): Promise<void> {
   reading.abort();
@@ -31,18 +48,17 @@ async function show(): Promise<void> {
   const { signal } = reading;
   const { view: named, parameters } = addressOf(location.hash);
   const view = named === "" ? views()[0]![0] : named;
-  markView(view === "versions" ? "keys" : view);
+  const tab = view === "versions" || view === "search" ? keysView() : view;
+  markView(tab);
+  clearCurrency(view === "timeline");
+  window.clearTimeout(waiting);
+  const title = views().find(([each]) => each === tab)?.[1] ?? "Keys";
+  waiting = window.setTimeout(() => replace([element("h1", { tabindex: "-1", class: "waiting" }, title)]), WAITING_MS);
   try {
-    if (view === "timeline" && timeline !== undefined) return await showMoment(timeline, parameters, signal);
-    timeline = undefined;
-    if (view === "verdict") replace(verdictPage(await fetchView<VerdictView>("verdict", parameters, signal)));
-    else if (view === "timeline") await showTimeline(parameters, signal);
-    else if (view === "versions") {
-      replace(versionsPage(await fetchView<VersionsView>("versions", parameters, signal)));
-    } else await showKeys(parameters, signal);
+    await showView(view, parameters, signal);
   } catch (error) {
     if (signal.aborted) return;
-    timeline = undefined;
+    clearCurrency(true);
     replace([
       element("h1", { tabindex: "-1" }, "This cannot be shown"),
       element("p", { class: "error" }, textOf(error)),
@@ -50,10 +66,22 @@ async function show(): Promise<void> {
   }
 }
 
-const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+async function showView(view: string, parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
+  const shown = { parameters, signal, replace };
+  if (view === "timeline") return showTimeline(parameters, signal, replace);
+  if (view === "search") return showSearch(shown, isLive());
+  if (view === "verdict")
+    return replace(verdictPage(await fetchView<VerdictView>("verdict", parameters, signal, showAsOf)));
+  if (view === "versions") return showVersions(parameters, signal);
+  if (isLive() && view === "cluster") return showCluster(shown);
+  if (isLive() && view === "browse") return showBrowse(shown);
+  if (isLive() && view === "leases") return showLeases(shown);
+  return showKeys(parameters, signal);
+}
 
 /** Puts a new view on the page. Its title has the focus, so that the keyboard and screen readers continue there. */
 function replace(elements: readonly HTMLElement[]): void {
+  window.clearTimeout(waiting);
   main.replaceChildren(...elements);
   const title = main.querySelector("h1");
   document.title = `${title?.textContent ?? ""} · Walnut`;
@@ -61,37 +89,37 @@ function replace(elements: readonly HTMLElement[]): void {
   scrollTo(0, 0);
 }
 
+/** `find` is the text that the user has entered: if it names no key, it is searched for. */
+async function showVersions(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
+  const text = parameters.get("find");
+  const search = text === null ? undefined : (): void => location.replace(linkTo("search", { text }));
+  if (isLive() && !parameters.has("copy")) return showLiveKey({ parameters, signal, replace }, search);
+  const view = await fetchView<VersionsView>("versions", parameters, signal, showAsOf);
+  if (view.total === 0 && search !== undefined) search();
+  else replace(versionsPage(view, isLive()));
+}
+
+/** The sizes of a running server need a copy of its database. Until that is read, the numbers of its keys are shown. */
 async function showKeys(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
-  replace(keysPage(await fetchView<KeysView>("keys", parameters, signal)));
+  const counting = new AbortController();
+  signal.addEventListener("abort", () => counting.abort());
+  if (isLive()) await beginCounts(parameters, counting.signal);
+  const sizes = fetchView<KeysView>("keys", parameters, signal, showAsOf);
+  replace(keysPage(await sizes.finally(() => counting.abort())));
   if (parameters.size > 0) return;
   main.append(filePart(await fetchView<FileView>("file", parameters, signal)));
 }
 
-async function showTimeline(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
-  const view = await fetchView<TimelineView>("timeline", new URLSearchParams(), signal);
-  const made = timelinePage(view, (choice) => void choose(made, choice));
-  timeline = made;
-  replace(made.elements);
-  if (!parameters.has("index")) parameters.set("index", String(view.last));
-  await showMoment(made, parameters, signal);
-}
-
-/** A moment that was chosen on the page gets an address of its own, without an entry in the browser's history for each. */
-async function choose(shown: Timeline, choice: Choice): Promise<void> {
-  reading.abort();
-  reading = new AbortController();
-  const parameters = new URLSearchParams(Object.entries(choice).map(([name, value]) => [name, String(value)]));
-  await showMoment(shown, parameters, reading.signal);
-}
-
-async function showMoment(shown: Timeline, parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
-  try {
-    const moment = await fetchView<MomentView>("moment", parameters, signal);
-    shown.show(moment);
-    history.replaceState(undefined, "", linkTo("timeline", { index: moment.index }));
-  } catch (error) {
-    if (!signal.aborted) shown.showError(textOf(error));
-  }
+/** Resolves when the numbers are shown, or soon without them: a snapshot that began earlier would delay them. */
+function beginCounts(parameters: URLSearchParams, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    window.setTimeout(resolve, COUNTS_WAIT_MS);
+    const show = (elements: readonly HTMLElement[]): void => {
+      replace(elements);
+      resolve();
+    };
+    void showCounts({ parameters, signal, replace: show });
+  });
 }
 
 function markView(current: string): void {
@@ -106,11 +134,13 @@ function start(): void {
   on(byId("find"), "submit", (event) => {
     event.preventDefault();
     const text = (byId("key") as HTMLInputElement).value;
-    if (text !== "") location.hash = linkTo(text.endsWith("/") ? "keys" : "versions", { key: idOfText(text) });
+    const key = idOfText(text);
+    if (text !== "")
+      location.hash = text.endsWith("/") ? linkTo(keysView(), { key }) : linkTo("versions", { key, find: text });
   });
   on(byId("again"), "click", () => {
-    timeline = undefined;
-    void forget().then(show);
+    reading.abort();
+    void forget().then(show, show);
   });
   addEventListener("keydown", (event) => {
     if (event.key !== "Escape" || event.defaultPrevented) return;
@@ -124,7 +154,7 @@ start();
 fetchView<SourceView>("source", new URLSearchParams(), new AbortController().signal).then(
   (opened) => {
     source = opened;
-    byId("source").textContent = opened.name;
+    byId("source").textContent = byId("source").title = opened.name;
     byId("views").append(...views().map(([view, title]) => element("a", { href: linkTo(view) }, title)));
     return show();
   },

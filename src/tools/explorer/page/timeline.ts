@@ -1,212 +1,217 @@
-/** The view of the log: segments, snapshots, damage and activity, on which a moment can be chosen. */
-import type { MomentView, RequestView, TimelineView } from "../views.js";
+/** The Timeline: a chart of the changes, the requests beside it, and the commands for a chosen range. The address has the choice. */
+import type { ActivityView, DamageView, MomentView, RangeView } from "../timeline/views.js";
+import type { SourceView } from "../views.js";
 import { linkTo } from "./address.js";
-import { commandsOf } from "./commands.js";
-import { element, on, place } from "./dom.js";
-import { countText, sizeText } from "./format.js";
+import { fetchView } from "./answers.js";
+import { element } from "./dom.js";
+import { ChangeList } from "./timeline/change-list.js";
+import { Chart } from "./timeline/chart.js";
+import { type Choice, choiceOf, type Query, queryOf } from "./timeline/choice.js";
+import { damageOf, filesPart } from "./timeline/files.js";
+import { momentForms, momentOf } from "./timeline/moment.js";
+import { RangePanel } from "./timeline/range-panel.js";
+import { deletionList, errorOf, totalsOf } from "./timeline/summary.js";
 
-/** A moment that the user has chosen: an entry, or milliseconds since 1970. */
-export type Choice = { readonly index: number } | { readonly time: number };
-
-/** Pause before a moment is read, while the slider moves. */
-const MOVING_MS = 200;
-
-export interface Timeline {
-  readonly elements: readonly HTMLElement[];
-  /** Shows a moment below the timeline. */
-  show(moment: MomentView): void;
-  showError(message: string): void;
+/** Whether the page has a Timeline for this source: every kind has one. */
+export function hasTimeline(_source: SourceView): boolean {
+  return true;
 }
 
-/** @param choose called with each moment that the user chooses */
-export function timelinePage(view: TimelineView, choose: (choice: Choice) => void): Timeline {
-  const { first, last, activity, damage } = view;
-  const panel = element("section", { "aria-live": "polite" });
-  const label = element("output", {});
-  const slider = element("input", { type: "range", min: first, max: last, "aria-label": "Entry", id: "moment" });
-  const number = element("input", { type: "number", min: first, max: last, id: "entry", required: true });
-  const name = (index: number): void => {
-    const time = activity.findLast((bar) => bar.index <= index)?.time ?? "";
-    const isExact = /^[\d: -]+$/.test(time); // otherwise it has the words for its bounds
-    label.value = `Entry ${index}${time === "" || time === "unknown" ? "" : `, ${isExact ? "about " : ""}${time}`}`;
-    slider.setAttribute("aria-valuetext", label.value);
-  };
-  let timer = 0;
-  on(slider, "input", () => {
-    const index = slider.valueAsNumber;
-    number.valueAsNumber = index;
-    name(index);
-    window.clearTimeout(timer);
-    timer = window.setTimeout(() => choose({ index }), MOVING_MS);
-  });
-  const elements = [
-    element("h1", { tabindex: "-1" }, "Timeline"),
-    element("p", {}, `Entries ${first} to ${last}, ${countText(view.segments.length, "segment")}`),
-    ...damage.map(damageOf),
-    chart(view, slider),
-    element("p", {}, label),
-    element("div", { class: "forms" }, entryForm(number, choose), timeForm(choose)),
-    panel,
-    segmentTable(view),
-  ];
-  return {
-    elements,
-    show: (moment) => {
-      slider.valueAsNumber = moment.index;
-      number.valueAsNumber = moment.index;
-      name(moment.index);
-      panel.replaceChildren(...momentOf(moment));
-    },
-    showError: (message) => panel.replaceChildren(element("p", { class: "error" }, message)),
-  };
+/**
+ * Reads and shows the Timeline. A large source is shown while it is read.
+ *
+ * @param signal ends its reads when the view is left
+ * @param replace puts it on the page
+ */
+export async function showTimeline(
+  parameters: URLSearchParams,
+  signal: AbortSignal,
+  replace: (elements: readonly HTMLElement[]) => void,
+): Promise<void> {
+  const page = new TimelinePage(parameters, signal);
+  replace([page.element]);
+  let view = await page.readActivity();
+  while (view.progress !== null) view = await page.readActivity();
+  await page.showChosen();
 }
 
-function damageOf({ index, place: where, reason }: TimelineView["damage"][number]): HTMLElement {
-  const link = element("a", { href: linkTo("timeline", { index }) }, `after entry ${index}`);
-  return element("p", { class: "error" }, "Damaged ", link, `: ${where}: ${reason}`);
+/** Reads of which only the newest one counts. */
+class LatestRead {
+  readonly #leaving: AbortSignal;
+  #own = new AbortController();
+
+  constructor(leaving: AbortSignal) {
+    this.#leaving = leaving;
+    leaving.addEventListener("abort", () => this.#own.abort());
+  }
+
+  async run<View>(
+    view: string,
+    query: Query,
+    show: (result: View) => void,
+    fail: (error: unknown) => void,
+  ): Promise<void> {
+    if (this.#leaving.aborted) return;
+    this.#own.abort();
+    const { signal } = (this.#own = new AbortController());
+    try {
+      show(await fetchView<View>(view, queryOf(query), signal));
+    } catch (error) {
+      if (!signal.aborted) fail(error);
+    }
+  }
 }
 
-// ---- the chart ------------------------------------------------------------------------------------------------------
-
-function chart(view: TimelineView, slider: HTMLElement): HTMLElement {
-  const { snapshots, db, damage, activity } = view;
-  const firstDate = activity.find(({ time }) => /^\d/.test(time)) ?? activity[0]; // the first entries may have none
-  const track = (style: string, parts: readonly HTMLElement[]): HTMLElement =>
-    element("div", { class: `track ${style}`, "aria-hidden": "true" }, ...parts);
-  const kinds = [
-    ["written", "written bytes"],
-    ["segment", "segments"],
-    ...(snapshots.length === 0 ? [] : [["snapshot", "snapshots"]]),
-    ...(db === null ? [] : [["db", "last entry in db"]]),
-    ...(damage.length === 0 ? [] : [["damage", "damage"]]),
-  ];
-  return element(
-    "div",
-    { class: "chart" },
-    element("p", { class: "legend" }, ...kinds.map(([kind, text]) => element("span", { class: kind }, text))),
-    track("bars", barsOf(view)),
-    track("segments", boxesOf(view)),
-    track("marks", marksOf(view)),
-    slider,
-    element("p", { class: "ends" }, element("span", {}, firstDate?.time), element("span", {}, activity.at(-1)?.time)),
+class TimelinePage {
+  readonly element: HTMLElement;
+  readonly #signal: AbortSignal;
+  /** What the chart shows: `of`, `axis`, `first` and `last`. */
+  readonly #shown: Query;
+  #choice: Choice | undefined;
+  /** The moment for `recover`: `index` or `time`. */
+  #moment: Query | undefined;
+  #view: ActivityView | undefined;
+  readonly #ranges: LatestRead;
+  readonly #moments: LatestRead;
+  readonly #copy = element("p", { class: "tl-copy" });
+  readonly #damage = element("div", {});
+  readonly #head = element("div", { class: "tl-head" });
+  readonly #foot = element("div", { class: "tl-foot" });
+  readonly #recovery = element("section", { class: "tl-recovery" });
+  readonly #momentPanel = element("div", { "aria-live": "polite" });
+  readonly #chart = new Chart(
+    (range) => this.#choose(range && { range, filter: {} }),
+    (choice) => this.#choose(choice),
   );
-}
-
-/** Where an entry is on the timeline, in percent. */
-function position({ first, last }: TimelineView, index: number): number {
-  return last === first ? 0 : Math.max(0, ((index - first) / (last - first)) * 100);
-}
-
-/** Heights are square roots, so that one large value does not hide the others. */
-function barsOf(view: TimelineView): HTMLElement[] {
-  const { last, activity } = view;
-  const highest = Math.max(1, ...activity.map(({ bytes }) => bytes));
-  return activity.map(({ index, bytes, time }, i) => {
-    const bar = element("span", {
-      class: "written",
-      title: `From entry ${index}, ${time}: ${sizeText(bytes)} written`,
-    });
-    const height = `${Math.sqrt(bytes / highest) * 100}%`;
-    const left = position(view, index);
-    const width = position(view, activity[i + 1]?.index ?? last) - left;
-    return place(bar, { left: `${left}%`, width: `calc(${width}% + 1px)`, height }); // a pixel more, so that rounding leaves no gaps
-  });
-}
-
-function boxesOf(view: TimelineView): HTMLElement[] {
-  const { first, last, segments } = view;
-  return segments
-    .map(({ name, first: from }, i) => ({ name, from, to: segments[i + 1]?.first ?? last }))
-    .filter(({ to }) => to >= first)
-    .map(({ name, from, to }) => {
-      const left = position(view, from);
-      const box = element("span", { class: "segment", title: name });
-      return place(box, { left: `${left}%`, width: `${position(view, to) - left}%` });
-    });
-}
-
-function marksOf(view: TimelineView): HTMLElement[] {
-  const { first, last, snapshots, db, damage } = view;
-  const mark = (index: number, kind: string, title: string): HTMLElement[] =>
-    index < first || index > last
-      ? []
-      : [place(element("span", { class: kind, title }), { left: `${position(view, index)}%` })];
-  return [
-    ...snapshots.flatMap(({ index, state }) => mark(index, "snapshot", `Snapshot ${index} (${state})`)),
-    ...(db === null ? [] : mark(db, "db", `db has the entries up to ${db}`)),
-    ...damage.flatMap(({ index, reason }) => mark(index, "damage", `Damaged: ${reason}`)),
-  ];
-}
-
-function segmentTable({ segments, snapshots }: TimelineView): HTMLElement {
-  const rows = segments.map(({ name, first, bytes }) =>
-    element(
-      "tr",
-      {},
-      element("th", { scope: "row", class: "key" }, name),
-      element("td", {}, element("a", { href: linkTo("timeline", { index: first }) }, String(first))),
-      element("td", {}, sizeText(bytes)),
-    ),
+  readonly #list = new ChangeList(
+    (after) => void this.#readRange(after),
+    (range) => this.#choose({ range, filter: {} }),
   );
-  const headings = ["Segment", "First entry", "Size"].map((text) => element("th", { scope: "col" }, text));
-  const names = snapshots.map(({ index, state }) => (state === "usable" ? String(index) : `${index} (${state})`));
-  return element(
-    "details",
-    {},
-    element("summary", {}, "Segments and snapshots"),
-    element("table", {}, element("thead", {}, element("tr", {}, ...headings)), element("tbody", {}, ...rows)),
-    element(
+  readonly #panel = new RangePanel({
+    choose: (choice) => this.#choose(choice),
+    zoomLink: ({ from, to }) => linkTo("timeline", { ...this.#address(), first: from, last: to }),
+    recover: (index) => void this.#showMoment({ index }, true),
+  });
+
+  constructor(parameters: URLSearchParams, signal: AbortSignal) {
+    const pick = (...names: string[]): Query =>
+      Object.fromEntries(names.map((name) => [name, parameters.get(name) ?? undefined]));
+    this.#signal = signal;
+    this.#shown = pick("of", "axis", "first", "last");
+    this.#choice = choiceOf(parameters);
+    this.#moment = parameters.has("index") || parameters.has("time") ? pick("index", "time") : undefined;
+    this.#ranges = new LatestRead(signal);
+    this.#moments = new LatestRead(signal);
+    const chart = element(
+      "section",
+      { class: "tl-card tl-activity", "aria-label": "Changes" },
+      this.#head,
+      this.#chart.element,
+      this.#foot,
+    );
+    this.element = element(
+      "div",
+      { class: "tl" },
+      element("div", { class: "tl-title" }, element("h1", { tabindex: "-1" }, "Timeline"), this.#copy),
+      this.#damage,
+      element("div", { class: "tl-grid" }, chart, this.#panel.element, this.#list.element),
+      this.#recovery,
+    );
+    this.#panel.showWaiting();
+  }
+
+  async readActivity(): Promise<ActivityView> {
+    const view = await fetchView<ActivityView>("activity", queryOf(this.#shown), this.#signal);
+    this.#view = view;
+    this.#copy.textContent = view.copy;
+    this.#showDamage(view.damage);
+    this.#head.replaceChildren(totalsOf(view.total), this.#switches(view));
+    this.#chart.show(view);
+    this.#chart.select(this.#choice?.range);
+    this.#foot.replaceChildren(
+      ...deletionList(view.deletions, (choice) => this.#choose(choice)),
+      element("p", { class: "tl-notes" }, view.notes.join(" ")),
+    );
+    return view;
+  }
+
+  /** Shows what the address names. Call it when all is read. */
+  async showChosen(): Promise<void> {
+    await this.#readRange(undefined);
+    const view = this.#view!;
+    const { kind } = await fetchView<SourceView>("source", new URLSearchParams(), this.#signal);
+
+    if (kind !== "directory" || view.unit !== "entry") return;
+    this.#panel.offerRecovery();
+    this.#recovery.append(
+      element("h2", {}, "Recover the whole database as of a moment"),
+      momentForms(view, (moment) => void this.#showMoment(moment, false)),
+      this.#momentPanel,
+      filesPart(this.#signal, (damage) => this.#showDamage(damage)),
+    );
+    if (this.#moment !== undefined) await this.#showMoment(this.#moment, true);
+  }
+
+  #address(): Query {
+    return { ...this.#shown, ...this.#choice?.range, ...this.#choice?.filter, ...this.#moment };
+  }
+
+  /** A choice gets an address of its own, without an entry in the browser's history for each. */
+  #keepAddress(): void {
+    if (!this.#signal.aborted) history.replaceState(undefined, "", linkTo("timeline", this.#address()));
+  }
+
+  #choose(choice: Choice | undefined): void {
+    this.#choice = choice;
+    this.#keepAddress();
+    this.#chart.select(choice?.range);
+    if (this.#view?.progress !== null) return;
+    this.#panel.markOutdated();
+    void this.#readRange(undefined);
+  }
+
+  /** @param after continues the list after this request */
+  #readRange(after: number | undefined): Promise<void> {
+    const [choice, view] = [this.#choice, this.#view!];
+    const { of, first, last } = this.#shown;
+    const range = choice === undefined ? { from: first, to: last, latest: 1 } : { ...choice.range, ...choice.filter };
+    const query = { of, ...range, after, only: this.#list.onlyDeletes ? "deletes" : undefined };
+    const show = (result: RangeView): void => {
+      this.#list.show(result, { isChosen: choice !== undefined, isContinued: after !== undefined, unit: view.unit });
+      if (after === undefined) this.#panel.show(view, choice, result);
+    };
+    return this.#ranges.run("range", query, show, (error) => this.#panel.showError(error));
+  }
+
+  #showMoment(moment: Query, scrolls: boolean): Promise<void> {
+    const show = (result: MomentView): void => {
+      this.#moment = { index: result.index };
+      this.#keepAddress();
+      this.#momentPanel.replaceChildren(...momentOf(result));
+      if (scrolls) this.#recovery.scrollIntoView({ block: "nearest" });
+    };
+    return this.#moments.run("moment", moment, show, (error) => this.#momentPanel.replaceChildren(errorOf(error)));
+  }
+
+  #showDamage(damage: readonly DamageView[]): void {
+    this.#damage.replaceChildren(...damage.map(damageOf));
+  }
+
+  /** Links to the other ways of showing the chart. */
+  #switches({ axis, hasTimes, hasOlderRevisions }: ActivityView): HTMLElement {
+    const { of, first, last } = this.#shown;
+    const link = (text: string, query: Query): HTMLElement => element("a", { href: linkTo("timeline", query) }, text);
+    const changed = (query: Query): Query => ({ ...this.#address(), index: undefined, time: undefined, ...query });
+    const isTime = axis === "time";
+    return element(
       "p",
-      {},
-      names.length === 0 ? "There are no snapshots." : `Snapshots after the entries ${names.join(", ")}`,
-    ),
-  );
-}
-
-// ---- choosing a moment ----------------------------------------------------------------------------------------------
-
-function entryForm(number: HTMLInputElement, choose: (choice: Choice) => void): HTMLElement {
-  const form = element(
-    "form",
-    {},
-    element("label", { for: number.id }, "Entry"),
-    number,
-    element("button", {}, "Show"),
-  );
-  return on(form, "submit", (event) => {
-    event.preventDefault();
-    choose({ index: number.valueAsNumber });
-  });
-}
-
-function timeForm(choose: (choice: Choice) => void): HTMLElement {
-  const input = element("input", { type: "datetime-local", step: 1, id: "time", required: true });
-  const form = element("form", {}, element("label", { for: "time" }, "Time"), input, element("button", {}, "Show"));
-  return on(form, "submit", (event) => {
-    event.preventDefault();
-    choose({ time: new Date(input.value).getTime() }); // without a zone: that of this machine
-  });
-}
-
-function momentOf({ index, requests, ways, notes }: MomentView): HTMLElement[] {
-  return [
-    element("h2", {}, `After entry ${index}`),
-    ...notes.map((note) => element("p", { class: "note" }, note)),
-    ...ways.map(commandsOf),
-    element("h3", {}, "Requests around it"),
-    requests.length === 0
-      ? element("p", {}, "No request here has changed anything.")
-      : element("ol", { class: "requests" }, ...requests.map((request) => requestOf(request, index))),
-  ];
-}
-
-function requestOf({ index, time, member, user, text }: RequestView, chosen: number): HTMLElement {
-  return element(
-    "li",
-    { "aria-current": index === chosen ? "true" : undefined, class: index > chosen ? "later" : undefined },
-    element("a", { href: linkTo("timeline", { index }) }, String(index)),
-    element("span", { class: "time" }, time),
-    element("span", { class: "member" }, user === "" ? member : `${user}, ${member}`),
-    element("span", { class: "text" }, text),
-  );
+      { class: "tl-switches" },
+      (first ?? last) === undefined ? undefined : link("Zoom out", changed({ first: undefined, last: undefined })),
+      hasTimes
+        ? link(isTime ? "Hide pauses" : "Show by time", changed({ axis: isTime ? "revision" : undefined }))
+        : undefined,
+      hasOlderRevisions ? link("Older changes in db", { of: "db" }) : undefined,
+      of === "db" ? link("Back to the log", {}) : undefined,
+    );
+  }
 }

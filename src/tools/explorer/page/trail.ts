@@ -3,11 +3,11 @@ import type { Name } from "../views.js";
 import { linkTo } from "./address.js";
 import { element } from "./dom.js";
 
-/** @param above the shortest first */
-export function trail(above: readonly Name[]): HTMLElement {
+/** @param above the shortest first @param view the view that the links open */
+export function trail(above: readonly Name[], view = "keys"): HTMLElement {
   const items = above.map((name, i) => {
     const text = i === 0 ? "All keys" : shorten(name, above[i - 1]!);
-    return element("li", {}, element("a", { href: linkTo("keys", { key: name.id }) }, text));
+    return element("li", {}, element("a", { href: linkTo(view, { key: name.id }) }, text));
   });
   return element("nav", { "aria-label": "Prefixes", class: "trail" }, element("ol", {}, ...items));
 }

@@ -1,17 +1,21 @@
 /** The view of a key: its versions with their differences, the newest first. */
 import type { Name, RequestView, VersionsView, VersionView } from "../views.js";
 import { linkTo } from "./address.js";
+import { commandsOf, copyable } from "./commands.js";
 import { element } from "./dom.js";
 import { countText, sizeText } from "./format.js";
+import { highlighted } from "./highlight.js";
 import { trail } from "./trail.js";
 
-export function versionsPage({ key, above, versions, skipped, total, notes, canReplay }: VersionsView): HTMLElement[] {
+/** @param isCopy whether it is of a running server, which has a live view of the key, too */
+export function versionsPage(view: VersionsView, isCopy: boolean): HTMLElement[] {
+  const { key, above, versions, skipped, total, notes, canReplay } = view;
   const older = skipped + versions.length;
-  const hasRequests = versions.some(({ request }) => request !== null); // otherwise the notes say why
+  const copy = isCopy ? 1 : undefined;
   return [
     trail(above),
     element("h1", { tabindex: "-1", class: "key" }, key.text),
-    total === 0 ? unknownKey(key) : element("p", {}, countText(total, "version")),
+    total === 0 ? unknownKey(key) : element("p", { class: "lead" }, countText(total, "version")),
     ...notes.map((note) => element("p", { class: "note" }, note)),
     ...(canReplay
       ? [
@@ -23,11 +27,24 @@ export function versionsPage({ key, above, versions, skipped, total, notes, canR
           ),
         ]
       : []),
-    ...versions.map((version, i) => versionOf(version, skipped === 0 && i === 0, hasRequests)),
+    ...versionList(view),
     ...(older < total
-      ? [element("p", {}, element("a", { href: linkTo("versions", { key: key.id, skip: older }) }, "Older versions"))]
+      ? [
+          element(
+            "p",
+            {},
+            element("a", { href: linkTo("versions", { key: key.id, skip: older, copy }) }, "Older versions"),
+          ),
+        ]
       : []),
   ];
+}
+
+/** An element for each version. The newest value is open. */
+export function versionList({ versions, skipped }: VersionsView): HTMLElement[] {
+  const hasRequests = versions.some(({ request }) => request !== null); // otherwise the notes say why
+  const open = skipped === 0 ? versions.find(({ value }) => value !== null) : undefined;
+  return versions.map((version) => versionOf(version, version === open, hasRequests));
 }
 
 function unknownKey({ id }: Name): HTMLElement {
@@ -36,11 +53,11 @@ function unknownKey({ id }: Name): HTMLElement {
 }
 
 function versionOf(version: VersionView, isOpen: boolean, hasRequests: boolean): HTMLElement {
-  const { revision, what, isCertain, request, changes, value, managers } = version;
+  const { revision, what, isCertain, request, changes, value, managers, undo } = version;
   const title = `${revision === null ? "Revision unknown" : `Revision ${revision}`}: ${what}`;
   return element(
     "article",
-    { class: what === "deleted" ? "deleted" : undefined },
+    { class: `card version${what === "deleted" ? " deleted" : ""}`, "data-id": revision ?? undefined },
     element("h2", {}, title),
     request !== null
       ? whoOf(request)
@@ -51,6 +68,14 @@ function versionOf(version: VersionView, isOpen: boolean, hasRequests: boolean):
     changes.length === 0 ? undefined : changesOf(changes),
     managers.length === 0 ? undefined : managersOf(managers),
     value === null ? undefined : valueOf(version, value, isOpen),
+    undo === null
+      ? undefined
+      : element(
+          "details",
+          { class: "undo", open: what === "deleted" },
+          element("summary", {}, "Undo"),
+          commandsOf(undo),
+        ),
   );
 }
 
@@ -84,12 +109,12 @@ function managersOf(managers: readonly string[]): HTMLElement {
   );
 }
 
-function valueOf({ valueBytes, isCut }: VersionView, value: string, isOpen: boolean): HTMLElement {
-  const size = isCut ? `${sizeText(valueBytes)}, the beginning is shown` : sizeText(valueBytes);
-  return element(
-    "details",
-    { open: isOpen },
-    element("summary", {}, `Value (${size})`),
-    element("pre", { tabindex: "0", "aria-label": "Value" }, value),
-  );
+function valueOf({ valueBytes, isCut, isMasked, syntax }: VersionView, value: string, isOpen: boolean): HTMLElement {
+  const facts = [
+    sizeText(valueBytes),
+    ...(isCut ? ["the beginning is shown"] : []),
+    ...(isMasked ? ["credentials are masked"] : []),
+  ];
+  const code = element("pre", { tabindex: "0", "aria-label": "Value" }, ...highlighted(value, syntax));
+  return element("details", { open: isOpen }, element("summary", {}, `Value (${facts.join(", ")})`), copyable(code));
 }

@@ -1,7 +1,7 @@
 /** What undoing needs to know about the keys and objects of Kubernetes. */
 import { latin1FromBytes } from "../../../base/text.js";
-import { readValue } from "../../kubernetes/index.js";
 import { formatJson, isJsonObject, type Json } from "../../kubernetes/json.js";
+import { readValue } from "../../kubernetes/read-value.js";
 import type { KeyState } from "../timeline.js";
 
 /** The default of the API server's `--etcd-prefix`. */

@@ -1,16 +1,17 @@
 /** A moment on the timeline: the requests around it, and the command that recovers the database as it was then. */
-import { shellPath } from "../../base/shell-word.js";
-import { readDatabasePoint } from "../../storage/data-directory/index.js";
-import { indexAtTime, readKeyHistory, writeLog, type LogSource } from "../history/index.js";
-import { describeTime } from "../history/time-text.js";
-import { fileTimes } from "../../base/platform/node/file-times.js";
-import { historyOf } from "../doctor/judge.js";
-import type { DirectoryFacts } from "../doctor/read-directory.js";
-import { reachFrom } from "../../storage/wal/history.js";
-import type { SourceFiles } from "./data-source.js";
-import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
-import { changedKey, mayChangeKeys, type RequestJson, requestText } from "./request-view.js";
-import type { CommandsView, MomentView, RequestView } from "./views.js";
+import { shellPath } from "../../../base/shell-word.js";
+import { readDatabasePoint } from "../../../storage/data-directory/index.js";
+import { indexAtTime, readKeyHistory, writeLog, type LogSource } from "../../history/index.js";
+import { describeTime } from "../../history/time-text.js";
+import { fileTimes } from "../../../base/platform/node/file-times.js";
+import { historyOf } from "../../doctor/judge.js";
+import type { DirectoryFacts } from "../../doctor/read-directory.js";
+import { reachFrom } from "../../../storage/wal/history.js";
+import type { SourceFiles } from "../data-source.js";
+import type { ExplorerDependencies, OnProgress } from "../dependencies.js";
+import { changedKey, mayChangeKeys, type RequestJson, requestText } from "../request-view.js";
+import type { CommandsView, RequestView } from "../views.js";
+import type { MomentView } from "./views.js";
 
 /** Entries before and after the moment that are shown. */
 const NEAR = 6;

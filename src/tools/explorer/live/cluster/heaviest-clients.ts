@@ -1,0 +1,61 @@
+/** Asks the members every second who loads them. */
+import { escapeLine } from "../../../../base/control-characters.js";
+import { pause } from "../../../../client/timers.js";
+import { readReport, type ReportAnswer } from "../../../top/member-report.js";
+import { loadOfReport, sumOfLoads } from "../../../top/rates.js";
+import type { ClusterAccess } from "../access.js";
+import { Activity, type OnBug } from "../activity.js";
+import type { ClientsView } from "../views.js";
+import type { MemberMonitor } from "./member-monitor.js";
+
+const INTERVAL_MS = 1_000;
+const PERIOD_SECONDS = 5;
+const ROWS_MAX = 5;
+
+/** Works while `activity` is wanted. */
+export class HeaviestClients {
+  readonly activity: Activity;
+  readonly #access: ClusterAccess;
+  readonly #monitor: MemberMonitor;
+  /** Null until a member has answered. */
+  view: ClientsView | null = null;
+
+  constructor(access: ClusterAccess, monitor: MemberMonitor, onBug: OnBug) {
+    this.#access = access;
+    this.#monitor = monitor;
+    this.activity = new Activity((signal) => this.#run(signal), onBug);
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    signal.addEventListener("abort", () => (this.view = null));
+    await this.#access.firstLogin();
+    while (!signal.aborted) {
+      const answers = await Promise.all(
+        this.#monitor.answering.map(({ url }) => readReport(url, this.#access.optionsFor(url), PERIOD_SECONDS)),
+      );
+      if (signal.aborted) return;
+      this.view = answers.length === 0 ? null : clientsView(answers);
+      await pause(INTERVAL_MS, signal);
+    }
+  }
+}
+
+function clientsView(answers: readonly ReportAnswer[]): ClientsView {
+  const loads = answers.flatMap((answer) => (answer.kind === "report" ? [loadOfReport(answer.page)] : []));
+  const gaps = answers.flatMap((answer) => {
+    if (answer.kind === "report") return [];
+    if (answer.kind === "failed") return [`A member is left out: ${escapeLine(answer.problem)}`];
+    return ["etcd keeps no figures by client. `walnut top` shows what its metrics and a watch tell."];
+  });
+  const rows = sumOfLoads(loads)
+    .connections.slice(0, ROWS_MAX)
+    .map(({ name, user = "", load, callsPerSecond, sentBytesPerSecond, mostly }) => ({
+      address: escapeLine(name),
+      user: escapeLine(user),
+      load: load ?? 0,
+      callsPerSecond,
+      sentBytesPerSecond: sentBytesPerSecond ?? 0,
+      mostly: mostly === undefined ? "" : escapeLine(`${mostly.method} ${mostly.prefix.replace(/^\0$/, "(all keys)")}`),
+    }));
+  return { seconds: PERIOD_SECONDS, rows, gaps: [...new Set(gaps)] };
+}

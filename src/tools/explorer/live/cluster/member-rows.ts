@@ -1,0 +1,135 @@
+/** Makes the rows of the members from what their URLs have answered. A URL belongs to the member whose ID it answers with. No I/O. */
+import { escapeLine } from "../../../../base/control-characters.js";
+import type { Member } from "../../../../client/index.js";
+import type { Sample } from "../../../cluster-doctor/gather/sample.js";
+import { type Histogram, usualMs } from "../../../cluster-doctor/index.js";
+import { isSameUrl } from "../access.js";
+import type { MemberStateView, MemberView } from "../views.js";
+
+/** The members of a cluster, as one of them lists them. */
+export interface MemberList {
+  readonly clusterId: string;
+  readonly members: readonly Member[];
+}
+
+/** What is known of one URL. */
+export interface Seen {
+  readonly url: string;
+  readonly isAnonymous: boolean;
+  /** The outcome of the last question; `asked` before the first has one. */
+  readonly state: "asked" | "answers" | { readonly problem: string };
+  /** The last answer, however old. */
+  readonly sample: Sample | undefined;
+  readonly answeredAt: number | null;
+  /** The highest commit index of any member before `sample` was asked for, so that writes in between do not look like lag. */
+  readonly committedBefore: number;
+  readonly list: MemberList | undefined;
+  readonly quotaBytes: number | undefined;
+  /** The syncs of the log since its start, the newest last. */
+  readonly syncs: readonly Histogram[];
+}
+
+/** A URL that answers now. */
+export type Answering = Seen & { readonly sample: Sample };
+
+/** Whether the last question had an answer. */
+export const answers = (seen: Seen): seen is Answering => seen.state === "answers";
+
+const isAnswerOf = (member: Member, seen: Seen): boolean => answers(seen) && seen.sample.id === member.ID.toString(16);
+
+/** The list of the member that has applied the most. Only a named endpoint decides which cluster is meant. */
+export function newestList(
+  named: readonly string[],
+  all: readonly Seen[],
+  before: MemberList | undefined,
+): MemberList | undefined {
+  const listing = all.filter(answers).filter(({ list }) => list !== undefined);
+  const clusterId = (listing.find(({ url }) => named.includes(url))?.list ?? before)?.clusterId;
+  const own = listing.filter(({ list }) => list!.clusterId === clusterId);
+  return own.toSorted((a, b) => b.sample.appliedIndex - a.sample.appliedIndex)[0]?.list ?? before;
+}
+
+/** The named endpoints, and the client URLs of the members that do not answer at one of them. */
+export function urlsToAsk(named: readonly string[], all: readonly Seen[], list: MemberList | undefined): string[] {
+  const atNamed = all.filter(({ url }) => named.includes(url));
+  const others = (list?.members ?? []).filter((member) => !atNamed.some((seen) => isAnswerOf(member, seen)));
+  const urls = [...named, ...others.flatMap(({ clientURLs }) => clientURLs)];
+  return urls.filter((url, i) => urls.findIndex((each) => isSameUrl(each, url)) === i);
+}
+
+/** For each member that answers, a URL at which it does; one that gets the token if there is such a one. */
+export function answeringMembers(all: readonly Seen[], list: MemberList | undefined): Answering[] {
+  const answering = all.filter(answers).toSorted((a, b) => Number(a.isAnonymous) - Number(b.isAnonymous));
+  if (list === undefined) return answering;
+  return list.members.flatMap((member) => answering.find((seen) => isAnswerOf(member, seen)) ?? []);
+}
+
+/** By name. Without a list, there is a row for each URL. */
+export function memberRows(all: readonly Seen[], list: MemberList | undefined): MemberView[] {
+  if (list === undefined) return all.map((seen) => rowOf(seen.sample?.id ?? seen.url, seen.url, seen));
+  const answering = answeringMembers(all, list);
+  const rows = list.members.map((member) => {
+    const id = member.ID.toString(16);
+    const seen =
+      answering.find((each) => each.sample.id === id) ??
+      all.find((each) => each.sample?.id === id) ??
+      all.find(({ url }) => member.clientURLs.some((own) => isSameUrl(own, url)));
+    const row = rowOf(id, member.name || id, seen);
+    if (member.clientURLs.length === 0 && seen === undefined) return down(row, "added, but not started yet");
+    if (seen === undefined || !answers(seen) || seen.sample.id === id) return row;
+    return { ...down(row, `${seen.url}: another member answers, ${seen.sample.id}`), answeredAt: null };
+  });
+  return rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+}
+
+function down(row: MemberView, problem: string): MemberView {
+  return { ...row, role: "down", problem: escapeLine(problem), state: null };
+}
+
+function rowOf(id: string, name: string, seen: Seen | undefined): MemberView {
+  const row: MemberView = {
+    id,
+    name: escapeLine(name),
+    url: escapeLine(seen?.url ?? ""),
+    role: "unknown",
+    problem: null,
+    answeredAt: seen?.answeredAt ?? null,
+    isAnonymous: seen?.isAnonymous ?? false,
+    state: null,
+  };
+  if (seen === undefined) return row;
+  if (answers(seen)) return { ...row, role: roleOf(seen.sample), state: stateOf(seen) };
+  return typeof seen.state === "string" ? row : down(row, seen.state.problem);
+}
+
+function roleOf({ hasLeader, isLeader, isLearner }: Sample): MemberView["role"] {
+  if (!hasLeader) return "no leader";
+  return isLeader ? "leader" : isLearner ? "learner" : "follower";
+}
+
+function stateOf({ sample, committedBefore, quotaBytes, syncs }: Answering): MemberStateView {
+  const quota = sample.quotaBytes ?? quotaBytes;
+  const own = sample.alarms?.filter(({ member }) => member === null || member === sample.id).map(({ type }) => type);
+  return {
+    version: escapeLine(sample.version),
+    lagEntries: Math.max(0, committedBefore - sample.appliedIndex),
+    dbBytes: sample.dbBytes,
+    dbBytesInUse: sample.dbBytesInUse,
+    quotaBytes: quota === undefined ? null : Math.max(0, quota),
+    sync: syncOf(syncs),
+    alarms: own === undefined ? null : [...own, ...(sample.isStalled ? ["disk stalled"] : [])],
+  };
+}
+
+function syncOf(syncs: readonly Histogram[]): MemberStateView["sync"] {
+  const [oldest, newest] = [syncs[0], syncs.at(-1)];
+  if (oldest === undefined || newest === undefined || newest.count === 0) return null;
+  const isRecent = newest.count > oldest.count;
+  const buckets = newest.buckets.map(({ upToMs, count }, i) => ({
+    upToMs,
+    count: count - (oldest.buckets[i]?.count ?? 0),
+  }));
+  const ms = usualMs(isRecent ? { count: newest.count - oldest.count, buckets } : newest);
+  const isAbove = ms === Infinity;
+  return { ms: isAbove ? buckets.at(-1)!.upToMs : ms, isAbove, isRecent };
+}

@@ -1,0 +1,176 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { until } from "../../../base/testing/until.js";
+import { Client, type ClientOptions, AuthDefinition } from "../../../client/index.js";
+import { startCluster, startEtcd } from "../../../testing/index.js";
+import { LiveCluster } from "../index.js";
+import { Fixture } from "../testing/fixture.js";
+import { CREDENTIAL } from "../testing/sample-keys.js";
+import type { SearchView } from "../views.js";
+import { ClusterAccess } from "./access.js";
+import type { BrowseView, ClusterView, LeasesView, LiveKeyView } from "./views.js";
+
+const PATIENT = { dialTimeoutMs: 20_000, callTimeoutMs: 20_000, proxyVariables: {} };
+const ROOT = { name: "root", password: "secret" };
+
+const idOf = (key: string): string => Buffer.from(key).toString("base64url");
+
+/** The page's server for a running cluster. */
+interface Opened {
+  readonly fixture: Fixture;
+  /** Asks for a view until it passes the check. */
+  readonly when: <View>(path: string, check: (view: View) => boolean) => Promise<View>;
+}
+
+async function open(t: TestContext, endpoint: string, more: Partial<ClientOptions> = {}): Promise<Opened> {
+  const folder = mkdtempSync(join(tmpdir(), "explorer-"));
+  const live = await LiveCluster.open({
+    client: { endpoints: [endpoint], ...PATIENT, ...more },
+    connection: { flags: {}, variables: [] },
+    wording: { key: (key) => Buffer.from(key).toString() },
+    onBug: (error) => assert.ifError(error),
+  });
+  const fixture = await Fixture.open(live.place, join(folder, "scratch"), live);
+  t.after(async () => {
+    live.close();
+    await fixture.close();
+    rmSync(folder, { recursive: true });
+  });
+  const when = <View>(path: string, check: (view: View) => boolean): Promise<View> => {
+    const ask = (): Promise<View | false> => fixture.get<View>(path).then((view) => check(view) && view);
+    return until(ask, () => `${check.toString()}: ${fixture.answers.at(-1)}`, { everyMs: 20 });
+  };
+  return { fixture, when };
+}
+
+const namesOf = ({ rows }: BrowseView): string => rows.map(({ name }) => name.text).join();
+
+test("keys stay current after a compaction under the watch, a restart and a flood of changes", async (t) => {
+  const etcd = await startEtcd();
+  const { when } = await open(t, etcd.url);
+  t.after(() => etcd.stop());
+  await etcd.client.put("a/1", "1");
+  await when<BrowseView>("browse", (view) => namesOf(view) === "a/" && view.following.state === "live");
+  await etcd.client.put("b", "1");
+  await when<BrowseView>("browse", ({ changes }) => changes[0]?.key.text === "b");
+  await etcd.compactUnderWatches();
+  await etcd.client.delete("a/1");
+  await when<BrowseView>("browse", (view) => namesOf(view) === "b" && view.following.state === "live");
+  await etcd.restart();
+  await etcd.client.put("c", "1");
+  await when<BrowseView>("browse", (view) => namesOf(view) === "b,c" && view.following.state === "live");
+
+  let state = "live";
+  while (state !== "busy") {
+    await Promise.all(Array.from({ length: 8 }, () => etcd.client.put("large", "x".repeat(1_000_000))));
+    state = (await when<BrowseView>("browse", () => true)).following.state;
+  }
+  await etcd.client.put("d", "1");
+  await when<BrowseView>("browse", (view) => namesOf(view) === "b,c,d,large");
+});
+
+test("a key has its versions, their undo commands and its lease; credentials are masked; bad parameters are rejected", async (t) => {
+  const etcd = await startEtcd();
+  const { fixture, when } = await open(t, etcd.url);
+  t.after(() => etcd.stop());
+  const key = "/registry/secrets/it's $(here)";
+  const path = `key?key=${idOf(key)}`;
+  for (let i = 0; i < 30; i++) await etcd.client.put(key, CREDENTIAL + i);
+  const first = await when<LiveKeyView>(path, (view) => view.key !== null);
+  assert.deepEqual([first.key!.versions.length, first.olderThan, first.key!.versions[0]!.isMasked], [25, 7, true]);
+  assert.equal(
+    first.key!.versions[0]!.undo!.commands[1],
+    `walnut undo undo-31.db --endpoints=${etcd.url} --revision=31 --prefix='/registry/secrets/it'\\''s $(here)'`,
+  );
+  assert.equal((await fixture.get<LiveKeyView>(`${path}&stamp=${first.stamp}`)).key, null);
+  const older = await when<LiveKeyView>(`${path}&before=7`, (view) => view.key !== null);
+  assert.deepEqual(
+    older.key!.versions.map(({ revision }) => revision),
+    [6, 5, 4, 3, 2],
+  );
+
+  const { revision } = await etcd.client.delete(key);
+  await when<LiveKeyView>(path, (view) => view.key?.versions[0]?.what === "deleted");
+  const deleted = await when<LiveKeyView>(`${path}&deleted=${revision}`, (view) => view.key !== null);
+  assert.deepEqual(
+    deleted.key!.versions.slice(0, 2).map(({ what }) => what),
+    ["deleted", "changed, version 30"],
+  );
+
+  await etcd.client.put(key, "", { lease: await etcd.client.lease({ ttlSeconds: 500 }) });
+  await when<LiveKeyView>(path, ({ lease }) => lease?.grantedSeconds === 500);
+  await when<LeasesView>("leases", ({ leases }) => leases[0]?.keys[0]?.text === key);
+  assert.equal((await fixture.get<SearchView>("search?text=IT%27S")).keys.length, 1);
+  assert.deepEqual((await fixture.get<SearchView>(`search?text=${CREDENTIAL}`)).keys, []);
+
+  const statusOf = async (route: string, init?: RequestInit): Promise<number> =>
+    (await fetch(`${fixture.server.url}api/${route}`, init)).status;
+  for (const bad of ["key", "browse?key=%25", "browse?from=%25", `${path}&before=1`, "leases?skip=-1", "search"])
+    assert.equal(await statusOf(bad), 400, bad);
+  for (const route of ["cluster", "browse", path, "leases", "search?text=a"]) {
+    assert.equal(await statusOf(route, { method: "POST" }), 405, route);
+    assert.equal(await statusOf(route, { headers: { origin: "http://other.example" } }), 403, route);
+  }
+});
+
+test("a token that is no longer valid is replaced, and plain URLs that the user has not named get none", async (t) => {
+  const cluster = await startCluster(3);
+  const { url } = cluster.leader;
+  const root = new Client({ endpoints: [url], ...PATIENT, user: ROOT });
+  const { userAdd, userGrantRole, authEnable, userChangePassword } = AuthDefinition.methods;
+  const setUp = new Client({ endpoints: [url], ...PATIENT });
+  await setUp.auth(userAdd, { ...ROOT, hashedPassword: "", options: undefined });
+  await setUp.auth(userGrantRole, { user: "root", role: "root" });
+  await setUp.auth(authEnable, {});
+  setUp.close();
+  const { when } = await open(t, url, { user: ROOT });
+  t.after(() => [root.close(), cluster.stop()][1]);
+  const knowsAlarms = ({ members }: ClusterView): string =>
+    members
+      .filter(({ state }) => Array.isArray(state?.alarms))
+      .map((member) => member.url)
+      .join();
+  const view = await when<ClusterView>(
+    "cluster",
+    (now) => knowsAlarms(now) === url && now.members.filter(({ state }) => state !== null).length === 3,
+  );
+  assert.deepEqual(
+    view.members.filter(({ isAnonymous }) => !isAnonymous).map((member) => member.url),
+    [url],
+  );
+
+  await when<BrowseView>("browse", ({ following }) => following.state === "live");
+  await root.auth(userChangePassword, { ...ROOT, hashedPassword: "" }); // ends all tokens of the user
+  const key = Buffer.from("after");
+  const { header } = await root.put({
+    key,
+    value: key,
+    lease: 0n,
+    prevKv: false,
+    ignoreValue: false,
+    ignoreLease: false,
+  });
+  await when<BrowseView>("browse", (now) => namesOf(now) === "after");
+  await when<ClusterView>(
+    "cluster",
+    (now) =>
+      now.revision === header!.revision &&
+      now.members.every(({ answeredAt }) => answeredAt !== null) &&
+      knowsAlarms(now) === url,
+  );
+  await when<LiveKeyView>(`key?key=${idOf("after")}`, (now) => now.key?.total === 1);
+});
+
+test("credentials go to named endpoints, and to URLs whose certificate is verified", () => {
+  const trusted = (more: Partial<ClientOptions>): boolean[] => {
+    const access = new ClusterAccess({ endpoints: ["http://127.0.0.1:1"], ...PATIENT, ...more });
+    access.close();
+    return ["http://127.0.0.1:1/", "http://127.0.0.1:2", "https://127.0.0.1:2"].map((url) => access.isTrusted(url));
+  };
+  assert.deepEqual(trusted({}), [true, true, true]);
+  assert.deepEqual(trusted({ user: ROOT }), [true, false, true]);
+  assert.deepEqual(trusted({ token: "a", tls: { anyServer: true } }), [true, false, false]);
+});

@@ -1,0 +1,136 @@
+/** The live view of the keys: what is directly below a prefix, and the changes there as they happen. */
+import type { BrowseView, ChangeView, RowView } from "../../live/views.js";
+import type { Name } from "../../views.js";
+import { linkTo } from "../address.js";
+import { type Child, element } from "../dom.js";
+import { countText, timeText } from "../format.js";
+import { now } from "../real-time.js";
+import { shorten, trail } from "../trail.js";
+import { follow, leaseLeft, type Shown } from "./follow.js";
+import { badge, card, meter, nothing, rowsTable } from "./parts.js";
+
+/** A row that has changed stands out for this time. */
+const FRESH_MS = 1_500;
+
+/** Shows it until it is left. */
+export function showBrowse(shown: Shown): Promise<void> {
+  return follow<BrowseView>("browse", shown, (view) => {
+    const { following, total } = view;
+    const content = element(
+      "div",
+      { class: "columns keys" },
+      element("div", {}, rowsCard(view, "browse")),
+      element("div", {}, changesCard(view)),
+    );
+    return {
+      following,
+      elements:
+        total === null
+          ? undefined
+          : [...head(view, "browse"), element("p", { class: "lead" }, countText(total, "key")), content],
+    };
+  });
+}
+
+/** What can be said of the sizes at once: the numbers of the keys. A failure is left to the read of the sizes. */
+export async function showCounts(shown: Shown): Promise<void> {
+  const text =
+    ". The sizes follow when a copy of the database has been read; until then, these are the numbers of the keys.";
+  await follow<BrowseView>("browse", shown, (view) => {
+    const { following, total } = view;
+    return {
+      following,
+      elements:
+        total === null
+          ? undefined
+          : [
+              ...head(view, "keys"),
+              element("p", { class: "lead" }, countText(total, "key"), text),
+              rowsCard(view, "keys"),
+            ],
+    };
+  }).catch(() => undefined);
+}
+
+function head({ prefix, above }: BrowseView, view: string): (HTMLElement | undefined)[] {
+  const isRoot = prefix.id === "";
+  return [
+    isRoot ? undefined : trail(above, view),
+    element("h1", { tabindex: "-1", class: isRoot ? undefined : "key" }, isRoot ? "All keys" : prefix.text),
+  ];
+}
+
+/** @param view that of the prefixes in it */
+function rowsCard({ rows, prefix, next, following }: BrowseView, view: string): HTMLElement {
+  const most = Math.max(1, ...rows.map((row) => (row.kind === "prefix" ? row.keys : 0)));
+  const made = rows.map((row) => ({
+    id: row.name.id,
+    style: `${row.kind}-row${row.changedAt !== null && now() - row.changedAt < FRESH_MS ? " fresh" : ""}`,
+    cells: cellsOf(row, prefix, view, most),
+  }));
+  const further =
+    next === null ? undefined : element("a", { href: linkTo("browse", { key: prefix.id, from: next }) }, "Next page");
+  return element(
+    "section",
+    { class: "card", "aria-label": "Keys" },
+    rows.length === 0
+      ? nothing("There are no keys here.")
+      : rowsTable(
+          "listing",
+          [
+            ["Name", "key"],
+            ["Contents", "number"],
+          ],
+          made,
+        ),
+    following.state === "reading" ? nothing("Reading further.") : further && nothing(further),
+  );
+}
+
+function cellsOf(row: RowView, within: Name, view: string, most: number): (Child | Child[])[] {
+  const link = element(
+    "a",
+    { href: linkTo(row.kind === "prefix" ? view : "versions", { key: row.name.id }) },
+    shorten(row.name, within),
+  );
+  if (row.kind === "prefix")
+    return [link, [element("span", {}, countText(row.keys, "key")), meter(row.keys / most, "good")]];
+  const lease =
+    row.lease === null
+      ? undefined
+      : element("span", { class: "badge lease", title: `Lease ${row.lease.id}` }, leaseLeft(row.lease));
+  return [
+    link,
+    [
+      lease,
+      element(
+        "span",
+        { class: "note", title: `Revision ${row.revision}` },
+        `version ${row.version.toLocaleString("en")}`,
+      ),
+    ],
+  ];
+}
+
+function changesCard({ changes, prefix }: BrowseView): HTMLElement {
+  if (changes.length === 0) return card("Changes", undefined, nothing("None since this view was opened."));
+  // Rows that move cannot be clicked.
+  const isHeld = document.querySelector(".feed:hover, .feed:focus-within") !== null;
+  return card(
+    "Changes",
+    isHeld ? "held while you point at it" : "the newest first",
+    element("ol", { class: "feed", "data-unchanged": isHeld }, ...changes.map((change) => changeOf(change, prefix))),
+  );
+}
+
+function changeOf({ what, key, revision, time, others }: ChangeView, within: Name): HTMLElement {
+  const href = linkTo("versions", { key: key.id, deleted: what === "deleted" ? revision : undefined });
+  const more = others === 0 ? undefined : element("strong", {}, ` and ${others.toLocaleString("en")} more`);
+  return element(
+    "li",
+    { "data-id": `${revision} ${key.id}` },
+    badge(({ created: "good", changed: "neutral", deleted: "critical" } as const)[what], what),
+    element("span", {}, element("a", { href, class: "key" }, shorten(key, within)), more),
+    element("time", { title: `Revision ${revision}` }, timeText(time)),
+  );
+}

@@ -1,0 +1,30 @@
+/** The card of the heaviest clients. */
+import type { ClientsView } from "../../live/views.js";
+import { element, prose } from "../dom.js";
+import { sizeText } from "../format.js";
+import { card, nothing, rowsTable } from "./parts.js";
+
+const TITLE = "Heaviest clients";
+const COLUMNS = [["Client"], ["Load", "number"], ["Calls/s", "number"], ["Sent/s", "number"], ["Mostly"]] as const;
+
+/** @param clients null until a member has answered */
+export function clientsCard(clients: ClientsView | null): HTMLElement {
+  if (clients === null) return card(TITLE, undefined, nothing("Not known yet."));
+  const rows = clients.rows.map(({ address, user, load, callsPerSecond, sentBytesPerSecond, mostly }) => ({
+    id: `${address} ${user}`,
+    cells: [
+      [element("strong", {}, user || address), element("span", { class: "url" }, user === "" ? "" : address)],
+      `${(load * 100).toFixed(1)} %`,
+      Math.round(callsPerSecond).toLocaleString("en"),
+      sizeText(Math.round(sentBytesPerSecond)),
+      mostly,
+    ],
+  }));
+  const notes = rows.length + clients.gaps.length === 0 ? ["No client has called."] : clients.gaps;
+  return card(
+    TITLE,
+    `the last ${clients.seconds} seconds`,
+    rows.length === 0 ? undefined : rowsTable("clients", COLUMNS, rows),
+    ...notes.map((note) => nothing(...prose(note))),
+  );
+}

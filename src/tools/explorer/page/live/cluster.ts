@@ -1,0 +1,295 @@
+/** The view of a running cluster: its state in a few words and figures, what to do, and the members. */
+import type { CheckupView, ClusterView, FindingView, MemberStateView, MemberView } from "../../live/views.js";
+import { commandsOf } from "../commands.js";
+import { type Child, element, place, prose } from "../dom.js";
+import { agoText, countText, durationText, sizeText, timeText } from "../format.js";
+import { clientsCard } from "./clients.js";
+import { follow, type Shown } from "./follow.js";
+import { badge, card, meter, nothing, rowsTable, type Tone } from "./parts.js";
+
+/** Shares of the quota from which a database is coloured. */
+const FULL = { warning: 0.8, critical: 0.95 } as const;
+const WRITE_BARS = 40;
+const ACTIONS_SHOWN = 4;
+const BACKUP_LAG_SECONDS = 10;
+
+const ROLE_TONES: Readonly<Record<MemberView["role"], Tone>> = {
+  leader: "good",
+  follower: "neutral",
+  learner: "neutral",
+  unknown: "neutral",
+  "no leader": "warning",
+  down: "critical",
+};
+
+const VERDICTS: Readonly<Record<CheckupView["verdict"], readonly [Tone, string]>> = {
+  healthy: ["good", "Healthy"],
+  incomplete: ["neutral", "No problem found, but not everything was checked"],
+  warning: ["warning", "Needs attention"],
+  critical: ["critical", "Needs attention now"],
+};
+
+/** Shows it until it is left. */
+export function showCluster(shown: Shown): Promise<void> {
+  return follow<ClusterView>("cluster", shown, (view) => ({
+    following: { state: "live", problem: null, asOf: null },
+    elements: clusterPage(view),
+  }));
+}
+
+function clusterPage(view: ClusterView): (HTMLElement | undefined)[] {
+  const { members, checkup } = view;
+  const [tone, title] = headlineOf(view);
+  return [
+    element("h1", { tabindex: "-1", class: `headline ${tone}` }, title),
+    element(
+      "div",
+      { class: "figures" },
+      membersFigure(members),
+      writesFigure(view),
+      sizeFigure(members),
+      backupFigure(checkup),
+    ),
+    membersCard(members),
+    element(
+      "div",
+      { class: "columns", "data-id": "columns" },
+      element("div", {}, doctorCard(checkup), clientsCard(view.clients)),
+      element("div", {}, autopilotCard(checkup)),
+    ),
+  ];
+}
+
+/** The members are asked more often than the checks run, so they decide first. */
+function headlineOf({ members, checkup }: ClusterView): readonly [Tone, string] {
+  const having = (role: MemberView["role"]): MemberView[] => members.filter((member) => member.role === role);
+  const down = having("down");
+  if (down.length > 0 && down.length === members.length) return ["critical", "No member answers"];
+  if (having("no leader").length > 0 && having("leader").length === 0) return ["critical", "No leader"];
+  if (down.length === 0) return checkup === null ? ["neutral", "Checking"] : VERDICTS[checkup.verdict];
+  const who = down.length === 1 ? `${down[0]!.name} does not answer` : `${down.length} members do not answer`;
+  return [checkup?.verdict === "critical" ? "critical" : "warning", who];
+}
+
+// ---- figures --------------------------------------------------------------------------------------------------------
+
+function figure(title: string, value: string, unit: string, picture: Child, note: string): HTMLElement {
+  return element(
+    "section",
+    { class: "card figure" },
+    element("h2", {}, title),
+    element("p", { class: "value" }, value, " ", element("small", {}, unit)),
+    element("div", { class: "picture", "aria-hidden": "true" }, picture),
+    element("p", { class: "note" }, note),
+  );
+}
+
+function membersFigure(members: readonly MemberView[]): HTMLElement {
+  const up = members.filter(({ state }) => state !== null);
+  const leader = members.find(({ role }) => role === "leader");
+  const toneOf = ({ role }: MemberView): Tone =>
+    role === "follower" || role === "learner" ? "good" : ROLE_TONES[role];
+  const pips = element(
+    "span",
+    { class: "pips" },
+    ...members.map((member) => element("span", { class: toneOf(member) })),
+  );
+  return figure(
+    "Members",
+    String(up.length),
+    `of ${members.length} answer`,
+    pips,
+    leader === undefined ? "no leader answers" : `${leader.name} leads`,
+  );
+}
+
+function writesFigure({ writes, revision }: ClusterView): HTMLElement {
+  const shown = writes.slice(-WRITE_BARS);
+  const most = Math.max(1, ...shown);
+  const bars = Array.from({ length: WRITE_BARS }, (_, i) => {
+    const rate = shown[i - (WRITE_BARS - shown.length)];
+    return place(element("span", { class: rate === undefined ? "none" : undefined }), {
+      height: `${((rate ?? 0) / most) * 100}%`,
+    });
+  });
+  const rate = revision === null ? undefined : writes.at(-1);
+  const note = revision === null ? "revision unknown" : `revision ${revision.toLocaleString("en")}`;
+  return figure(
+    "Writes",
+    rate?.toLocaleString("en") ?? "–",
+    "per second",
+    element("span", { class: "spark" }, ...bars),
+    note,
+  );
+}
+
+function sizeMeter({ dbBytes, dbBytesInUse, quotaBytes }: MemberStateView): HTMLElement | undefined {
+  if (quotaBytes === null || quotaBytes === 0) return undefined;
+  const share = dbBytes / quotaBytes;
+  const tone = share >= FULL.critical ? "critical" : share >= FULL.warning ? "warning" : "good";
+  return meter(dbBytesInUse / quotaBytes, tone, share);
+}
+
+const quotaText = ({ quotaBytes }: MemberStateView): string =>
+  quotaBytes === null ? "quota unknown" : quotaBytes === 0 ? "no quota" : `of ${sizeText(quotaBytes)}`;
+
+function sizeFigure(members: readonly MemberView[]): HTMLElement {
+  const [largest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.dbBytes - a.dbBytes);
+  if (largest === undefined) return figure("Database", "–", "", undefined, "size unknown");
+  return figure(
+    "Database",
+    sizeText(largest.dbBytes),
+    quotaText(largest),
+    sizeMeter(largest),
+    `${sizeText(largest.dbBytesInUse)} in use`,
+  );
+}
+
+function backupFigure(checkup: CheckupView | null): HTMLElement {
+  const backup = checkup?.backup ?? "unknown";
+  if (backup === "unknown") return figure("Backup", "–", "", undefined, "not known yet");
+  if (backup === "none") return figure("Backup", "None", "", undefined, "no member has --backup-url");
+  if (backup === "idle") return figure("Backup", "Stopped", "", badge("critical", "no member uploads"), "");
+  const { uploadedAt, lagSeconds, rehearsedAt, rehearsalOutcome, snapshotAt } = backup;
+  const state =
+    lagSeconds > BACKUP_LAG_SECONDS
+      ? badge("warning", `${durationText(lagSeconds * 1000)} behind`)
+      : badge("good", "current");
+  const rehearsal =
+    rehearsedAt === null ? undefined : `rehearsal ${rehearsalOutcome ?? "ended"} ${agoText(rehearsedAt)}`;
+  const note = rehearsal ?? (snapshotAt === null ? "no rehearsal yet" : `snapshot ${agoText(snapshotAt)}`);
+  if (uploadedAt === null) return figure("Backup", "–", "no upload yet", undefined, note);
+  // As of the last check: counting on from there would show an age that the backup does not have.
+  return figure("Backup", durationText(checkup!.time - uploadedAt, 1), "since the last upload", state, note);
+}
+
+// ---- cards ----------------------------------------------------------------------------------------------------------
+
+function membersCard(members: readonly MemberView[]): HTMLElement {
+  const columns = [
+    ["Member"],
+    ["Role"],
+    ["Lag", "number"],
+    ["Size against quota", "size"],
+    ["Log sync, 99 %", "number"],
+    ["Alarms"],
+    ["Version"],
+  ] as const;
+  const rows = members.map((member) => ({
+    id: member.id,
+    style: member.role === "down" ? "down" : undefined,
+    cells: memberCells(member),
+  }));
+  const anonymous = members.filter(({ isAnonymous }) => isAnonymous).map(({ name }) => name);
+  const why = `Asked without the user: ${anonymous.join(", ")}. Credentials go only to URLs in \`--endpoints\`, and to those with a verified certificate.`;
+  return element(
+    "section",
+    { class: "card", "data-id": "members", "aria-label": "Members" },
+    rowsTable("members", columns, rows),
+    anonymous.length === 0 ? undefined : nothing(...prose(why)),
+  );
+}
+
+function memberCells({ id, name, url, role, problem, answeredAt, state }: MemberView): (Child | Child[])[] {
+  const who = [
+    element("strong", { title: `ID ${id}` }, name),
+    element("span", { class: "url" }, url === name ? "" : url),
+  ];
+  const first = [who, badge(ROLE_TONES[role], role === "unknown" ? "asking" : role)];
+  if (state === null)
+    return [...first, `${problem ?? ""}${answeredAt === null ? "" : `; last answer ${agoText(answeredAt)}`}`];
+  const { lagEntries, sync, alarms, version } = state;
+  const period = sync?.isRecent === true ? "In the last minute" : "Since its start";
+  return [
+    ...first,
+    countText(lagEntries, "entry", "entries"),
+    [
+      element("span", {}, sizeText(state.dbBytes), " ", element("span", { class: "note" }, quotaText(state))),
+      sizeMeter(state),
+    ],
+    sync === null
+      ? "–"
+      : element("span", { title: period }, `${sync.isAbove ? ">" : "≤"} ${sync.ms.toLocaleString("en")} ms`),
+    alarms === null || alarms.length === 0
+      ? element("span", { class: "note" }, alarms === null ? "unknown" : "none")
+      : alarms.map((alarm) => badge("critical", alarm)),
+    version,
+  ];
+}
+
+function doctorCard(checkup: CheckupView | null): HTMLElement {
+  if (checkup === null) return card("Doctor", undefined, nothing("The checks are running."));
+  const { time, findings, checks, gaps, command } = checkup;
+  const toneOf = (result: string): Tone =>
+    result === "warning" || result === "critical" ? result : result === "healthy" ? "good" : "neutral";
+  const ran = checks.filter(({ result }) => result !== "skipped");
+  const skipped = checks.filter(({ result }) => result === "skipped").map(({ name }) => name);
+  const title = `This page leaves out ${skipped.join(" and ")}. The command checks those, too`;
+  return card(
+    "Doctor",
+    `checked ${agoText(time)}`,
+    ...findings.map(findingOf),
+    element(
+      "ul",
+      { class: "checks" },
+      ...ran.map(({ name, result, seen }) =>
+        element("li", { class: toneOf(result), title: `${result}${seen === "" ? "" : `: ${seen}`}` }, name),
+      ),
+    ),
+    element(
+      "details",
+      { "data-id": "gaps" },
+      element("summary", {}, "What was not checked"),
+      ...gaps.map((gap) => element("p", { class: "note" }, gap)),
+      commandsOf({ title, loses: null, commands: [command] }),
+    ),
+  );
+}
+
+function findingOf({ severity, summary, steps }: FindingView, i: number): HTMLElement {
+  return element(
+    "div",
+    { class: `finding ${severity === "note" ? "neutral" : severity}`, "data-id": `finding ${i}` },
+    element("p", {}, badge(severity === "note" ? "neutral" : severity, severity), " ", ...prose(summary)),
+    steps.length === 0
+      ? undefined
+      : element("details", {}, element("summary", {}, "What to do"), ...steps.map(commandsOf)),
+  );
+}
+
+function autopilotCard(checkup: CheckupView | null): HTMLElement {
+  const rows = checkup?.autopilot;
+  if (rows === undefined) return card("Autopilot", undefined, nothing("Not known yet."));
+  if (rows === null)
+    return card(
+      "Autopilot",
+      undefined,
+      nothing(...prose("No member reports one. Walnut has it with `--autopilot`; etcd has none.")),
+    );
+  if (rows.length === 0) return card("Autopilot", undefined, nothing("It has had nothing to do."));
+  const items = rows.map(({ time, member, name, reason, isWait }) =>
+    element(
+      "li",
+      {},
+      element("time", {}, timeText(time)),
+      element(
+        "div",
+        {},
+        element("strong", {}, name),
+        ` on ${member} `,
+        isWait ? badge("warning", "waits") : undefined,
+        element("p", { class: "note" }, reason ?? ""),
+      ),
+    ),
+  );
+  const journal = (some: readonly HTMLElement[]): HTMLElement => element("ol", { class: "journal" }, ...some);
+  const earlier = items.slice(ACTIONS_SHOWN);
+  return card(
+    "Autopilot",
+    "the newest first",
+    journal(items.slice(0, ACTIONS_SHOWN)),
+    earlier.length === 0
+      ? undefined
+      : element("details", {}, element("summary", {}, `${earlier.length} earlier`), journal(earlier)),
+  );
+}

@@ -1,0 +1,52 @@
+/** The live view of a key: its versions as they are made, and the time that its lease has left. */
+import type { LiveKeyView } from "../../live/views.js";
+import type { VersionsView } from "../../views.js";
+import { linkTo } from "../address.js";
+import { element } from "../dom.js";
+import { countText } from "../format.js";
+import { trail } from "../trail.js";
+import { versionList } from "../versions.js";
+import { follow, leaseLeft, type Shown } from "./follow.js";
+
+/** Shows it until it is left. @param onMissing called instead if there is no such key at first */
+export function showLiveKey(shown: Shown, onMissing: (() => void) | undefined): Promise<void> {
+  const parameters = new URLSearchParams(shown.parameters);
+  parameters.delete("stamp");
+  let known: VersionsView | undefined;
+  return follow<LiveKeyView>("key", { ...shown, parameters }, (view) => {
+    const { following, key, stamp } = view;
+    if (known === undefined && key?.total === 0 && onMissing !== undefined) {
+      onMissing();
+      return { following, elements: undefined };
+    }
+    known = key ?? known;
+    if (key !== null) parameters.set("stamp", stamp); // values may be large: they are sent and drawn only when they change
+    return { following, elements: known && keyPage(known, view) };
+  });
+}
+
+function keyPage(versions: VersionsView, { key: changed, olderThan, lease }: LiveKeyView): (HTMLElement | undefined)[] {
+  const { key, above, total, notes } = versions;
+  const left =
+    lease === null ? undefined : element("span", { class: "badge lease" }, `lease ${lease.id}: ${leaseLeft(lease)}`);
+  const count =
+    total === 0
+      ? "There is no such key now. It appears here when it is created."
+      : countText(total, olderThan === null ? "version" : "newest version");
+  const older = element("a", { href: linkTo("versions", { key: key.id, before: olderThan ?? 0 }) }, "Older versions");
+  const copy = element("a", { href: linkTo("versions", { key: key.id, copy: 1 }) }, "Read a copy of the database");
+  const list =
+    changed === null
+      ? element("div", { "data-id": "versions", "data-unchanged": true })
+      : element("div", { "data-id": "versions" }, ...versionList(versions));
+  return [
+    trail(above, "browse"),
+    element("h1", { tabindex: "-1", class: "key" }, key.text),
+    element("p", { class: "lead" }, count, " ", left),
+    list,
+    ...notes.map((note) => element("p", { class: "note" }, note)),
+    olderThan === null
+      ? element("p", { class: "note" }, copy, " for versions from before a deletion.")
+      : element("p", {}, older),
+  ];
+}

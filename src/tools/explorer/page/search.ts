@@ -1,0 +1,60 @@
+/** The view of a search: the keys that contain a text. Each step is bounded, and the user asks for the next. */
+import type { SearchView } from "../views.js";
+import { idOfText, linkTo } from "./address.js";
+import { fetchView, textOf } from "./answers.js";
+import { showAsOf } from "./currency.js";
+import { type Child, element, on } from "./dom.js";
+import { countText } from "./format.js";
+import type { Shown } from "./live/follow.js";
+
+/** Reads the first step, and shows it. */
+export async function showSearch({ parameters, signal, replace }: Shown, isLive: boolean): Promise<void> {
+  const text = parameters.get("text") ?? "";
+  const summary = element("p", { class: "lead", role: "status" });
+  const list = element("ul", { class: "found card" });
+  const more = element("button", { type: "button", class: "more" }, "Search further");
+  let [searched, from, time]: [number, string, number | null] = [0, "", null];
+  const step = async (): Promise<void> => {
+    const query = new URLSearchParams({ text, key: parameters.get("key") ?? "", from });
+    const view = await fetchView<SearchView>("search", query, signal, showAsOf);
+    searched += view.searched;
+    from = view.next ?? "";
+    time ??= view.time;
+    if (time !== null) showAsOf({ how: "read", time, revision: null });
+    for (const { key, isDeleted } of view.keys) {
+      const link = element("a", { href: linkTo("versions", { key: key.id }), class: "key" }, ...marked(key.text, text));
+      list.append(element("li", {}, link, isDeleted ? " (deleted)" : undefined));
+    }
+    summary.textContent = summaryOf(list.childElementCount, searched, view);
+    list.hidden = list.childElementCount === 0;
+    more.hidden = view.next === null;
+  };
+  on(more, "click", () => {
+    more.disabled = true;
+    step()
+      .catch((error: unknown) => (summary.textContent = textOf(error)))
+      .finally(() => (more.disabled = false));
+  });
+  await step();
+  const exact = element("a", { href: linkTo("versions", { key: idOfText(text) }) }, "Open exactly this key");
+  replace([
+    element("h1", { tabindex: "-1" }, "Keys that contain ", element("code", {}, text)),
+    summary,
+    list,
+    more,
+    ...(isLive ? [element("p", { class: "note" }, exact, " to see it appear, or to look for deleted versions.")] : []),
+  ]);
+}
+
+function summaryOf(found: number, searched: number, { next, unsearched }: SearchView): string {
+  if (next === null) return `${countText(found, "match", "matches")} among all ${countText(searched, "key")}.`;
+  const rest = unsearched === null ? "More keys" : `${unsearched.toLocaleString("en")} more`;
+  return `Partial result: ${countText(found, "match", "matches")} among the first ${countText(searched, "key")}. ${rest} were not searched yet.`;
+}
+
+function marked(name: string, text: string): Child[] {
+  const lower = name.toLowerCase();
+  const at = lower.length === name.length ? lower.indexOf(text.toLowerCase()) : -1;
+  if (at < 0) return [name];
+  return [name.slice(0, at), element("mark", {}, name.slice(at, at + text.length)), name.slice(at + text.length)];
+}

@@ -1,0 +1,55 @@
+/** The files of the log: segments, snapshots and damage. */
+import type { DamageView, TimelineView } from "../../timeline/views.js";
+import { linkTo } from "../address.js";
+import { fetchView } from "../answers.js";
+import { element } from "../dom.js";
+import { sizeText } from "../format.js";
+import { errorOf } from "./summary.js";
+
+export function damageOf({ index, place, reason }: DamageView): HTMLElement {
+  const link = element("a", { href: linkTo("timeline", { index }) }, `after entry ${index}`);
+  return element("p", { class: "error" }, "Damaged ", link, `: ${place}: ${reason}`);
+}
+
+/**
+ * They are read when the part is opened, since that checks the whole directory.
+ *
+ * @param onDamage receives all damage that this check has found
+ */
+export function filesPart(signal: AbortSignal, onDamage: (damage: readonly DamageView[]) => void): HTMLElement {
+  const details = element("details", {}, element("summary", {}, "Segments and snapshots"));
+  const read = async (): Promise<void> => {
+    try {
+      const view = await fetchView<TimelineView>("timeline", new URLSearchParams(), signal);
+      details.append(...filesOf(view));
+      onDamage(view.damage);
+    } catch (error) {
+      if (!signal.aborted) details.append(errorOf(error));
+    }
+  };
+  details.addEventListener("toggle", () => void read(), { once: true });
+  return details;
+}
+
+function filesOf({ segments, snapshots, db }: TimelineView): HTMLElement[] {
+  const rows = segments.map(({ name, first, bytes }) =>
+    element(
+      "tr",
+      {},
+      element("th", { scope: "row", class: "key" }, name),
+      element("td", {}, element("a", { href: linkTo("timeline", { index: first }) }, String(first))),
+      element("td", {}, sizeText(bytes)),
+    ),
+  );
+  const headings = ["Segment", "First entry", "Size"].map((text) => element("th", { scope: "col" }, text));
+  const names = snapshots.map(({ index, state }) => (state === "usable" ? String(index) : `${index} (${state})`));
+  return [
+    element("table", {}, element("thead", {}, element("tr", {}, ...headings)), element("tbody", {}, ...rows)),
+    element(
+      "p",
+      {},
+      names.length === 0 ? "There are no snapshots." : `Snapshots after the entries ${names.join(", ")}.`,
+      db === null ? "" : ` db has the entries up to ${db}.`,
+    ),
+  ];
+}

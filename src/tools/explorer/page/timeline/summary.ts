@@ -1,0 +1,64 @@
+/** Counts and mass deletions in words. */
+import type { CountsView, DeletionView } from "../../timeline/views.js";
+import { textOf } from "../answers.js";
+import { element, on } from "../dom.js";
+import { countText } from "../format.js";
+import type { Choice } from "./choice.js";
+
+/** The three kinds of changes, with the word that is also their class. */
+export const KINDS = [
+  ["creates", "created"],
+  ["updates", "updated"],
+  ["deletes", "deleted"],
+] as const;
+
+export const numberText = (number: number): string => number.toLocaleString("en");
+
+/** Such as `3 created, 120 deleted`. */
+export function countsText(counts: CountsView): string {
+  const parts = KINDS.filter(([kind]) => counts[kind] > 0).map(([kind, word]) => `${numberText(counts[kind])} ${word}`);
+  return parts.length === 0 ? "no change" : parts.join(", ");
+}
+
+/** The sums, which are also the legend of the chart. */
+export function totalsOf(total: CountsView): HTMLElement {
+  const items = KINDS.map(([kind, word]) =>
+    element(
+      "li",
+      { class: `tl-${word}` },
+      element("strong", {}, numberText(total[kind])),
+      " ",
+      element("span", {}, word),
+    ),
+  );
+  return element("ul", { class: "tl-totals" }, ...items);
+}
+
+/** Such as `at least 120 keys`. */
+export function keysText({ keys, accuracy }: DeletionView): string {
+  if (keys === 0) return "an unknown number of keys";
+  return `${accuracy === "exact" ? "" : `${accuracy} `}${countText(keys, "key")}`;
+}
+
+/** A button for each mass deletion, which chooses it. */
+export function deletionList(deletions: readonly DeletionView[], choose: (choice: Choice) => void): HTMLElement[] {
+  const items = deletions.map((deletion) => {
+    const button = element(
+      "button",
+      { type: "button" },
+      element("strong", {}, `${keysText(deletion)} ${deletion.isLeaseEnd ? "lost their lease" : "deleted"}`),
+      element("span", { class: "tl-what" }, deletion.what),
+      element("span", { class: "tl-when" }, deletion.when),
+    );
+    return element(
+      "li",
+      {},
+      on(button, "click", () => choose(deletion)),
+    );
+  });
+  return items.length === 0 ? [] : [element("ul", { class: "tl-deletions", "aria-label": "Mass deletions" }, ...items)];
+}
+
+export function errorOf(error: unknown): HTMLElement {
+  return element("p", { class: "error" }, textOf(error));
+}

@@ -1,0 +1,173 @@
+/** The chart of a timeline: how many keys were created, updated and deleted when, and where many vanished at once. */
+import { describeTime } from "../../history/time-text.js";
+import type { Wording } from "../dependencies.js";
+import { nameOf } from "../name.js";
+import { type Axis, durationText, numberAxis, timeAxis, timeLabel, zoneOffset, zoneText } from "./axis.js";
+import type { Column } from "./read/change-table.js";
+import type { MassDeletion } from "./read/mass-deletions.js";
+import type { Reading } from "./read/reading.js";
+import { prefixArgument } from "./undo-view.js";
+import type { ActivityView, BarView, DeletionView } from "./views.js";
+
+const DELETIONS_MAX = 6;
+/** Times make an axis if nine of ten have bounds of which so many fit into it. */
+const BOUNDS_PER_AXIS_MIN = 8;
+const GAPS_MAX = 3;
+
+/** The part to show, as in `Change.index`. */
+export interface ActivityOptions {
+  readonly first: number;
+  readonly last: number;
+  /** False asks for an axis of revisions, on which a long pause takes no room. */
+  readonly usesTime: boolean;
+}
+
+/** @param copy says what was read, and when */
+export function activityView(wording: Wording, reading: Reading, options: ActivityOptions, copy: string): ActivityView {
+  const { table, log, stored } = reading;
+  const window = { start: table.countBelow("index", options.first), end: table.countBelow("index", options.last + 1) };
+  const chart = window.start < window.end ? new Chart(wording, reading, window, options.usesTime) : undefined;
+  const oldest = reading.isExact(0, 1) ? table.get(0).revision : 0;
+  return {
+    progress: reading.pace.progress ?? null,
+    unit: log === undefined ? "revision" : "entry",
+    first: log?.first ?? stored?.first ?? 0,
+    last: log?.last ?? stored?.last ?? 0,
+    copy,
+    axis: chart?.kind ?? "revision",
+    hasTimes: chart?.hasTimes ?? false,
+    zoneOffset: zoneOffset(reading.readAt, wording.time),
+    caption: chart?.caption() ?? "",
+    total: table.sum(window.start, window.end),
+    bars: chart?.bars() ?? [],
+    ticks: chart?.axis.ticks ?? [],
+    deletions: chart?.deletions() ?? [],
+    notes: [...(chart === undefined ? [] : [chart.timeNote()]), ...countNotes(reading)],
+    damage: log?.damage ?? [],
+    hasOlderRevisions: log !== undefined && stored !== undefined && stored.first < oldest,
+  };
+}
+
+/** Positions in the table. */
+interface Window {
+  readonly start: number;
+  readonly end: number;
+}
+
+class Chart {
+  readonly hasTimes: boolean;
+  readonly kind: ActivityView["axis"];
+  readonly axis: Axis;
+  readonly #wording: Wording;
+  readonly #reading: Reading;
+  readonly #window: Window;
+  readonly #column: Column;
+
+  constructor(wording: Wording, reading: Reading, window: Window, usesTime: boolean) {
+    this.#wording = wording;
+    this.#reading = reading;
+    this.#window = window;
+    const { table, log } = reading;
+    const [first, last] = [table.get(window.start), table.get(window.end - 1)];
+    const width = log?.accuracy.widthOf(0.9) ?? Infinity;
+    this.hasTimes = first.after > 0 && last.at - first.at >= BOUNDS_PER_AXIS_MIN * Math.max(1, width);
+    this.kind = this.hasTimes && usesTime ? "time" : reading.isExact(0, table.length) ? "revision" : "entry";
+    this.#column = ({ time: "at", revision: "revision", entry: "index" } as const)[this.kind];
+    this.axis =
+      this.kind === "time"
+        ? timeAxis(first.at, last.at, log!.accuracy.widthOf(0.5) / 2, wording.time)
+        : numberAxis(first[this.#column], last[this.#column]);
+  }
+
+  caption(): string {
+    const { start, step } = this.axis;
+    if (this.kind === "time") {
+      return `Keys per ${durationText(step).replace(/^1 /, "")}, ${zoneText(zoneOffset(start, this.#wording.time))}`;
+    }
+    const units = this.kind === "entry" ? "entries of the log" : "revisions";
+    return `Keys per ${step === 1 ? this.kind : `${step.toLocaleString("en")} ${units}`}`;
+  }
+
+  bars(): BarView[] {
+    const { table } = this.#reading;
+    const { axis } = this;
+    let start = this.#window.start;
+    return Array.from({ length: axis.bars }, (_, bar) => {
+      const value = axis.start + bar * axis.step;
+      const end = Math.min(this.#window.end, table.countBelow(this.#column, value + axis.step));
+      const view = {
+        label: this.#labelOf(value),
+        range: start < end ? { from: table.get(start).index, to: table.get(end - 1).index } : null,
+        ...table.sum(start, end),
+        isEstimate: start < end && !this.#reading.isExact(start, end),
+      };
+      start = Math.max(start, end);
+      return view;
+    });
+  }
+
+  /** The largest in the window, in their order. */
+  deletions(): DeletionView[] {
+    const { table, deletions } = this.#reading;
+    const [first, last] = [table.get(this.#window.start).index, table.get(this.#window.end - 1).index];
+    const inside = deletions.filter(({ from, to }) => to >= first && from <= last).slice(0, DELETIONS_MAX);
+    return inside.sort((a, b) => a.from - b.from).map((deletion) => this.#deletionView(deletion));
+  }
+
+  timeNote(): string {
+    const { log } = this.#reading;
+    if (log === undefined) return "A database has no times, so the axis shows revisions.";
+    const instead = `the axis shows ${this.kind === "entry" ? "entries of the log" : "revisions"}`;
+    const [usual, widest] = [log.accuracy.widthOf(0.9), log.accuracy.widthOf(1)];
+    if (widest === 0) {
+      const exact = "Times are exact, by the clock of the member that received each request.";
+      return this.hasTimes ? exact : `${exact} These are too close together, so ${instead}.`;
+    }
+    if (usual === 0 && this.hasTimes)
+      return "Times are exact, except for requests that etcd received: these have bounds.";
+    const within = usual === 0 || usual === Infinity ? " roughly" : ` to within ${durationText(usual)}`;
+    return this.hasTimes
+      ? `etcd logs no times. These come from objects and files: nine of ten are known${within}.`
+      : `etcd logs no times, and what the files say is too rough here, so ${instead}.`;
+  }
+
+  #labelOf(value: number): string {
+    const { step } = this.axis;
+    if (this.kind === "time") return timeLabel(value, step, this.#wording.time);
+    if (step === 1) return `${this.kind} ${value}`;
+    return `${this.kind === "entry" ? "entries" : "revisions"} ${value} to ${value + step - 1}`;
+  }
+
+  #deletionView({ from, to, keys, accuracy, prefix, namespace, isLeaseEnd }: MassDeletion): DeletionView {
+    const { table, log } = this.#reading;
+    const first = table.get(table.countBelow("index", from));
+    const name = prefix.length === 0 ? "with any prefix" : nameOf(this.#wording, prefix).text;
+    return {
+      range: { from, to },
+      // One request is undone as a whole. Between those of a burst, others have changed other keys.
+      filter: namespace !== undefined ? { namespace } : from === to ? {} : { prefix: prefixArgument(prefix) },
+      keys,
+      accuracy,
+      what: namespace === undefined ? name : `namespace ${namespace}`,
+      isLeaseEnd,
+      when: log === undefined ? `revision ${from}` : describeTime(first, this.#wording.time),
+    };
+  }
+}
+
+/** Where the counts are estimates, and why. */
+function countNotes({ table, log, stored, exact, databaseProblem, pace, isPreview }: Reading): string[] {
+  if (isPreview) return ["These are only the newest ones; the others follow."];
+  if (log === undefined) {
+    return stored === undefined || stored.first <= 2
+      ? []
+      : [`The history is compacted up to revision ${stored.first - 1}.`];
+  }
+  const notes = log.gaps.slice(0, GAPS_MAX).map(({ first, last }) => `The log lacks the entries ${first} to ${last}.`);
+  if (log.gaps.length > GAPS_MAX) notes.push(`It has ${log.gaps.length - GAPS_MAX} more gaps.`);
+  if (pace.progress !== undefined || (exact.start === 0 && exact.end === table.length)) return notes;
+  const why =
+    databaseProblem === undefined ? "db does not have their results" : `db cannot be used: ${databaseProblem}`;
+  const which = exact.start === exact.end ? "The counts" : "The counts of pale bars";
+  return [...notes, `${which} are estimated from the requests, since ${why}.`];
+}

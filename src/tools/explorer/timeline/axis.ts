@@ -1,0 +1,99 @@
+/** Divides a span of times or numbers into bars, and labels it. Bars and labels begin at round values. */
+import type { TimeText } from "../../history/index.js";
+import type { TickView } from "./views.js";
+
+const BARS_MAX = 100;
+const TICKS_MAX = 7;
+
+const SECOND = 1000;
+const MINUTE = 60 * SECOND;
+const HOUR = 60 * MINUTE;
+const DAY = 24 * HOUR;
+const times = (unit: number, counts: readonly number[]): number[] => counts.map((count) => count * unit);
+const TIME_STEPS = [
+  ...times(1, [1, 2, 5, 10, 20, 50, 100, 200, 500]),
+  ...times(SECOND, [1, 2, 3, 5, 10, 15, 20, 30]),
+  ...times(MINUTE, [1, 2, 3, 5, 10, 15, 20, 30]),
+  ...times(HOUR, [1, 2, 3, 6, 12]),
+];
+
+/** Bar `i` has the values from `start + i * step` to before the next. */
+export interface Axis {
+  readonly start: number;
+  readonly step: number;
+  readonly bars: number;
+  readonly ticks: readonly TickView[];
+}
+
+/** The axis for the integers from `first` to `last`. */
+export function numberAxis(first: number, last: number): Axis {
+  const step = roundUp((last - first + 1) / BARS_MAX);
+  const start = Math.floor(first / step) * step;
+  const bars = Math.floor((last - start) / step) + 1;
+  const ticks = multiples(start, step * bars, roundUp((step * bars) / TICKS_MAX), 0).map((value) => ({
+    at: (value - start + 0.5) / (step * bars),
+    text: value.toLocaleString("en"),
+    date: "",
+  }));
+  return { start, step, bars, ticks };
+}
+
+/** The axis for the milliseconds from `first` to `last`. @param stepMin narrower bars would pretend to know more than the times say */
+export function timeAxis(first: number, last: number, stepMin: number, text: TimeText): Axis {
+  const offset = zoneOffset(first, text);
+  const step = timeStep(Math.max(stepMin, (last - first + 1) / BARS_MAX));
+  const start = Math.floor((first + offset) / step) * step - offset;
+  const bars = Math.floor((last - start) / step) + 1;
+  const tickStep = timeStep((step * bars) / TICKS_MAX);
+  let shownDate = "";
+  const ticks = multiples(start, step * bars, tickStep, offset).map((ms) => {
+    const [date = "", time = ""] = timeLabel(ms, tickStep, text).split(" ");
+    const isNewDay = date !== shownDate && time !== "";
+    shownDate = date;
+    return { at: (ms - start) / (step * bars), text: time === "" ? date : time, date: isNewDay ? date : "" };
+  });
+  return { start, step, bars, ticks };
+}
+
+/** A time with as many digits as tell it from one that is `step` later. */
+export function timeLabel(ms: number, step: number, { local }: TimeText): string {
+  const text = local(ms);
+  if (step < SECOND) return `${text}.${String(ms % SECOND).padStart(3, "0")}`;
+  return text.slice(0, step < MINUTE ? 19 : step < DAY ? 16 : 10);
+}
+
+/** Such as `5 minutes`, for a round number of milliseconds. */
+export function durationText(ms: number): string {
+  const units = { day: DAY, hour: HOUR, minute: MINUTE, second: SECOND, millisecond: 1 };
+  const [name, unit] = Object.entries(units).find(([, each]) => ms % each === 0)!;
+  return `${ms / unit} ${name}${ms === unit ? "" : "s"}`;
+}
+
+/** Milliseconds by which the zone of the texts is ahead of UTC at this time. */
+export function zoneOffset(ms: number, { local }: TimeText): number {
+  return Date.parse(`${local(ms).replace(" ", "T")}Z`) - Math.floor(ms / SECOND) * SECOND;
+}
+
+/** `UTC` or `UTC+05:30`. */
+export function zoneText(offset: number): string {
+  if (offset === 0) return "UTC";
+  return `UTC${offset < 0 ? "-" : "+"}${new Date(Math.abs(offset)).toISOString().slice(11, 16)}`;
+}
+
+function timeStep(least: number): number {
+  return TIME_STEPS.find((step) => step >= least) ?? roundUp(least / DAY) * DAY;
+}
+
+/** The next of 1, 2, 5, 10, 20 and so on. */
+function roundUp(least: number): number {
+  for (let power = 1; ; power *= 10) for (const digit of [1, 2, 5]) if (digit * power >= least) return digit * power;
+}
+
+/** The values in `[start, start + length)` that are multiples of `step` once `offset` is added. */
+function multiples(start: number, length: number, step: number, offset: number): number[] {
+  const values: number[] = [];
+  for (let value = Math.ceil((start + offset) / step) * step - offset; value < start + length; value += step) {
+    values.push(value);
+  }
+  return values;
+}

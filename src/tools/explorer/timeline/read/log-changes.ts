@@ -1,0 +1,171 @@
+/** Reads the requests of a log into a table of changes, with their times and estimated results. */
+import { EMPTY_BYTES, WireError } from "../../../../base/bytes.js";
+import { fileTimes } from "../../../../base/platform/node/file-times.js";
+import { EntryParts, RequestField } from "../../../../base/proto/entry-parts.js";
+import { decodePut } from "../../../../base/proto/fast/put.js";
+import { decodeTxn } from "../../../../base/proto/fast/txn.js";
+import { decodeRaftRequest } from "../../../../base/proto/raft-request.js";
+import { EntryType } from "../../../../base/proto/raft.js";
+import {
+  IgnoringReceiver,
+  LogReader,
+  type ReadPosition,
+  type ScannedDamage,
+} from "../../../../storage/wal/follow/log-reader.js";
+import type { EntryFields } from "../../../../storage/wal/log-rules.js";
+import type { SegmentName } from "../../../../storage/wal/segment-names.js";
+import { EntryTimes } from "../../../history/entry-times.js";
+import { FileDates } from "../../../history/file-dates.js";
+import type { LogSource } from "../../../history/index.js";
+import type { MemberNames } from "../../../history/member-names.js";
+import type { ExplorerDependencies } from "../../dependencies.js";
+import type { DamageView } from "../views.js";
+import type { ChangeTable } from "./change-table.js";
+import { estimate, type KeyRequest } from "./estimate.js";
+import { LiveKeys } from "./live-keys.js";
+import type { Pace } from "./pace.js";
+import { TimeAccuracy } from "./time-accuracy.js";
+import { WrittenBytes } from "./written-bytes.js";
+
+/** A change with wide bounds is placed at most this long after the lower one: the upper one can be the time at which the files were copied. */
+const PLACED_WITHIN_MS = 5_000;
+
+/** What is known of a log besides its changes. It grows while the log is read. */
+export class LogFacts {
+  first = 0;
+  last = 0;
+  /** The newest entry that the log shows to be committed. */
+  commit = 0;
+  readonly segments: SegmentName[] = [];
+  readonly damage: DamageView[] = [];
+  /** Entries that are missing between others. */
+  readonly gaps: { readonly first: number; readonly last: number }[] = [];
+  readonly accuracy = new TimeAccuracy();
+  readonly written = new WrittenBytes();
+  readonly names: MemberNames;
+
+  constructor(names: MemberNames) {
+    this.names = names;
+  }
+}
+
+/** Where damage is, in words. */
+export const placeOf = (segment: string, offset: number): string => `${segment}, byte ${offset}`;
+
+/** @throws WalError `WAL_NOT_FOUND` */
+export async function readLogChanges(
+  d: ExplorerDependencies,
+  log: LogSource,
+  into: { readonly table: ChangeTable; readonly facts: LogFacts },
+  pace: Pace,
+): Promise<void> {
+  const times = await EntryTimes.read(d, log, await FileDates.read(d.disk, log, fileTimes), 0);
+  await new LogReader(d, log.walFolder, new Receiver(into.table, into.facts, times, pace)).read();
+}
+
+class Receiver extends IgnoringReceiver {
+  readonly #table: ChangeTable;
+  readonly #facts: LogFacts;
+  readonly #times: EntryTimes;
+  readonly #pace: Pace;
+  readonly #parts = new EntryParts();
+  readonly #keys = new LiveKeys();
+  #at = 0;
+
+  constructor(table: ChangeTable, facts: LogFacts, times: EntryTimes, pace: Pace) {
+    super();
+    this.#table = table;
+    this.#facts = facts;
+    this.#times = times;
+    this.#pace = pace;
+  }
+
+  beforeSegment(segment: SegmentName): Promise<void> {
+    return this.#times.beforeSegment(segment);
+  }
+
+  override onSegment(segment: SegmentName): void {
+    const { segments } = this.#facts;
+    this.#times.onSegment(segment.sequence);
+    if (segments.at(-1)?.name !== segment.name) segments.push(segment);
+  }
+
+  override onSnapshot(index: number): void {
+    this.#times.onSnapshot(index);
+    if (index > 0 && this.#table.length === 0) this.#keys.isComplete = false; // restored from a backup, or joined later
+  }
+
+  override onCommit(index: number): void {
+    this.#facts.commit = Math.max(this.#facts.commit, index);
+  }
+
+  override onDamage({ segment, offset, why }: ScannedDamage): void {
+    this.#facts.damage.push({ index: this.#facts.last, place: placeOf(segment, offset), reason: why });
+  }
+
+  override onEntry({ type, index, dataStart, dataEnd }: EntryFields, bytes: Uint8Array): void {
+    if (!this.#moveTo(index)) return;
+    const [parts, facts] = [this.#parts, this.#facts];
+    const isRequest = type === EntryType.normal && parts.read(bytes, dataStart, dataEnd);
+    if (isRequest) this.#times.onEntry(parts, bytes, index);
+    facts.written.add(index, dataEnd - dataStart, this.#times);
+    if (type !== EntryType.normal) facts.names.onConfChange(bytes.subarray(dataStart, dataEnd));
+    if (!isRequest) return;
+    facts.names.onRequest(parts, bytes, dataStart, dataEnd);
+    const request = keyRequestOf(parts, bytes, dataStart, dataEnd);
+    const change = request === undefined ? undefined : estimate(this.#keys, index, request);
+    if (change === undefined) return;
+    const { after, before } = this.#times.bounds();
+    this.#at = Math.max(this.#at, after + Math.min(Math.floor((before - after) / 2), PLACED_WITHIN_MS));
+    change.after = after;
+    change.before = before;
+    change.at = this.#at;
+    change.member = this.#times.member;
+    change.user = parts.userStart === parts.userEnd ? EMPTY_BYTES : bytes.subarray(parts.userStart, parts.userEnd);
+    facts.accuracy.add(before - after);
+    this.#table.push(change);
+  }
+
+  override async onPause({ bytesRead, bytesTotal }: ReadPosition): Promise<boolean> {
+    await this.#pace.pause("Reading the log", bytesRead, bytesTotal);
+    return true;
+  }
+
+  /** Returns false for an entry that was read before: etcd writes some again, and committed ones never change. */
+  #moveTo(index: number): boolean {
+    const facts = this.#facts;
+    if (index <= facts.last) {
+      if (index <= facts.commit) return false;
+      this.#table.truncate(this.#table.countBelow("index", index)); // a new leader has replaced them
+    } else if (index > facts.last + 1) {
+      this.#keys.isComplete = false;
+      if (facts.last > 0) facts.gaps.push({ first: facts.last + 1, last: index - 1 });
+    }
+    if (facts.first === 0 || index < facts.first) facts.first = index;
+    facts.last = index;
+    return true;
+  }
+}
+
+/** Undefined for a request of another kind, and for bytes that no server can have applied. */
+function keyRequestOf(
+  { kind, start, end }: EntryParts,
+  bytes: Uint8Array,
+  dataStart: number,
+  dataEnd: number,
+): Partial<KeyRequest> | undefined {
+  if (kind === RequestField.put) {
+    const put = decodePut(bytes, start, end);
+    if (put !== undefined) return { put };
+  } else if (kind === RequestField.txn) {
+    const txn = decodeTxn(bytes, start, end);
+    if (txn !== undefined) return { txn };
+  } else if (kind !== RequestField.deleteRange && kind !== RequestField.leaseRevoke) return undefined;
+  try {
+    const decoded = decodeRaftRequest(bytes.subarray(dataStart, dataEnd));
+    return decoded.kind === "v3" ? decoded.request : undefined;
+  } catch (error) {
+    if (error instanceof WireError) return undefined;
+    throw error;
+  }
+}

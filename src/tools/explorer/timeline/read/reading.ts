@@ -1,0 +1,189 @@
+/**
+ * All changes of a source, as far as they are read. A log is read first, since it has the times; then `db` gives the results of its requests.
+ * Without a log, the revisions of the database are the changes.
+ */
+import { CodedError, describeError } from "../../../../base/errors.js";
+import { releaseMemory } from "../../../database-view/buffer-collector.js";
+import type { DatabaseFile } from "../../../database-view/index.js";
+import type { LogSource } from "../../../history/index.js";
+import { MemberNames } from "../../../history/member-names.js";
+import type { DataSource } from "../../data-source.js";
+import type { ExplorerDependencies } from "../../dependencies.js";
+import { ChangeTable } from "./change-table.js";
+import { Change, keyOf } from "./change.js";
+import { LogFacts, readLogChanges } from "./log-changes.js";
+import { type MassDeletion, MassDeletions } from "./mass-deletions.js";
+import { Matcher } from "./matcher.js";
+import { readNewestRevisions } from "./newest-revisions.js";
+import { Pace } from "./pace.js";
+import { oldestRevision, readRevisions, type StoredRevision } from "./stored-revisions.js";
+
+/** Revisions, or changes, between two looks at the time. */
+const BATCH = 8_000;
+/** From this number of changes on, the keys of the log are worth a collection. */
+const LARGE_LOG = 100_000;
+/** Bounds that are wider say nothing about the pauses between requests. */
+const USEFUL_WIDTH_MS = 30_000;
+
+/** The revisions that a database has the changes of, and its last entry. */
+export interface StoredSpan {
+  readonly first: number;
+  readonly last: number;
+  readonly index: number;
+}
+
+export class Reading {
+  readonly table: ChangeTable;
+  readonly pace: Pace;
+  /** When the source was read, in milliseconds since 1970. */
+  readonly readAt: number;
+  /** Undefined if only the database is read. */
+  log: LogFacts | undefined;
+  stored: StoredSpan | undefined;
+  /** Whether the table has only the newest revisions of a running server, whose database is not yet copied. */
+  isPreview = false;
+  /** Why the database cannot give results. */
+  databaseProblem: string | undefined;
+  /** The changes at the positions `[start, end)` have their revisions and results. */
+  exact: { readonly start: number; readonly end: number } = { start: 0, end: 0 };
+  /** The largest first; none until all is read. */
+  deletions: readonly MassDeletion[] = [];
+  readonly #d: ExplorerDependencies;
+  readonly #source: DataSource;
+
+  /** @param usesLog false reads only the database, which can have older changes than the log */
+  constructor(d: ExplorerDependencies, source: DataSource, usesLog: boolean) {
+    this.#d = d;
+    this.#source = source;
+    this.table = new ChangeTable(source.folder);
+    this.readAt = d.clock.wallNow();
+    this.pace = new Pace(() => this.#read(usesLog));
+  }
+
+  /** Whether the changes at the positions `[start, end)` all have their results. */
+  isExact(start: number, end: number): boolean {
+    return start >= this.exact.start && end <= this.exact.end;
+  }
+
+  async close(): Promise<void> {
+    await this.pace.stop();
+    this.table.close();
+  }
+
+  async #read(usesLog: boolean): Promise<void> {
+    // The database of a running member is copied first, so that the log has all of its entries.
+    const { log, db } = await this.#source.files(this.pace.report);
+    if (log !== undefined && usesLog) await this.#readLog(log, db !== undefined);
+    else await this.#readDatabase();
+    await this.#findDeletions();
+  }
+
+  async #readLog(log: LogSource, hasDatabase: boolean): Promise<void> {
+    const facts = new LogFacts(await MemberNames.read(this.#d, log));
+    this.log = facts;
+    await readLogChanges(this.#d, log, { table: this.table, facts }, this.pace);
+    if (this.table.length > LARGE_LOG) releaseMemory();
+    if (!hasDatabase) this.databaseProblem = "there is none";
+    else {
+      await this.#matchResults(facts).catch((error: unknown) => {
+        if (!(error instanceof CodedError)) throw error;
+        this.databaseProblem = describeError(error);
+      });
+    }
+  }
+
+  async #matchResults({ last, gaps }: LogFacts): Promise<void> {
+    const { table } = this;
+    const stored = await this.#readSpan();
+    const gap = gaps.findLast(({ first }) => first <= stored.index);
+    if (stored.index > last) {
+      this.databaseProblem = `it has the entries up to ${stored.index}, and the log ends with ${last}`;
+      return;
+    }
+    const end = table.countBelow("index", stored.index + 1);
+    const matcher = new Matcher(table, table.countBelow("index", gap?.last ?? 0), end);
+    let next = stored.last;
+    await this.#inSlices("Reading the results in db", async (database) => {
+      const oldest = oldestRevision(database); // its server may have run between two slices
+      const revisions = await readRevisions(database, Math.max(oldest, next - BATCH + 1), next);
+      const isMatched = revisions.reverse().every((each) => each.revision === next-- && matcher.match(each));
+      if (isMatched && next === 1) matcher.endAtFirstRevision();
+      this.exact = { start: matcher.start, end };
+      return isMatched && revisions.length > 0 && next >= oldest ? [end - matcher.start, end] : undefined;
+    });
+  }
+
+  async #readDatabase(): Promise<void> {
+    await this.#showNewest();
+    const { first, last } = await this.#readSpan();
+    this.table.truncate(0);
+    this.isPreview = false;
+    let next = first;
+    await this.#inSlices("Reading the revisions", async (database) => {
+      next = Math.max(next, oldestRevision(database));
+      this.#addRevisions(await readRevisions(database, next, Math.min(last, next + BATCH - 1)));
+      next += BATCH;
+      return next > last ? undefined : [next - first, last - first];
+    });
+  }
+
+  async #showNewest(): Promise<void> {
+    const { place, hasSnapshot } = this.#source;
+    if (!("client" in place) || hasSnapshot) return;
+    this.#addRevisions(await readNewestRevisions(place.client, place.endpoint));
+    this.isPreview = this.table.length > 0;
+    if (this.isPreview) await this.pace.showBefore("Copying the database");
+  }
+
+  #addRevisions(revisions: readonly StoredRevision[]): void {
+    for (const stored of revisions) {
+      const change = new Change(stored.revision);
+      change.revision = stored.revision;
+      change.creates = stored.creates;
+      change.updates = stored.updates;
+      change.deletes = stored.deletes;
+      change.key = keyOf(change, stored.common);
+      this.table.push(change);
+    }
+    this.exact = { start: 0, end: this.table.length };
+  }
+
+  async #readSpan(): Promise<StoredSpan> {
+    this.stored = await this.#source.withDatabase(this.pace.report, (database) => {
+      const { revision: last, applied } = database;
+      return Promise.resolve({ first: oldestRevision(database), last, index: applied.consistentIndex });
+    });
+    return this.stored;
+  }
+
+  /**
+   * The database is closed during each pause, so that its server can start.
+   *
+   * @param readBatch returns how much is done of how much; undefined at the end
+   */
+  async #inSlices(
+    step: string,
+    readBatch: (database: DatabaseFile) => Promise<readonly [number, number] | undefined>,
+  ): Promise<void> {
+    for (;;) {
+      const progress = await this.#source.withDatabase(this.pace.report, async (database) => {
+        for (;;) {
+          const reached = await readBatch(database);
+          if (reached === undefined || this.pace.isDue) return reached;
+        }
+      });
+      if (progress === undefined) return;
+      await this.pace.pause(step, ...progress);
+    }
+  }
+
+  async #findDeletions(): Promise<void> {
+    const { table } = this;
+    const finder = new MassDeletions((this.log?.accuracy.widthOf(0.9) ?? Infinity) <= USEFUL_WIDTH_MS);
+    for (let position = 0; position < table.length; position++) {
+      if (position % BATCH === 0) await this.pace.pause("Searching for mass deletions", position, table.length);
+      finder.add(position, table.get(position));
+    }
+    this.deletions = finder.end();
+  }
+}

@@ -1,0 +1,127 @@
+/** Answers the requests of the Timeline, and keeps what it has read until `forget`. */
+import type { DataSource } from "../data-source.js";
+import type { ExplorerDependencies, OnProgress } from "../dependencies.js";
+import type { Examined } from "../verdict-view.js";
+import { type ActivityOptions, activityView } from "./activity-view.js";
+import { readMoment } from "./moment-view.js";
+import { NoLogError } from "./no-log-error.js";
+import { activityOptionsOf, momentOf, rangeOptionsOf } from "./parameters.js";
+import { type RangeOptions, rangeView } from "./range-view.js";
+import { Reading } from "./read/reading.js";
+import { readTimeline } from "./timeline-view.js";
+import type { ActivityView, MomentView, RangeView, TimelineView } from "./views.js";
+
+/** How long an answer reads before it shows what there is. */
+const SLICE_MS = 400;
+
+/** What the Timeline shares with the other views. */
+export interface SharedReads {
+  /** @throws if the source is not a data directory */
+  directory(): { readonly path: string; readonly walDir: string | undefined };
+  examine(onProgress: OnProgress): Promise<Examined>;
+}
+
+export class Timeline {
+  readonly #d: ExplorerDependencies;
+  readonly #source: DataSource;
+  readonly #shared: SharedReads;
+  /** By whether they use the log. */
+  readonly #readings = new Map<boolean, Reading>();
+
+  constructor(d: ExplorerDependencies, source: DataSource, shared: SharedReads) {
+    this.#d = d;
+    this.#source = source;
+    this.#shared = shared;
+  }
+
+  /** The read that answers a request; undefined if the view is not the Timeline's, or a parameter is invalid. */
+  readOf(view: string, parameters: URLSearchParams): ((onProgress: OnProgress) => Promise<unknown>) | undefined {
+    const usesLog = parameters.get("of") !== "db";
+    switch (view) {
+      case "activity": {
+        const options = activityOptionsOf(parameters);
+        return options && ((onProgress) => this.#activity(usesLog, options, onProgress));
+      }
+      case "range": {
+        const options = rangeOptionsOf(parameters);
+        return options && ((onProgress) => this.#range(usesLog, options, onProgress));
+      }
+      case "moment": {
+        const at = momentOf(parameters);
+        return at && ((onProgress) => this.#moment(at, onProgress));
+      }
+      case "timeline":
+        return (onProgress) => this.#files(onProgress);
+      default:
+        return undefined;
+    }
+  }
+
+  /** The next reads show the present state of the files. */
+  async forget(): Promise<void> {
+    const readings = [...this.#readings.values()];
+    this.#readings.clear();
+    for (const reading of readings) await reading.close();
+  }
+
+  async #activity(usesLog: boolean, options: ActivityOptions, onProgress: OnProgress): Promise<ActivityView> {
+    const reading = await this.#advance(usesLog, onProgress);
+    return activityView(this.#d.wording, reading, options, await this.#describeCopy(reading));
+  }
+
+  async #range(usesLog: boolean, options: RangeOptions, onProgress: OnProgress): Promise<RangeView> {
+    const reading = this.#readings.get(usesLog) ?? (await this.#readAll(usesLog, onProgress));
+    return rangeView(this.#d, reading, this.#source.place, options, onProgress);
+  }
+
+  async #files(onProgress: OnProgress): Promise<TimelineView> {
+    const { facts } = await this.#shared.examine(onProgress);
+    const log = facts.log.state === "missing" ? undefined : (await this.#readAll(true, onProgress)).log;
+    if (log === undefined) throw new NoLogError(facts.layout.walDir);
+    return readTimeline(this.#d, log, facts);
+  }
+
+  async #moment(at: NonNullable<ReturnType<typeof momentOf>>, onProgress: OnProgress): Promise<MomentView> {
+    const { facts } = await this.#shared.examine(onProgress);
+    const { log, db } = await this.#source.files(onProgress);
+    if (log === undefined) throw new NoLogError(facts.layout.walDir);
+    return readMoment(this.#d, { ...this.#shared.directory(), log, db, facts }, at, onProgress);
+  }
+
+  /** Reads one more slice. After a failure, the next request begins again. */
+  async #advance(usesLog: boolean, onProgress: OnProgress): Promise<Reading> {
+    const reading = this.#readings.get(usesLog) ?? new Reading(this.#d, this.#source, usesLog);
+    this.#readings.set(usesLog, reading);
+    try {
+      await reading.pace.advance(SLICE_MS, onProgress);
+      return reading;
+    } catch (error) {
+      this.#readings.delete(usesLog);
+      await reading.close();
+      throw error;
+    }
+  }
+
+  async #readAll(usesLog: boolean, onProgress: OnProgress): Promise<Reading> {
+    for (;;) {
+      const reading = await this.#advance(usesLog, onProgress);
+      const { progress } = reading.pace;
+      if (progress === undefined) return reading;
+      onProgress(progress.step, progress.done, progress.total);
+    }
+  }
+
+  /** Says how current the timeline is. */
+  async #describeCopy({ log, stored, readAt, pace }: Reading): Promise<string> {
+    const { place, isInUse } = this.#source;
+    const { local } = this.#d.wording.time;
+    const { how, time } = await this.#source.asOf(); // another view may have made the copy of the database earlier
+    const end = log === undefined ? `revision ${stored?.last ?? 0}` : `entry ${log.last}`;
+    const upTo = pace.progress === undefined ? `, up to ${end}` : "";
+    if ("client" in place) return `A copy of the running server's history as of ${local(time)}${upTo}`;
+    if (how === "fetched") return `The backup as fetched at ${local(time)}${upTo}`;
+    if (how === "written") return `A database file as of ${local(time)}${upTo}`;
+    const what = log === undefined ? "history in db" : "log";
+    return `${isInUse ? `A copy of the running member's ${what}` : `The ${what}`} as of ${local(log === undefined ? time : readAt)}${upTo}`;
+  }
+}

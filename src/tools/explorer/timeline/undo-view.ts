@@ -1,0 +1,31 @@
+/** The commands that undo a range of a timeline. */
+import type { ExplorerPlace } from "../dependencies.js";
+import { undoOfFiles, undoOfServer } from "../undo-commands.js";
+import type { Filter, UndoView } from "./views.js";
+
+/** A backup is named by its URL, not by the folder into which it was fetched. A running server first has to give a snapshot. */
+export function undoView(
+  source: ExplorerPlace,
+  points: UndoView["points"],
+  { namespace, prefix = "" }: Filter,
+): UndoView {
+  const point = (value: number): string => (points.unit === "entry" ? String(value) : `rev:${value}`);
+  const flags = {
+    from: point(points.from),
+    to: point(points.to),
+    ...(namespace === undefined ? {} : { namespace }),
+    ...(prefix === "" ? {} : { prefix }),
+  };
+  const name = `undo-${points.to}`;
+  const listing = (path: string, walDir?: string): string => undoOfFiles(path, walDir).commands(flags, name)[0]!;
+  if (!("client" in source))
+    return { points, listing: listing(source.name ?? source.path, source.walDir), writing: null };
+  const { connection = { flags: {}, variables: [] }, endpoint } = source;
+  const [save, write] = undoOfServer(connection, endpoint).commands(flags, name);
+  return { points, listing: `${save} && ${listing(`${name}.db`)}`, writing: `${save} && ${write}` };
+}
+
+/** As much of a prefix as an argument can hold: UTF-8 without a zero byte. */
+export function prefixArgument(prefix: Uint8Array): string {
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(prefix).split("\0")[0]!.split("\uFFFD")[0]!;
+}

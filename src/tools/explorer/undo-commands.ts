@@ -1,0 +1,69 @@
+/** The command that undoes one version of a key. No I/O. */
+import { equalBytes } from "../../base/bytes.js";
+import { shellPath, shellWord } from "../../base/shell-word.js";
+import { commandLine, type Connection, LONG_COMMAND } from "../cluster-doctor/index.js";
+import type { KeyVersion } from "../history/index.js";
+import type { CommandsView } from "./views.js";
+
+/** A longer key is named by its beginning. */
+const PREFIX_BYTES_MAX = 1_000;
+
+/** Where `walnut undo` reads the old values, and whether it writes them. */
+export interface UndoSource {
+  /** @param flags name the request and the key, by their names without dashes */
+  commands(flags: Readonly<Record<string, string>>, name: string): string[];
+  readonly writes: boolean;
+}
+
+/** Without `--endpoints` the command only lists, and prints the one that writes. @param path as the user can name it, or the URL of a backup */
+export function undoOfFiles(path: string, walDir: string | undefined): UndoSource {
+  const words = ["walnut undo", shellPath(path), ...(walDir === undefined ? [] : ["--wal-dir", shellPath(walDir)])];
+  return {
+    writes: false,
+    commands: (flags) => [
+      [...words, ...Object.entries(flags).map(([name, value]) => `--${name}=${shellWord(value)}`)].join(" "),
+    ],
+  };
+}
+
+/** `undo` reads files, so a snapshot comes first. */
+export function undoOfServer(connection: Connection, endpoint: string): UndoSource {
+  return {
+    writes: true,
+    commands: (flags, name) => [
+      commandLine(connection, ["snapshot", "save", `${name}.db`], [endpoint], LONG_COMMAND),
+      commandLine(connection, ["undo", `${name}.db`], [endpoint], { flags }),
+    ],
+  };
+}
+
+/** Null if neither the revision nor the request of the version is known. */
+export function undoCommands(
+  source: UndoSource,
+  key: Uint8Array,
+  { revision, entry, version }: KeyVersion,
+  isNewest: boolean,
+): CommandsView | null {
+  const number = revision ?? entry?.index;
+  if (number === undefined) return null;
+  const prefix = argumentOf(key);
+  const flags = {
+    [revision === undefined ? "index" : "revision"]: String(number),
+    ...(prefix === "" ? {} : { prefix }),
+  };
+  const action = source.writes
+    ? "Puts back the value from before this version"
+    : "Lists what it would put back; with `--endpoints` it writes";
+  const title =
+    version === 1
+      ? "This version created the key, and `undo` deletes nothing: the key stays"
+      : `${action}${isNewest ? "" : ". The key was changed again later: only `--force` overwrites that"}`;
+  return { title, loses: null, commands: source.commands(flags, `undo-${number}`) };
+}
+
+/** The beginning of a key that can be an argument: UTF-8 without a zero byte. */
+function argumentOf(key: Uint8Array): string {
+  const text = Buffer.from(key.subarray(0, PREFIX_BYTES_MAX)).toString();
+  const isExact = equalBytes(Buffer.from(text), key);
+  return (isExact ? text : text.split("\uFFFD")[0]!).split("\0")[0]!;
+}

@@ -1,0 +1,114 @@
+/** The live views in a real browser, against three members of Walnut and of real etcd. `npm run bench:page` measures the times. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { after, test } from "node:test";
+import { promisify } from "node:util";
+import { shellWord } from "../../src/base/shell-word.js";
+import { CREDENTIAL, HTML } from "../../src/tools/explorer/testing/sample-keys.js";
+import { reference, walnut } from "../support/binaries.js";
+import { Cluster } from "../support/cluster.js";
+import { TestServers } from "../support/servers.js";
+import { Chromium } from "./chromium.js";
+import { checkHarmless, checkWidths, has, idOf } from "./expressions.js";
+import { startOpen } from "./open-command.js";
+
+const browser = Chromium.start();
+after(() => browser.close());
+
+const ANSWERING = "document.querySelectorAll('.members .size .meter').length";
+
+for (const binary of [walnut(), reference()]) {
+  test(`${binary.name}: a new key appears, a killed member shows, and the page recovers when it returns`, async (t) => {
+    const cluster = await Cluster.start(TestServers.for(t), [binary, binary, binary]);
+    // The page is given one member, and that one is killed.
+    const [named, other] = cluster.others(await cluster.leader());
+    const open = await startOpen(`--endpoints=http://${named!.address}`);
+    t.after(() => open.stop());
+    const page = await browser.open(open.url);
+    await page.until(`${ANSWERING} === 3 && ${has(".members .badge", "leader")} && ${has(".checks li", "quorum")}`);
+    await page.until(
+      binary.name === reference().name ? has("main", "no figures by client") : has(".clients", "127.0.0.1:"),
+    );
+    await checkWidths(page, "cluster");
+
+    await page.tabTo('a[href="#/browse"]');
+    await page.press("Enter");
+    await page.until(has("main", "There are no keys here."));
+    await other!.client.put("first", "1");
+    await page.until(`${has(".listing a", "first")} && ${has(".feed li", "created")}`);
+    await page.tabTo(".listing a");
+    await other!.client.put(HTML, HTML);
+    await page.until(has(".listing a", "<script>"));
+    assert.equal(await page.evaluate("document.activeElement.textContent"), "first", "the focus stays on its row");
+
+    await named!.kill();
+    await other!.client.put("second", "2");
+    await page.until(`${has(".listing a", "second")} && ${has("#as-of", "Live")}`);
+    await checkWidths(page, "keys");
+    await page.evaluate(`location.hash = "#/cluster"`);
+    await page.until(`${has("h1", `${named!.name} does not answer`)} && ${has(".finding", named!.name)}`);
+    assert.equal(await page.evaluate(ANSWERING), 2);
+    await checkWidths(page, "cluster with a finding");
+    await cluster.restart(named!);
+    await page.until(`${ANSWERING} === 3 && !document.querySelector('.down') && !${has(".finding", "not answer")}`);
+
+    const lease = 0x1234n;
+    const secret = JSON.stringify({ kind: "Secret", apiVersion: "v1", data: { token: CREDENTIAL } });
+    await page.evaluate(`location.hash = "#/versions?key=${idOf("app/token")}"`);
+    await page.until(has("main", "There is no such key now"));
+    await other!.client.call("LeaseGrant", { ID: lease, TTL: 3000 });
+    await other!.client.call("Put", { key: Buffer.from("app/token"), value: Buffer.from(secret), lease });
+    await page.until(
+      `${has(".token-name", "apiVersion")} && ${has(".lease", " min ")} && ${has(".undo", "--prefix=app/token")}`,
+    );
+    assert.equal(await page.evaluate(`document.body.textContent.includes(${JSON.stringify(CREDENTIAL)})`), false);
+    await page.tabTo("article .code button");
+    await page.press("Enter");
+    await page.until("/Copied|Selected/.test(document.activeElement.textContent)");
+    await checkWidths(page, "a key");
+    await page.evaluate(`location.hash = "#/leases"`);
+    await page.until(`${has(".leases", "0000000000001234")} && ${has(".leases a", "app/token")}`);
+    await checkWidths(page, "leases");
+
+    await page.tabTo("#key");
+    await page.send("Input.insertText", { text: "ECON" });
+    await page.press("Enter");
+    await page.until(`${has(".found mark", "econ")} && ${has(".lead", "1 match among all 4 keys")}`);
+    await page.evaluate(`location.hash = "#/keys"`);
+    await page.until(`document.querySelector("a.tile") && ${has("#as-of", "Copy as of")}`);
+    await checkHarmless(page, open.url);
+  });
+}
+
+test("a member that hangs delays no other row, and the undo command of a deletion brings the key back", async (t) => {
+  const servers = TestServers.for(t);
+  const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()]);
+  const leader = await cluster.leader();
+  const [hung] = cluster.others(leader);
+  // No timeout ends a question to the member that hangs.
+  const open = await startOpen(`--endpoints=http://${leader.address}`, "--command-timeout=1h", "--dial-timeout=1h");
+  t.after(() => open.stop());
+  const page = await browser.open(open.url);
+  await page.until(`${ANSWERING} === 3`);
+  const key = '-it\'s $(a) \u001b[2J\n"key"';
+  process.kill(hung!.server.pid, "SIGSTOP");
+  try {
+    await page.until(has("h1", `${hung!.name} does not answer`));
+    await page.until(has(".figure", `revision ${await leader.client.put(key, "old")}`));
+  } finally {
+    process.kill(hung!.server.pid, "SIGCONT");
+  }
+  await page.until(`${ANSWERING} === 3`);
+
+  await page.evaluate(`location.hash = "#/browse"`);
+  await page.until(has(".listing a", String.raw`\x1b[2J\n`));
+  await leader.client.call("DeleteRange", { key: Buffer.from(key) });
+  await page.until(has(".feed li", "deleted"));
+  await page.evaluate("document.querySelector('.feed a').click()");
+  await page.until("document.querySelector('.deleted .undo pre')");
+  const commands = await page.evaluate<string>("document.querySelector('.deleted .undo pre').textContent");
+  const script = `walnut() { ${walnut().command.map(shellWord).join(" ")} "$@"; }\n${commands}`;
+  await promisify(execFile)("sh", ["-ec", script], { cwd: servers.folder });
+  await page.until(`${has("article:first-child h2", "created")} && ${has("article:first-child pre", "old")}`);
+  await checkHarmless(page, open.url);
+});

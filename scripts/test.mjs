@@ -61,7 +61,7 @@ function build(files) {
     if (spawnSync(process.execPath, step, { cwd: root, stdio: "inherit" }).status !== 0) process.exit(1);
 }
 
-/** Resolves with what the linters print if they fail. The formatter uses one core for long, so the tests do not wait for it. */
+/** Resolves with what the linters print if they fail. The tests do not wait for them. */
 function lint() {
   return new Promise((resolve) => {
     exec("npm run --silent lint", { cwd: root, maxBuffer: Infinity }, (error, stdout, stderr) =>
@@ -88,7 +88,7 @@ function printOtherCommands(all) {
     if (name !== "basic") console.log(`  ${command.padEnd(27)}${count} files: ${about}`);
   }
   console.log(
-    `  ${".ci/run".padEnd(27)}all but test:peers; also 600 simulated clusters, a browser and the executable\n`,
+    `  ${".ci/run".padEnd(27)}all but test:peers; also 240 simulated clusters, a browser and the executable\n`,
   );
 }
 

@@ -10,12 +10,33 @@ export function has(selector: string, text: string): string {
   return `[...document.querySelectorAll(${JSON.stringify(selector)})].some((each) => each.textContent.includes(${JSON.stringify(text)}))`;
 }
 
-/** The view is not wider than the window, from 400 to 1280 pixels. */
+/** An expression: the flags in commands that have a line break after their dashes. */
+const BROKEN_FLAGS = `[...document.querySelectorAll(".commands pre")].flatMap((code) => {
+  const broken = [];
+  const texts = document.createTreeWalker(code, NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) {
+    for (const { 0: flag, index } of texts.currentNode.data.matchAll(/--[a-z]+/g)) {
+      const range = new Range();
+      range.setStart(texts.currentNode, index);
+      range.setEnd(texts.currentNode, index + 3);
+      if (range.getClientRects().length > 1) broken.push(flag);
+    }
+  }
+  return broken;
+})`;
+
+/** The view is not wider than the window, and its commands can be read. */
+export async function checkFits(page: Page, view: string, width: number): Promise<void> {
+  const found = await page.evaluate<number>("document.documentElement.scrollWidth");
+  assert.ok(found <= width, `${view} is ${found} pixels wide in a window of ${width}`);
+  assert.deepEqual(await page.evaluate(BROKEN_FLAGS), [], `${view} in a window of ${width}`);
+}
+
+/** The view fits at 400 and at 1280 pixels. */
 export async function checkWidths(page: Page, view: string): Promise<void> {
   for (const width of [400, 1280]) {
     await page.show(width, "light");
-    const found = await page.evaluate<number>("document.documentElement.scrollWidth");
-    assert.ok(found <= width, `${view} is ${found} pixels wide in a window of ${width}`);
+    await checkFits(page, view, width);
   }
 }
 

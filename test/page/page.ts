@@ -22,7 +22,7 @@ import { after, test } from "node:test";
 import { HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../support/tree.js";
 import { Chromium } from "./chromium.js";
-import { checkHarmless, has, idOf } from "./expressions.js";
+import { checkFits, checkHarmless, has, idOf } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-page-"));
@@ -51,9 +51,10 @@ function zeroSector(walFolder: string, offset: number): void {
 
 const title = (text: string): string => `document.querySelector("h1")?.textContent === ${JSON.stringify(text)}`;
 
-test("every view can be reached and used with the keyboard, and keys and values stay text", async () => {
+test("every view can be reached and used with the keyboard, and keys and values stay text", async (t) => {
   const before = fingerprint(healthy);
   const open = await startOpen(healthy);
+  t.after(() => open.stop());
   const page = await browser.open(open.url);
   await page.until(`${title("Healthy")} && ${has("#as-of", "As of")}`);
 
@@ -91,7 +92,7 @@ test("every view can be reached and used with the keyboard, and keys and values 
   assert.deepEqual(fingerprint(healthy), before, "the directory is unchanged");
 });
 
-test("no view is wider than the window, light or dark, from 400 to 1280 pixels", async () => {
+test("no view is wider than the window, light or dark, from 400 to 1280 pixels", async (t) => {
   if (pictures !== undefined) mkdirSync(pictures, { recursive: true });
   const views = {
     verdict: "verdict",
@@ -104,6 +105,7 @@ test("no view is wider than the window, light or dark, from 400 to 1280 pixels",
   };
   for (const [name, path] of Object.entries({ healthy, damaged })) {
     const open = await startOpen(path);
+    t.after(() => open.stop());
     const page = await browser.open(open.url);
     await page.until("document.querySelector('h1:not(.waiting)')");
     for (const [view, address] of Object.entries(views)) {
@@ -115,14 +117,12 @@ test("no view is wider than the window, light or dark, from 400 to 1280 pixels",
       for (const scheme of ["light", "dark"] as const) {
         for (const width of [1280, 400]) {
           await page.show(width, scheme);
-          const found = await page.evaluate<number>("document.documentElement.scrollWidth");
-          assert.ok(found <= width, `${view} is ${found} pixels wide in a window of ${width}`);
+          await checkFits(page, view, width);
           if (pictures === undefined) continue;
           writeFileSync(join(pictures, `${name}-${view}-${scheme}-${width}.png`), await page.picture());
         }
       }
     }
     await checkHarmless(page, open.url);
-    await open.stop();
   }
 });

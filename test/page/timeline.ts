@@ -25,6 +25,7 @@ import { etcd, skipReason, walnut } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { Chromium, type Page } from "./chromium.js";
+import { checkFits } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
 const folder = mkdtempSync(join(tmpdir(), "walnut-timeline-"));
@@ -126,10 +127,8 @@ class Timeline {
       [1280, "dark"],
       [1280, "light"],
     ] as const) {
-      // prettier-ignore
       await page.show(width, scheme);
-      const found = await page.evaluate<number>("document.documentElement.scrollWidth");
-      assert.ok(found <= width, `${name} is ${found} pixels wide in a window of ${width}`);
+      await checkFits(page, name, width);
       if (pictures === undefined) continue;
       mkdirSync(pictures, { recursive: true });
       writeFileSync(join(pictures, `timeline-${name}-${scheme}-${width}.png`), await page.picture());

@@ -16,7 +16,12 @@ export function commandsOf({ title, loses, commands }: CommandsView): HTMLElemen
     ),
   );
   if (commands.length === 0) return section;
-  section.append(copyable(element("pre", { tabindex: "0", "aria-label": "Commands" }, commands.join("\n"))));
+  // Each word is a box, since a browser would break a line after the dashes of a flag.
+  const words = commands
+    .join("\n")
+    .split(/([ \n]+)/)
+    .map((part, i) => (i % 2 === 1 ? part : element("span", { class: "word" }, part)));
+  section.append(copyable(element("pre", { tabindex: "0", "aria-label": "Commands" }, ...words)));
   return section;
 }
 

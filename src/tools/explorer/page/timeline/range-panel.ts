@@ -136,12 +136,6 @@ function pointsText({ unit, from, to }: UndoView["points"]): string {
   return from === to ? `${unit} ${from}` : `${unit === "entry" ? "entries" : "revisions"} ${from} to ${to}`;
 }
 
-/** Each word is a box, since a browser would break a line after the dashes of a flag. */
 function commandOf(title: string, command: string): HTMLElement {
-  const section = commandsOf({ title, loses: null, commands: [command] });
-  const words = command
-    .split(/( +)/)
-    .map((part, i) => (i % 2 === 1 ? part : element("span", { class: "tl-word" }, part)));
-  section.querySelector("pre")?.replaceChildren(...words);
-  return section;
+  return commandsOf({ title, loses: null, commands: [command] });
 }

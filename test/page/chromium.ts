@@ -40,6 +40,8 @@ interface Message {
 
 export class Chromium {
   readonly #child: ChildProcess;
+  readonly #ended: Promise<Message>;
+  readonly #closed: Promise<unknown>;
   readonly #profile: string;
   readonly #pending = new Map<number, (message: Message) => void>();
   readonly #pages = new Map<string, Page>();
@@ -49,6 +51,12 @@ export class Chromium {
     this.#profile = mkdtempSync(join(tmpdir(), "walnut-chromium-"));
     const flags = [...FLAGS, ...ROOT_FLAGS, `--user-data-dir=${this.#profile}`, "about:blank"];
     this.#child = spawn(program, flags, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
+    this.#closed = once(this.#child, "close");
+    // Otherwise a test would wait for ever after a crash of the browser.
+    this.#ended = once(this.#child, "exit").then(([code, signal]) => ({
+      error: { message: `Chromium has ended with ${signal ?? `exit code ${code}`}` },
+    }));
+    (this.#child.stdio[3] as Writable).on("error", () => {}); // its end is reported instead
     let parts: Buffer[] = [];
     (this.#child.stdio[4] as Readable).on("data", (chunk: Buffer) => {
       let from = 0;
@@ -88,15 +96,14 @@ export class Chromium {
     const answer = new Promise<Message>((resolve) => this.#pending.set(id, resolve));
     const text = JSON.stringify({ id, method, params, ...(sessionId === undefined ? {} : { sessionId }) });
     (this.#child.stdio[3] as Writable).write(`${text}\0`);
-    const { result, error } = await answer;
+    const { result, error } = await Promise.race([answer, this.#ended]);
     if (error !== undefined) throw new Error(`${method}: ${error.message}`);
     return result ?? {};
   }
 
   async close(): Promise<void> {
-    const closed = once(this.#child, "close");
-    void this.send("Browser.close");
-    await closed;
+    await Promise.allSettled([this.send("Browser.close")]); // it may end before it answers
+    await this.#closed;
     rmSync(this.#profile, { recursive: true, force: true });
   }
 

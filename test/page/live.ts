@@ -7,6 +7,7 @@ import { shellWord } from "../../src/base/shell-word.js";
 import { CREDENTIAL, HTML } from "../../src/tools/explorer/testing/sample-keys.js";
 import { reference, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
+import { freePort } from "../support/ports.js";
 import { TestServers } from "../support/servers.js";
 import { Chromium } from "./chromium.js";
 import { checkHarmless, checkWidths, has, idOf } from "./expressions.js";
@@ -79,6 +80,39 @@ for (const binary of [walnut(), reference()]) {
     await checkHarmless(page, open.url);
   });
 }
+
+test("with TLS and client certificates, the page has all members of a mixed cluster, and their keys", async (t) => {
+  const servers = TestServers.for(t);
+  const { authority, certificate, key } = servers.peerTls();
+  const urls: string[] = [];
+  const cluster = await Cluster.start(servers, [walnut(), reference(), walnut()], {
+    // The plain port is for this test's writes. It is not advertised.
+    placement: async ({ clientPort }) => {
+      const url = `https://127.0.0.1:${await freePort()}`;
+      urls.push(url);
+      const listen = [`--listen-client-urls=http://127.0.0.1:${clientPort},${url}`, `--advertise-client-urls=${url}`];
+      const tls = [`--trusted-ca-file=${authority}`, `--cert-file=${certificate}`, `--key-file=${key}`];
+      return { flags: [...listen, ...tls, "--client-cert-auth"] };
+    },
+  });
+  const open = await startOpen(
+    `--endpoints=${urls[0]}`,
+    `--cacert=${authority}`,
+    `--cert=${certificate}`,
+    `--key=${key}`,
+  );
+  t.after(() => open.stop());
+  const page = await browser.open(open.url);
+  await page.until(`${ANSWERING} === 3 && ${has(".checks li", "quorum")} && ${has(".clients", "127.0.0.1:")}`);
+  await page.evaluate(`location.hash = "#/browse"`);
+  await page.until(has("main", "There are no keys here."));
+  await (await cluster.leader()).client.put("first", "1");
+  await page.until(`${has(".listing a", "first")} && ${has(".feed li", "created")}`);
+  await page.evaluate(`location.hash = "#/keys"`);
+  await page.until(`document.querySelector("a.tile") && ${has("#as-of", "Copy as of")}`);
+  await checkWidths(page, "sizes");
+  await checkHarmless(page, open.url);
+});
 
 test("a member that hangs delays no other row, and the undo command of a deletion brings the key back", async (t) => {
   const servers = TestServers.for(t);

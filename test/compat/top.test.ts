@@ -32,14 +32,15 @@ test("in tmux, at 80 and 200 columns, keys and users stay text", { skip: skipWit
   const command = [...walnut().command, "top", endpoints, "--user=root:secret", "--seconds=60"]
     .map(shellWord)
     .join(" ");
-  const screen = (): string => tmux("capture-pane", "-p");
   const script = `echo before; ${command}; echo "exit code $?"; read line`;
   try {
     for (const [columns, heading] of [
       [80, /^PREFIX .* WATCH$/m],
       [200, /^PREFIX .* WATCH +MOSTLY$/m],
     ] as const) {
-      tmux("new-session", "-d", "-x", String(columns), "-y", "40", script);
+      const session = `columns-${columns}`;
+      const screen = (): string => tmux("capture-pane", "-p", "-t", session);
+      tmux("new-session", "-d", "-s", session, "-x", String(columns), "-y", "40", script);
       let text = "";
       await until(
         () => heading.test((text = screen())) && text.includes("SLOWEST"),
@@ -49,8 +50,8 @@ test("in tmux, at 80 and 200 columns, keys and users stay text", { skip: skipWit
       assert.match(text, /^\/\\u001b\[2J\\u202e界\/x\/ +\d+%/m);
       assert.match(text, columns === 80 ? /^jörg\\u001b\]2;title/m : /^jörg\\u001b\]2;title\\u0007\\\w+forged +\d+%/m);
       assert.doesNotMatch(text, /^forged/m);
-      assert.notEqual(tmux("display-message", "-p", "#{pane_title}").trim(), "title");
-      tmux("send-keys", "q");
+      assert.notEqual(tmux("display-message", "-p", "-t", session, "#{pane_title}").trim(), "title");
+      tmux("send-keys", "-t", session, "q");
       await until(() => screen().includes("exit code"), "the end of top");
       assert.match(screen(), /^before\nexit code 0\n/, "the terminal is as it was");
     }

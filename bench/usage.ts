@@ -5,24 +5,28 @@
  * (`usage-switch.ts`). That process runs the compiled modules instead of the bundle, in which nothing can be replaced.
  */
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import { join } from "node:path";
-import type { UsagePage } from "../src/server/usage/index.js";
+import { USAGE_SECONDS_MAX, type UsagePage } from "../src/server/usage/index.js";
 import { PROJECT, walnut } from "../test/support/binaries.js";
 import { memoryInUse, withMemoryProbe } from "../test/support/memory-in-use.js";
 import { encode } from "../test/support/messages.js";
 import { type Server, TestServers } from "../test/support/servers.js";
-import { describeMachine, median, readable } from "./figures.js";
+import { describeMachine, readable } from "./figures.js";
 import { BENCH_FLAGS, loadKeys, runCalls } from "./load-runner.js";
 import { LoadGenerator } from "./load/generator.js";
 import { LOAD_SCENARIOS, type LoadScenario } from "./scenarios.js";
+import type { Turn } from "./usage-switch.js";
 
 /** The cheapest read and write, in which the accounting has the largest share. */
 const SCENARIOS = ["get-linearizable-100", "put-256-fixed-100"];
-const PAIRS = 1_000;
-const TURN_SECONDS = 0.15;
+const WARM_UP_SECONDS = 10;
+const SECONDS = 480;
+const PARTS = 40;
+/** For 95 % and so many parts. */
+const STUDENT_T = 2.02;
 const ADDRESSES = 10_000;
 const KEYS_PER_ADDRESS = 100;
 const PROBES = 20;
@@ -37,36 +41,52 @@ async function measureThroughput(
   servers: TestServers,
   { title, calls, inFlight, keysBefore }: LoadScenario,
 ): Promise<void> {
-  const off = join(servers.folder, "no-accounting");
+  const file = join(servers.folder, "turns.json");
   const { command, ...binary } = walnut(["--import", join(import.meta.dirname, "usage-switch.js")]);
   const modules = { ...binary, command: [...command.slice(0, -1), join(PROJECT, "dist/src/cli/main.js")] };
-  const options = { flags: BENCH_FLAGS, env: { WALNUT_NO_ACCOUNTING: off } };
+  const options = { flags: BENCH_FLAGS, env: { WALNUT_TURNS: file } };
   const server = await servers.start(modules, await servers.memberConfig(), options);
   if (keysBefore > 0) await loadKeys(generator, server, keysBefore);
-  const speedOf = async (counts: boolean, seconds: number, seed: number): Promise<number> => {
-    if (counts) rmSync(off, { force: true });
-    else writeFileSync(off, "");
-    const until = { kind: "time", warmUpSeconds: 0.02, seconds } as const;
-    return (await runCalls(generator, server, calls, { inFlight, seed, until })).perSecond;
-  };
-  for (const counts of [true, false]) {
-    const speed = await speedOf(counts, 3, 1);
-    const isCounted = (await reportOf(server, 1)).total.calls > speed / 2;
-    if (isCounted !== counts) throw new Error("the switch has no effect");
-  }
-  const ratios: number[] = [];
-  for (let pair = 0; pair < PAIRS; pair++) {
-    const countsFirst = pair % 2 === 0;
-    const first = await speedOf(countsFirst, TURN_SECONDS, pair + 2);
-    const second = await speedOf(!countsFirst, TURN_SECONDS, pair + 2);
-    ratios.push(countsFirst ? first / second : second / first);
-    if (process.stdout.isTTY) process.stdout.write(`${pair + 1} of ${PAIRS}\r`);
-  }
-  ratios.sort((a, b) => a - b);
-  // The median of all possible turns is between these ranks with a probability of 95 %.
-  const [low, high] = [-1, 1].map((side) => ratios[Math.round(PAIRS / 2 + side * 0.98 * Math.sqrt(PAIRS))]!.toFixed(3));
-  console.log(`${title}: throughput with / without ${median(ratios).toFixed(3)} (${low} to ${high})`);
+  console.log(`${title}: measuring for ${SECONDS} s`);
+  const from = Date.now() + WARM_UP_SECONDS * 1000;
+  const until = { kind: "time", warmUpSeconds: WARM_UP_SECONDS, seconds: SECONDS } as const;
+  await runCalls(generator, server, calls, { inFlight, seed: 1, until });
+  const reportedAt = Date.now();
+  const report = await reportOf(server, USAGE_SECONDS_MAX);
   await server.stop();
+
+  const turns = JSON.parse(readFileSync(file, "utf8")) as Turn[];
+  const reported = turns.filter(({ began }) => began >= reportedAt - report.seconds * 1000);
+  const share = report.total.calls / sum(reported.map((turn) => turn.calls));
+  if (Math.abs(share - 0.5) > 0.1) throw new Error(`the accounts have ${share} of the calls instead of half`);
+
+  const pairs = Array.from({ length: turns.length >> 1 }, (_, i) => turns.slice(2 * i, 2 * i + 2));
+  const measured = pairs.filter((pair) =>
+    pair.every(({ began, tookMs }) => began >= from && began + tookMs <= from + SECONDS * 1000),
+  );
+  const ratio = ratioOf(measured.flat());
+  const margin = marginOf(measured);
+  const [low, high] = [ratio - margin, ratio + margin].map((bound) => bound.toFixed(3));
+  const speed = readable(perSecond(measured.flat()));
+  console.log(`${title}: throughput with / without ${ratio.toFixed(3)} (${low} to ${high}), at ${speed} calls/s`);
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+const perSecond = (turns: readonly Turn[]): number =>
+  (1000 * sum(turns.map(({ calls }) => calls))) / sum(turns.map(({ tookMs }) => tookMs));
+
+/** Of the sums: a median would leave out what the accounting does once a second. */
+function ratioOf(turns: readonly Turn[]): number {
+  return perSecond(turns.filter((turn) => turn.hasAccounts)) / perSecond(turns.filter((turn) => !turn.hasAccounts));
+}
+
+/** Half the width of the ratio's 95 % interval, from its spread over parts of the run. */
+function marginOf(pairs: readonly Turn[][]): number {
+  const size = Math.floor(pairs.length / PARTS);
+  const ratios = Array.from({ length: PARTS }, (_, i) => ratioOf(pairs.slice(i * size, (i + 1) * size).flat()));
+  const mean = sum(ratios) / PARTS;
+  return STUDENT_T * Math.sqrt(sum(ratios.map((ratio) => (ratio - mean) ** 2)) / (PARTS - 1) / PARTS);
 }
 
 /** Gets keys from an address of the loopback network. Each key has a prefix of its own, of the largest length. */
@@ -99,11 +119,11 @@ async function measureMemory(servers: TestServers): Promise<void> {
   for (let client = 0; client < ADDRESSES; client++) {
     await getFrom(server, client);
     if ((client + 1) % (ADDRESSES / PROBES) > 0) continue;
-    await reportOf(server, 60);
+    await reportOf(server, USAGE_SECONDS_MAX);
     most = Math.max(most, await memoryInUse(probe));
     if (process.stdout.isTTY) process.stdout.write(`${client + 1} of ${ADDRESSES}\r`);
   }
-  const { addresses } = await reportOf(server, 60);
+  const { addresses } = await reportOf(server, USAGE_SECONDS_MAX);
   if (addresses.length < 2) throw new Error("the member has seen only one address");
   const load = `${readable(ADDRESSES * KEYS_PER_ADDRESS)} prefixes from ${readable(ADDRESSES)} addresses`;
   console.log(

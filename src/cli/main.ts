@@ -29,6 +29,7 @@ import { clientVersions, serverVersions } from "./versions.js";
 
 /** Exit codes where the output could not be written: an offline command has failed then, but a client's request was carried out. */
 const EXIT_OUTPUT_LOST = { offline: 1, client: 0 } as const;
+const LAST_OUTPUT_MS = 100;
 
 async function main(args: readonly string[]): Promise<void> {
   const [first, ...rest] = commandWords(args);
@@ -44,6 +45,8 @@ async function main(args: readonly string[]): Promise<void> {
     rejectRawBytes(args);
     const { runOfflineCommand } = await import("./offline/program.js");
     process.exitCode = await runOfflineCommand(arrangeArguments(args));
+    // The page's questions to a member that hangs or is down would keep the process until their timeouts. They only read.
+    if (first === "open") setTimeout(() => process.exit(), LAST_OUTPUT_MS).unref();
   } else if (isClientCommand(args)) {
     // Node warns of every TLS connection to an IP address.
     process.noDeprecation = true;

@@ -20,8 +20,6 @@ import { shownKey } from "./shown-key.js";
 import { SOURCE_HELP, sourceOrEndpoint } from "./source.js";
 
 const EXIT_FAILED = 1;
-/** For the last output. */
-const EXIT_DELAY_MS = 100;
 const PORT_MAX = 65_535;
 
 interface OpenFlags extends BackupFlags {
@@ -88,8 +86,6 @@ async function open(platform: ReadingPlatform, path: string | undefined, flags: 
     return await serve(platform, live.place, flags, live);
   } finally {
     live.close();
-    // Questions to a member that hangs or is down would keep the process until their timeouts. They only read.
-    setTimeout(() => process.exit(), EXIT_DELAY_MS).unref();
   }
 }
 

@@ -47,10 +47,14 @@ async function measureThroughput(
   const options = { flags: BENCH_FLAGS, env: { WALNUT_TURNS: file } };
   const server = await servers.start(modules, await servers.memberConfig(), options);
   if (keysBefore > 0) await loadKeys(generator, server, keysBefore);
-  console.log(`${title}: measuring for ${SECONDS} s`);
   const from = Date.now() + WARM_UP_SECONDS * 1000;
   const until = { kind: "time", warmUpSeconds: WARM_UP_SECONDS, seconds: SECONDS } as const;
+  const progress = setInterval(() => {
+    const seconds = Math.max(0, Math.round((Date.now() - from) / 1000));
+    if (process.stdout.isTTY) process.stdout.write(`${seconds} of ${SECONDS} s\r`);
+  }, 1000).unref();
   await runCalls(generator, server, calls, { inFlight, seed: 1, until });
+  clearInterval(progress);
   const reportedAt = Date.now();
   const report = await reportOf(server, USAGE_SECONDS_MAX);
   await server.stop();
@@ -58,7 +62,9 @@ async function measureThroughput(
   const turns = JSON.parse(readFileSync(file, "utf8")) as Turn[];
   const reported = turns.filter(({ began }) => began >= reportedAt - report.seconds * 1000);
   const share = report.total.calls / sum(reported.map((turn) => turn.calls));
-  if (Math.abs(share - 0.5) > 0.1) throw new Error(`the accounts have ${share} of the calls instead of half`);
+  const isHalf = Math.abs(share - 0.5) <= 0.1;
+  if (!isHalf)
+    throw new Error(`usage-switch.ts has no effect: the accounts have ${share} of the calls instead of half`);
 
   const pairs = Array.from({ length: turns.length >> 1 }, (_, i) => turns.slice(2 * i, 2 * i + 2));
   const measured = pairs.filter((pair) =>

@@ -29,6 +29,7 @@ import { clientVersions, serverVersions } from "./versions.js";
 
 /** Exit codes where the output could not be written: an offline command has failed then, but a client's request was carried out. */
 const EXIT_OUTPUT_LOST = { offline: 1, client: 0 } as const;
+/** How long the last output may take where the process is ended although work is pending. */
 const LAST_OUTPUT_MS = 100;
 
 async function main(args: readonly string[]): Promise<void> {

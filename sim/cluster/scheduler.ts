@@ -26,6 +26,9 @@ export interface ScheduledEvent {
   run: (() => void) | undefined;
 }
 
+/** Node settles all promises between two immediates, so one pass of its event loop, which costs system calls, can run this many events. */
+const TURNS_PER_PASS = 16;
+
 export class Scheduler {
   #now = 0;
   #order = 0;
@@ -73,10 +76,17 @@ export class Scheduler {
    */
   run(done: (next: number) => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
+      /** The turns of this pass that are left; 0 after the end, when the remaining ones do nothing. */
+      let turns = 0;
+      const beginPass = (): void => {
+        for (; turns < TURNS_PER_PASS; turns++) setImmediate(turn);
+      };
       const turn = (): void => {
+        if (turns === 0) return;
         try {
           const event = this.#take(done);
           if (event === undefined) {
+            turns = 0;
             resolve();
             return;
           }
@@ -85,12 +95,13 @@ export class Scheduler {
           this.#lastOwner = event.owner;
           event.run!();
         } catch (error) {
+          turns = 0;
           reject(error instanceof Error ? error : new Error(String(error)));
           return;
         }
-        setImmediate(turn); // after all promises that this event resolved
+        if (--turns === 0) beginPass();
       };
-      setImmediate(turn);
+      beginPass();
     });
   }
 

@@ -27,6 +27,8 @@ export interface Canary {
   readonly hasAuth?: true;
   /** Set for a bug of the backup, which has its own runs: whether the plan of this seed can meet it. */
   readonly backup?: (seed: number) => boolean;
+  /** The same for a bug that only a careless operator meets. */
+  readonly careless?: (seed: number) => boolean;
   /** Set for a bug of autopilot, which has its own runs. */
   readonly autopilot?: true;
   /** Set if only few plans with autopilot can meet it: then the seeds with other plans are left out. */

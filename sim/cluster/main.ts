@@ -10,7 +10,8 @@ import { missedDecisions } from "./autopilot/decisions.js";
 import { planOfSeed } from "./autopilot/plan.js";
 import { missedSteps } from "./backup/steps.js";
 import { CANARIES, canaryNamed, checkApplies, patchesOf, type Canary } from "./canaries.js";
-import { Counts } from "./counts.js";
+import { missedMistakes } from "./careless/plan.js";
+import { Counts, GIVEN_UP } from "./counts.js";
 import { missedSituations } from "./situations.js";
 import type { SwarmOptions } from "./swarm.js";
 import type { SeedOrder, SeedResult } from "./worker.js";
@@ -31,6 +32,8 @@ interface Campaign {
   readonly counts: Counts;
   readonly violations: SeedResult[];
   readonly seeds: number;
+  /** Runs without a violation that a checker could not judge to their end. */
+  readonly givenUp: number;
   readonly twice: number;
   readonly operations: number;
   readonly worldMs: number;
@@ -46,6 +49,7 @@ const HELP = `npm run sim -- [options]
   --operations N     Approximate number of client calls per run (random)
   --autopilot        Run clusters with autopilot; with --canaries, only its canaries
   --backup           Run clusters with a continuous backup; with --canaries, only its canaries
+  --careless         Run autopilot and the backup with a careless operator; with --canaries, only its canaries
   --workers N        Number of processes (2)
   --twice-every N    Run every Nth seed twice and compare the traces (100; 0 disables this)
   --canary NAME      Add a known bug to the server; the seeds must detect it
@@ -64,6 +68,7 @@ async function main(): Promise<number> {
       "twice-every": { type: "string", default: "100" },
       autopilot: { type: "boolean", default: false },
       backup: { type: "boolean", default: false },
+      careless: { type: "boolean", default: false },
       canary: { type: "string" },
       canaries: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
@@ -84,6 +89,7 @@ async function main(): Promise<number> {
       ...(values.operations === undefined ? {} : { operations: wholeNumber("operations", values.operations) }),
       ...(values.autopilot && { autopilot: true }),
       ...(values.backup && { backup: true }),
+      ...(values.careless && { careless: true }),
     },
     canary: values.canary === undefined ? undefined : canaryNamed(values.canary),
     stopsEarly: false,
@@ -100,6 +106,7 @@ async function main(): Promise<number> {
 }
 
 function missedBy({ seeds, counts }: Campaign, swarm: SwarmOptions): string[] {
+  if (swarm.careless === true) return missedMistakes(seeds, counts);
   if (swarm.backup === true) return missedSteps(seeds, counts);
   if (swarm.autopilot === true) return missedDecisions(seeds, counts);
   // A campaign with a restricted kind of clusters does not have to reach all situations.
@@ -109,7 +116,9 @@ function missedBy({ seeds, counts }: Campaign, swarm: SwarmOptions): string[] {
 async function runCanaries(settings: Settings): Promise<number> {
   const missed: string[] = [];
   const canaries = CANARIES.filter((canary) =>
-    (["autopilot", "backup"] as const).every((kind) => settings.swarm[kind] !== true || canary[kind] !== undefined),
+    (["autopilot", "backup", "careless"] as const).every(
+      (kind) => settings.swarm[kind] !== true || canary[kind] !== undefined,
+    ),
   );
   for (const canary of canaries) if (!(await runCanary(settings, canary))) missed.push(canary.name);
   console.log(`${canaries.length - missed.length} of ${canaries.length} canaries detected`);
@@ -120,12 +129,13 @@ async function runCanaries(settings: Settings): Promise<number> {
 /** Returns whether a seed detected the bug. */
 async function runCanary(settings: Settings, canary: Canary): Promise<boolean> {
   checkApplies(canary);
-  const { members, hasAuth, autopilot, backup } = canary;
+  const { members, hasAuth, autopilot, backup, careless } = canary;
   const swarm = {
     ...(members === undefined ? {} : { members }),
     ...(hasAuth && { hasAuth }),
     ...(autopilot && { autopilot }),
     ...(backup && { backup: true as const }),
+    ...(careless && { careless: true as const }),
     ...settings.swarm,
   };
   const { violations, seeds } = await run({ ...settings, swarm, canary, stopsEarly: true, twiceEvery: 0 });
@@ -144,7 +154,8 @@ function run(settings: Settings): Promise<Campaign> {
   const { seeds, from, workers, twiceEvery, swarm } = settings;
   const counts = new Counts();
   const violations: SeedResult[] = [];
-  const sums = { operations: 0, worldMs: 0, processorMs: 0, twice: 0 };
+  const sums = { operations: 0, worldMs: 0, processorMs: 0, twice: 0, givenUp: 0 };
+  const suits = settings.canary?.backup ?? settings.canary?.careless;
   const began = performance.now();
   let next = 0;
   let done = 0;
@@ -157,7 +168,7 @@ function run(settings: Settings): Promise<Campaign> {
       resolve({ counts, violations, seeds: done, ...sums, wallMs: performance.now() - began });
     };
     const give = (child: ChildProcess): void => {
-      while (next < seeds && settings.canary?.backup?.(from + next) === false) next++;
+      while (next < seeds && suits?.(from + next) === false) next++;
       if (settings.stopsEarly && violations.length > 0) {
         // The other seeds may never end: with some bugs, members send messages to each other without a pause.
         for (const other of children) if (other !== child) other.kill("SIGKILL");
@@ -186,6 +197,7 @@ function run(settings: Settings): Promise<Campaign> {
         sums.worldMs += result.worldMs;
         sums.processorMs += result.processorMs;
         if (result.violation !== undefined) violations.push(result);
+        else if (Object.keys(result.counts).some((name) => name.startsWith(GIVEN_UP))) sums.givenUp++;
         showProgress(done, seeds, violations.length, performance.now() - began);
         give(child);
       });
@@ -226,11 +238,21 @@ function describeViolation(settings: Settings, { seed, violation }: SeedResult):
   );
 }
 
-function describeCampaign({ counts, violations, seeds, twice, worldMs, processorMs, wallMs }: Campaign): string {
+function describeCampaign({
+  counts,
+  violations,
+  seeds,
+  givenUp,
+  twice,
+  worldMs,
+  processorMs,
+  wallMs,
+}: Campaign): string {
   const lines = Object.entries(counts.toJSON()).map(([name, count]) => `  ${String(count).padStart(9)}  ${name}`);
   const minutes = wallMs / 60_000;
   const head =
-    `${seeds} seeds, ${violations.length} violations, ${twice} run twice to compare their traces; ` +
+    `${seeds} seeds: ${seeds - givenUp - violations.length} pass, ${givenUp} given up by a checker, ${violations.length} violations; ` +
+    `${twice} run twice to compare their traces; ` +
     `${(seeds / minutes).toFixed(0)} seeds per minute, ${(processorMs / Math.max(1, seeds)).toFixed(0)} ms of CPU time each; ` +
     `${(worldMs / 3_600_000).toFixed(1)} hours of simulated time`;
   return [...lines, head].join("\n");

@@ -82,6 +82,9 @@ interface Link {
   openSince: number | undefined;
 }
 
+/** The peer port of all machines, unless a run changes it. */
+export const PEER_PORT = 2380;
+
 /** Pause before a stream that has ended is dialed again. */
 const REDIAL_MS = 100;
 /** Timeout of a request to another member. */
@@ -96,6 +99,8 @@ const PIECE_BYTES_MAX = 4_096;
 
 export class SimPeerNetwork {
   habits: LinkHabits = CALM_HABITS;
+  /** The port at which all members listen. Change it only while none runs. */
+  port = PEER_PORT;
   readonly #scheduler: Scheduler;
   readonly #random: SeededRandom;
   readonly #trace: Trace;
@@ -120,6 +125,11 @@ export class SimPeerNetwork {
 
   addMachine(machine: NetworkMachine): void {
     this.#machines.set(machine.name, machine);
+  }
+
+  /** The name of the machine that a peer URL leads to. With a wrong port, it is a name that no machine has. */
+  machineAt(url: string | undefined): string | undefined {
+    return url?.replace("http://", "").replace(`:${this.port}`, "");
   }
 
   // ---- start and end of processes ---------------------------------------------------------------------------------------

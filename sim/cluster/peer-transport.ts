@@ -14,7 +14,7 @@ import type {
   PeerVersions,
   RemoteCluster,
 } from "../../src/storage/membership/peer-transport.js";
-import type { NetworkMachine, PeerProcess, SimPeerNetwork } from "./peer-network.js";
+import { PEER_PORT, type NetworkMachine, type PeerProcess, type SimPeerNetwork } from "./peer-network.js";
 import type { Owner } from "./scheduler.js";
 
 export class SimPeerTransport implements PeerTransport {
@@ -63,7 +63,7 @@ export class SimPeerTransport implements PeerTransport {
         );
       },
       add: (id, urls) => {
-        const machine = machineOf(urls[0]);
+        const machine = network.machineAt(urls[0]);
         if (machine !== undefined && id !== local.memberId) machines.set(id, machine);
         learned.delete(id);
       },
@@ -125,14 +125,14 @@ export class SimPeerTransport implements PeerTransport {
     urls: readonly string[],
     answer: (process: PeerProcess) => Promise<Answer>,
   ): Promise<Answer | undefined> {
-    const machines = urls.flatMap((url) => machineOf(url) ?? []);
+    const machines = urls.flatMap((url) => this.#network.machineAt(url) ?? []);
     return this.#network.request({ name: this.#machine.name, owner: this.#owner }, machines, answer);
   }
 }
 
 /** The peer URL of a simulated machine. */
-export function peerUrlOf(machine: string): string {
-  return `http://${machine}:2380`;
+export function peerUrlOf(machine: string, port = PEER_PORT): string {
+  return `http://${machine}:${port}`;
 }
 
 /** The machine of a peer URL. */

@@ -14,7 +14,7 @@ import { Accounts, ROOT, USERS } from "./simulated-users.js";
 import { Administrator } from "./administrator.js";
 import { Client, type ClientEnvironment } from "./clients.js";
 import { Cluster } from "./cluster.js";
-import { Counts } from "./counts.js";
+import { Counts, GIVEN_UP } from "./counts.js";
 import { LeaseHolder } from "./lease-holder.js";
 import { Machine, MemberProcess } from "./machine.js";
 import { Nemesis } from "./nemesis.js";
@@ -253,7 +253,7 @@ class SeedRun {
     const verdict = checkHistory(this.#recorder.history());
     this.#counts.add("operations of unknown outcome", verdict.outcomes.unknown);
     this.#counts.add("operations refused", verdict.outcomes.refused);
-    if (verdict.kind === "undecided") this.#counts.add("histories undecided");
+    if (verdict.kind === "undecided") this.#counts.add(`${GIVEN_UP}an undecided history`);
     if (verdict.tookEffect > 0) this.#situations.reached("a request with an unknown outcome took effect");
     // When the witness has lost track of the log, it is unknown which writes come from expired leases: they look like writes without a request.
     const isUnexplained = ({ rule }: Violation): boolean => rule === "no-unrequested-write" && !this.#witness.isSeeing;

@@ -10,7 +10,7 @@ import { checkLeases, type HeldLease, type LeaseCall, type LeaderPeriod } from "
 import { checkRights, type RightsCall } from "../check/rights.js";
 import { StateMachine } from "../check/state-machine.js";
 import { checkWatchers, type WatcherRecord } from "../check/watches.js";
-import type { Counts } from "./counts.js";
+import { GIVEN_UP, type Counts } from "./counts.js";
 import type { EntryMark } from "./durable-log.js";
 import { loggedOf } from "./logged-request.js";
 import type { MemberProcess } from "./machine.js";
@@ -79,7 +79,7 @@ export class StateWitness {
     if (this.#isBlind) return;
     if (mark === undefined || index !== this.state.index + 1) {
       this.#isBlind = true;
-      this.#counts.add("runs with an unknown log entry");
+      this.#counts.add(`${GIVEN_UP}an unknown log entry`);
       return;
     }
     this.#writtenMs.push(writtenMs);

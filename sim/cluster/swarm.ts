@@ -71,6 +71,8 @@ export interface SwarmOptions {
   readonly autopilot?: true;
   /** Runs the clusters of `backup/` instead. */
   readonly backup?: true;
+  /** Runs the clusters of `careless/` instead. */
+  readonly careless?: true;
 }
 
 export function drawPlan(random: SeededRandom, options: SwarmOptions = {}): SeedPlan {

@@ -2,6 +2,7 @@
 import { describeError } from "../../src/base/errors.js";
 import { runAutopilotSeed } from "./autopilot/run-seed.js";
 import { runBackupSeed } from "./backup/run-seed.js";
+import { runCarelessSeed } from "./careless/run-seed.js";
 import { runSeed, type SeedReport } from "./run-seed.js";
 import type { SwarmOptions } from "./swarm.js";
 
@@ -20,6 +21,7 @@ const unhandled: unknown[] = [];
 process.on("unhandledRejection", (reason) => unhandled.push(reason));
 
 async function runOnce(seed: number, options: SwarmOptions): Promise<Omit<SeedResult, "processorMs">> {
+  if (options.careless === true) return runCarelessSeed(seed);
   if (options.backup === true) return runBackupSeed(seed);
   if (options.autopilot === true) return runAutopilotSeed(seed);
   const { history: _history, plan: _plan, ...report } = await runSeed(seed, options);

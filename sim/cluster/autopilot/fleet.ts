@@ -18,7 +18,8 @@ import { SpaceLaws } from "./space-laws.js";
 
 /** The names that a list can have. */
 export const NAMES = ["m1", "m2", "m3", "m4", "m5", "m6"];
-const CRASH_MODES: readonly (CrashMode | undefined)[] = [undefined, "lost", "prefix", "any"];
+/** How a process can end: killed, or with a loss of power. */
+export const CRASH_MODES: readonly (CrashMode | undefined)[] = [undefined, "lost", "prefix", "any"];
 /** Time after which a member that has exited is started again. */
 const RESTART_MS = 3_000;
 

@@ -39,11 +39,11 @@ export interface HostEvents {
 }
 
 export interface HostEnvironment extends MachineEnvironment {
-  readonly plan: PilotPlan;
+  readonly plan: Pick<PilotPlan, "parts" | "options" | "hasSeparateLog">;
   readonly questions: Questions;
   readonly events: HostEvents;
   /** The backup of a new process. */
-  openBackup?(host: Host, spawned: Spawned): BackupService;
+  openBackup?(host: Host, spawned: Spawned): BackupService | undefined;
 }
 
 export class Host {
@@ -51,6 +51,10 @@ export class Host {
   /** The member's name. A duplicate has that of another host. */
   readonly name: string;
   hasAutopilot = true;
+  /** Without the file, its list is `--initial-cluster`, which is read only at a start. */
+  hasMembersFile = true;
+  /** Further flags of its next start. */
+  flags: Partial<MemberOptions> = {};
   leaderPriority = 1;
   /** For its next start with autopilot; 0 for the default. */
   quotaBytes = 0;
@@ -104,7 +108,7 @@ export class Host {
     this.#list = list;
     this.#password = password;
     const { disk } = this.machine;
-    disk.writeAll(MEMBERS_FILE, utf8FromText(list.map((name) => `${name}=${peerUrlOf(name)}\n`).join("")));
+    disk.writeAll(MEMBERS_FILE, utf8FromText(list.map((name) => `${name}=${this.#urlOf(name)}\n`).join("")));
     disk.writeAll(PASSWORD_FILE, utf8FromText(`${password}\n`));
   }
 
@@ -117,9 +121,10 @@ export class Host {
       name: this.name,
       quotaBytes: this.hasAutopilot ? this.quotaBytes : 0,
       walDir: plan.hasSeparateLog ? `${dataDir}-wal` : undefined,
-      initialAdvertisePeerUrls: [peerUrlOf(this.name)],
+      initialAdvertisePeerUrls: [this.#urlOf(this.name)],
       advertiseClientUrls: [`http://${this.machine.name}:2379`],
-      initialCluster: new Map(this.#list.map((name) => [name, [peerUrlOf(name)]])),
+      initialCluster: new Map(this.#list.map((name) => [name, [this.#urlOf(name)]])),
+      ...this.flags,
     };
   }
 
@@ -141,7 +146,7 @@ export class Host {
     const { platform } = spawned;
     const { parts } = this.#environment.plan;
     const files = {
-      membersFile: parts.includes("members") ? MEMBERS_FILE : undefined,
+      membersFile: parts.includes("members") && this.hasMembersFile ? MEMBERS_FILE : undefined,
       rootPasswordFile: PASSWORD_FILE,
     };
     this.journal = new Journal(platform);
@@ -163,6 +168,10 @@ export class Host {
     this.journal = undefined;
     if (powerLoss === undefined) this.machine.kill();
     else this.machine.losePower(powerLoss);
+  }
+
+  #urlOf(name: string): string {
+    return peerUrlOf(name, this.#environment.network.port);
   }
 
   #onClosed(): void {

@@ -2,7 +2,6 @@
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { AnswerQuestion, AutopilotTransport } from "../../../src/server/member/index.js";
 import type { MachineEnvironment } from "../machine.js";
-import { machineOf } from "../peer-transport.js";
 import type { Owner } from "../scheduler.js";
 import type { Host } from "./host.js";
 
@@ -32,7 +31,14 @@ export class Questions {
         if (!process.gone) this.#answering.set(host, answer);
       },
       ask: ([url], question, timeoutMs, attachment) =>
-        this.#ask(host, process, this.routes.get(machineOf(url) ?? ""), question, timeoutMs, attachment),
+        this.#ask(
+          host,
+          process,
+          this.routes.get(this.#environment.network.machineAt(url) ?? ""),
+          question,
+          timeoutMs,
+          attachment,
+        ),
     };
   }
 

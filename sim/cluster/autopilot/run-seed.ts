@@ -5,6 +5,7 @@
 import { describeError } from "../../../src/base/errors.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { SeedReport } from "../run-seed.js";
+import { GIVEN_UP } from "../counts.js";
 import { ViolationError } from "../violation.js";
 import { checkFiles, damageLoneMember, damageMajority, divergeWithAlarm, type Time } from "./damage-endings.js";
 import { Fleet } from "./fleet.js";
@@ -55,7 +56,7 @@ class PilotRun {
     try {
       await this.#runScenario();
     } catch (error) {
-      if (error instanceof Excused) counts.add(`runs ended by ${this.#fleet.laws.excusedBy}`);
+      if (error instanceof Excused) counts.add(`${GIVEN_UP}${this.#fleet.laws.excusedBy}`);
       else
         this.#violation ??=
           error instanceof ViolationError

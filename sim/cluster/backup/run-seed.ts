@@ -2,6 +2,7 @@
 import { describeError } from "../../../src/base/errors.js";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { PilotReport } from "../autopilot/run-seed.js";
+import { GIVEN_UP } from "../counts.js";
 import { ViolationError } from "../violation.js";
 import { BucketLaws } from "./bucket-laws.js";
 import { Bucket } from "./bucket.js";
@@ -25,7 +26,7 @@ export async function runBackupSeed(seed: number): Promise<PilotReport> {
     world.end ??= new ViolationError("simulation", describeError(error), { cause: error });
   });
   const { end, counts, trace, scheduler } = world;
-  if (end instanceof Excused) counts.add(`runs ended by ${end.message}`);
+  if (end instanceof Excused) counts.add(`${GIVEN_UP}${end.message}`);
   return {
     seed,
     traceHash: trace.hash,

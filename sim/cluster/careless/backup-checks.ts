@@ -1,0 +1,112 @@
+/** Checks that the backup keeps its history, and that a person can restore its newest state and an earlier moment. */
+import { silentLog } from "../../../src/base/platform/index.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { BackupError } from "../../../src/server/backup/index.js";
+import { Catalog, rebuildPoint, type BackupDependencies, type BackupPoint } from "../../../src/tools/backup/index.js";
+import { SimDisk } from "../../disk.js";
+import type { Change } from "../backup/bucket.js";
+import { timelinesOf } from "../backup/objects.js";
+import { sha256 } from "../backup/site.js";
+import { MachineClock } from "../machine-clock.js";
+import type { Site, Stage } from "./site.js";
+import { codecFor } from "./store.js";
+import { writesInFiles } from "./traces.js";
+
+const DATABASE = "/data/db";
+/** The leader compares the store with what it has written once in each pass of its upkeep. */
+const PASSES_TO_HEAL = 4;
+
+export class BackupChecks {
+  readonly #stage: Stage;
+  readonly #site: Site;
+  readonly #random: SeededRandom;
+  /** The clock of the person's own machine, which is always right. */
+  readonly #clock: MachineClock;
+  /** Times at which the backup was complete, with the keys that the cluster had. */
+  #moments: { readonly time: number; readonly keys: ReadonlySet<string> }[] = [];
+
+  constructor(stage: Stage, site: Site, random: SeededRandom) {
+    this.#stage = stage;
+    this.#site = site;
+    this.#random = random;
+    this.#clock = new MachineClock(stage.world.scheduler, random);
+    stage.store.onChange.add((change) => this.#checkRemoval(change));
+  }
+
+  /** What a person's command needs, with the keys from this one on. */
+  workstation(oldestKey = this.#site.key): BackupDependencies & { readonly disk: SimDisk } {
+    return {
+      disk: new SimDisk({ keepsJournal: false }),
+      clock: this.#clock.clockFor({ gone: false, heldUntil: 0 }),
+      log: silentLog,
+      random: this.#random,
+      store: this.#stage.store.clientFor(),
+      codec: codecFor(this.#random, this.#site.key, oldestKey),
+      sha256,
+    };
+  }
+
+  /** The earlier moments may have gone with these objects. */
+  onObjectsLost(): void {
+    this.#moments = [];
+  }
+
+  /** The key in the settings must restore exactly these keys. Call it while nothing is written. */
+  async checkNewest(keys: ReadonlySet<string>): Promise<void> {
+    const { world, plan } = this.#stage;
+    const end = world.scheduler.now + PASSES_TO_HEAL * plan.timing.upkeepMs;
+    for (;;) {
+      const fault = await this.#faultOfRestore(keys, this.#site.key);
+      if (fault === undefined) break;
+      if (world.scheduler.now > end) world.violated("backup-restores", fault);
+      await world.pass(plan.timing.upkeepMs / 2);
+    }
+    this.#moments.push({ time: Math.floor(this.#clock.wallNow()), keys });
+    await world.pass(plan.timing.uploadMs / 4); // the backup knows the time of an entry only this exactly
+  }
+
+  /** The person has kept all old keys for this. */
+  async checkEarlierMoment(): Promise<void> {
+    if (this.#moments.length < 2) return;
+    const { world } = this.#stage;
+    const { time, keys } = this.#random.pick(this.#moments.slice(0, -1));
+    world.counts.add("restores to a time");
+    const fault = await this.#faultOfRestore(keys, 1, { time });
+    if (fault !== undefined) world.violated("restores-to-time", `for ${new Date(time).toISOString()}, ${fault}`);
+  }
+
+  async #faultOfRestore(
+    keys: ReadonlySet<string>,
+    oldestKey: number,
+    point?: BackupPoint,
+  ): Promise<string | undefined> {
+    const d = this.workstation(oldestKey);
+    try {
+      const restore = Catalog.open(d).then((catalog) => rebuildPoint(d, catalog, { database: DATABASE, point }));
+      await this.#stage.world.ends("the restore ends", restore);
+    } catch (error) {
+      if (error instanceof BackupError) return error.message;
+      throw error;
+    }
+    const found = writesInFiles(d.disk, DATABASE);
+    const [lacking, extra] = [[...keys].filter((key) => !found.has(key)), [...found].filter((key) => !keys.has(key))];
+    if (lacking.length + extra.length === 0) return undefined;
+    return `the restored database lacks [${lacking.join(", ")}], and should not have [${extra.join(", ")}]`;
+  }
+
+  /** A run is far shorter than the retention, so only objects that add nothing to a timeline may go. */
+  #checkRemoval({ request, key, before, after }: Change): void {
+    if (after !== undefined) return;
+    const { world, store } = this.#stage;
+    if (partsOf(store.objects) < partsOf(new Map(store.objects).set(key, before!)))
+      world.violated("retention", `${request.host?.name} removes ${key}, which is within the retention`);
+  }
+}
+
+/** The number of different frames and of whole snapshots. */
+function partsOf(objects: ReadonlyMap<string, Uint8Array>): number {
+  return timelinesOf(objects).reduce(
+    (sum, { snapshots, frames }) => sum + frames.size + snapshots.filter(({ isWhole }) => isWhole).length,
+    0,
+  );
+}

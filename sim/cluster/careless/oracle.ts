@@ -1,0 +1,164 @@
+/**
+ * Judges production by what its clients see, and by the bytes on its disks and in the store. It knows what the operator has done, and nothing of
+ * what the members have decided.
+ */
+import type { DiskOperation } from "../../disk-state.js";
+import { databaseOf } from "../autopilot/damage-files.js";
+import type { Host } from "../autopilot/host.js";
+import { timelinesOf } from "../backup/objects.js";
+import { Excused } from "../backup/world.js";
+import type { Site, Stage } from "./site.js";
+import { foldersOf, writesInFiles, writesInBackup, writesOn } from "./traces.js";
+
+/** Harm that no server could have prevented. The run ends, but production must first ask for a person. */
+export class MustBeReported extends Excused {}
+
+/** The response to a read of all keys. */
+export interface View {
+  readonly host: Host;
+  readonly calledAt: number;
+  readonly revision: number;
+  readonly keys: ReadonlySet<string>;
+}
+
+export class Oracle {
+  /** The keys of the newest view. */
+  keys: ReadonlySet<string> = new Set();
+  readonly #stage: Stage;
+  readonly #site: Site;
+  /** When each write was acknowledged. */
+  readonly #acknowledged = new Map<string, number>();
+  /** Writes that the cluster may lack: no mounted disk and no backup had them, or a person has given them up. */
+  readonly #released = new Set<string>();
+  /** The highest revision that a client has seen, and when. */
+  #highest = { revision: 0, at: 0 };
+  /** The IDs of the voters whose files nobody has touched. */
+  readonly #voters = new Map<Host, bigint>();
+  /** The hosts whose present files a person has given up, or has destroyed. */
+  readonly #abandoned = new Set<Host>();
+  /** The hosts with files from an earlier time, and whether one of them has started while the store did not answer. */
+  readonly #outdated = new Set<Host>();
+  #hasStartedBlind = false;
+
+  constructor(stage: Stage, site: Site) {
+    this.#stage = stage;
+    this.#site = site;
+  }
+
+  // ---- what the operator does --------------------------------------------------------------------------------------
+
+  /** The cluster is whole, so all that it has is promised again. */
+  onSettled(): void {
+    for (const key of this.keys) this.#released.delete(key);
+    for (const host of this.#site.hosts) this.#voters.set(host, host.member!.memberId);
+    this.#abandoned.clear();
+    this.#outdated.clear();
+    this.#hasStartedBlind = false;
+  }
+
+  /** Call it when these hosts have got other files. */
+  onFilesChanged(hosts: readonly Host[], files: "none" | "earlier"): void {
+    for (const host of hosts) {
+      this.#voters.delete(host);
+      this.#abandoned.delete(host);
+      if (files === "earlier") this.#outdated.add(host);
+    }
+    this.#releaseUnreachable();
+  }
+
+  onSetAsideOrder(host: Host): void {
+    this.#voters.delete(host);
+    this.#abandoned.add(host);
+    this.#releaseUnreachable();
+  }
+
+  /** A person continues from this host alone. That keeps what it has applied, and what a backup of the same history has. */
+  onContinueOrder(host: Host, takesBackup: boolean): void {
+    const { store } = this.#stage;
+    const [applied, saved] = [writesInFiles(host.machine.disk, databaseOf(host)), writesInBackup(store)];
+    const isOwn = timelinesOf(store.objects).at(-1)?.record.clusterId === host.member?.clusterId.toString(16);
+    const isBehind = takesBackup && isOwn && [...applied].every((key) => saved.has(key));
+    this.#releaseAllBut([isBehind ? saved : applied]);
+    this.#voters.clear();
+    this.#highest = { revision: 0, at: 0 };
+  }
+
+  #releaseUnreachable(): void {
+    const disks = this.#site.hosts.filter((host) => !this.#abandoned.has(host)).map(writesOn);
+    this.#releaseAllBut([...disks, writesInBackup(this.#stage.store)]);
+  }
+
+  #releaseAllBut(places: readonly ReadonlySet<string>[]): void {
+    for (const key of this.#acknowledged.keys()) if (!places.some((place) => place.has(key))) this.#released.add(key);
+  }
+
+  // ---- what the clients see ----------------------------------------------------------------------------------------
+
+  onAcknowledged(key: string): void {
+    this.#acknowledged.set(key, this.#stage.world.scheduler.now);
+  }
+
+  onView({ host, calledAt, revision, keys }: View): void {
+    const { world } = this.#stage;
+    this.#checkMembers(host);
+    const missing = [...this.#acknowledged].flatMap(([key, at]) => (at < calledAt && !keys.has(key) ? [key] : []));
+    const lost = missing.filter((key) => !this.#released.has(key));
+    if (lost.length > 0) this.#onHarm("no-write-lost", `${host.name} serves without ${this.#describe(lost)}`);
+    if (revision >= this.#highest.revision) {
+      if (revision > this.#highest.revision) this.#highest = { revision, at: world.scheduler.now };
+      this.keys = keys;
+    } else if (this.#highest.at < calledAt) this.#onRevisionBack(host, revision);
+  }
+
+  #onRevisionBack(host: Host, revision: number): void {
+    const seen = this.#highest.revision;
+    // Each write makes one revision. A restore raises it by far more, and leaves its trace in the store.
+    const isTraceless = this.#outdated.size > 0 && seen - revision <= this.#released.size;
+    if (isTraceless) this.#stage.world.excuse("an old copy that no disk and no backup has seen further");
+    else this.#onHarm("revision", `${host.name} serves the revision ${revision}, and clients have seen ${seen}`);
+  }
+
+  #checkMembers({ name, member }: Host): void {
+    for (const [other, id] of this.#voters) {
+      if (member!.steering.isRemoved(id))
+        this.#stage.world.violated("voters-stay", `${name} has removed ${other.name}, whose files are intact`);
+    }
+    const rival = this.#site.hosts.find(
+      (other) => other.isServing && other.member!.leadership.isLeader && other.member!.clusterId !== member!.clusterId,
+    );
+    if (rival !== undefined) this.#onHarm("one-cluster", `${name} and ${rival.name} serve different clusters`);
+  }
+
+  #onHarm(rule: string, detail: string): void {
+    const { world, note } = this.#stage;
+    note(detail);
+    if (this.#hasStartedBlind) world.end ??= new MustBeReported("a start with old files while the store was down");
+    else world.violated(rule, detail);
+  }
+
+  #describe(keys: readonly string[]): string {
+    const places = this.#site.hosts.flatMap((host) => (writesOn(host).has(keys[0]!) ? [host.name] : []));
+    if (writesInBackup(this.#stage.store).has(keys[0]!)) places.push("the backup");
+    return `${keys.length} acknowledged writes; ${keys[0]} is in: ${places.join(", ") || "no other place"}`;
+  }
+
+  // ---- what the machines do ----------------------------------------------------------------------------------------
+
+  onConnected(host: Host): void {
+    if (this.#outdated.has(host) && this.#stage.store.isDownFor(host)) this.#hasStartedBlind = true;
+  }
+
+  /** Without a person's command, files are moved aside only if all their acknowledged writes are still in another place. */
+  onDiskOperation(host: Host, operation: DiskOperation): void {
+    const [memberDir, walDir] = foldersOf(host);
+    if (operation.kind !== "rename" || operation.path !== memberDir) return;
+    this.#outdated.delete(host);
+    if (this.#abandoned.delete(host)) return;
+    const { world, store } = this.#stage;
+    const places = [...this.#site.hosts.filter((other) => other !== host).map(writesOn), writesInBackup(store)];
+    const only = [...writesInFiles(host.machine.disk, operation.toPath, walDir!)].filter(
+      (key) => this.#acknowledged.has(key) && !places.some((place) => place.has(key)),
+    );
+    if (only.length > 0) world.violated("files-kept", `${host.name} gives up the only copy of ${only.join(", ")}`);
+  }
+}

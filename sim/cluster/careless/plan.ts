@@ -1,0 +1,93 @@
+/** The plan of a seed with a careless operator: the cluster, and two or three mistakes with what else goes wrong meanwhile. */
+import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { AUTOPILOT_PARTS } from "../../../src/server/autopilot/index.js";
+import { DEFAULT_TIMING, type BackupTiming } from "../../../src/tools/backup/index.js";
+import type { PilotPlan } from "../autopilot/plan.js";
+import type { Counts } from "../counts.js";
+
+const SEEDS_FOR_ALL = 1_000;
+
+/** How often each mistake is drawn for one member, and for several. `mistakes.ts` says what they are. */
+const WEIGHTS = {
+  "left-over-force": [1, 3],
+  "wrong-list": [0, 3],
+  "wiped-with-own-list": [0, 2],
+  "volumes-vanish": [4, 4],
+  "old-copies": [4, 3],
+  "lost-quorum": [0, 3],
+  "destroyed-files": [3, 1],
+  clone: [3, 2],
+  "wrong-clock": [3, 1],
+  "replaced-key": [2, 1],
+  "lost-objects": [3, 1],
+  "new-addresses": [1, 1],
+} as const;
+export type Mistake = keyof typeof WEIGHTS;
+const MISTAKES = Object.keys(WEIGHTS) as Mistake[];
+
+/** What else goes wrong while a mistake lasts. */
+const TROUBLES = ["crashes", "store-down", "store-unordered", "clock"] as const;
+export type Trouble = (typeof TROUBLES)[number];
+
+export interface Round {
+  readonly mistake: Mistake;
+  readonly troubles: readonly Trouble[];
+  /** Whether the clients only read while the mistake lasts. */
+  readonly isIdle: boolean;
+}
+
+export interface CarelessPlan extends Pick<PilotPlan, "members" | "parts" | "options" | "hasSeparateLog"> {
+  readonly hasMembersFile: boolean;
+  readonly timing: BackupTiming;
+  readonly rounds: readonly Round[];
+}
+
+export function carelessPlanOf(seed: number): CarelessPlan {
+  const random = new SeededRandom(seed).stream("plan");
+  const members = random.oneIn(20) ? 5 : random.pick([1, 1, 3, 3, 3]);
+  const rounds = Array.from({ length: members === 1 || random.oneIn(6) ? 3 : 2 }, () => ({
+    mistake: random.weighted(MISTAKES.map((mistake) => [WEIGHTS[mistake][members === 1 ? 0 : 1], mistake] as const)),
+    troubles: TROUBLES.filter((trouble) => random.oneIn(trouble === "crashes" ? 3 : 12)),
+    isIdle: random.oneIn(3),
+  }));
+  // Frequent snapshots give a wrong clock something to delete, but they would hide a lost object or a replaced key.
+  const hasManySnapshots = rounds.some(({ mistake }) => mistake === "wrong-clock") || random.oneIn(8);
+  return {
+    members,
+    parts: AUTOPILOT_PARTS,
+    options: {
+      heartbeatMs: 200,
+      electionMs: 1_000,
+      segmentBytes: 4096,
+      snapshotCount: random.pick([10, 1_000]),
+      catchUpEntries: 5,
+      batchIntervalMs: 3_000,
+    },
+    hasSeparateLog: random.oneIn(5),
+    hasMembersFile: random.oneIn(2),
+    // The retention keeps its seven days, so nothing may expire during a run.
+    timing: {
+      ...DEFAULT_TIMING,
+      confirmedMsMax: 2_000,
+      upkeepMs: 6_000,
+      mergedFramesMin: 3,
+      snapshotMsMin: 3_000,
+      ...(hasManySnapshots && { snapshotMsMax: 6_000 }),
+      ...(!random.oneIn(4) && { rehearsalMs: undefined }),
+    },
+    rounds,
+  };
+}
+
+const EXPECTED = [
+  ...MISTAKES.map((mistake) => `mistakes: ${mistake}`),
+  ...TROUBLES.map((trouble) => `troubles: ${trouble}`),
+  ...["continue", "set-aside", "--force-new-cluster"].map((command) => `commands: ${command}`),
+  "actions: restore",
+  "restores to a time",
+];
+
+/** What a large campaign should have reached, but has not. */
+export function missedMistakes(seeds: number, counts: Counts): string[] {
+  return seeds < SEEDS_FOR_ALL ? [] : EXPECTED.filter((name) => counts.get(name) === 0);
+}

@@ -1,0 +1,171 @@
+/** The hosts of one cluster on a network of their own, with a service manager that starts each process again when it ends. */
+import { CodedError, describeError } from "../../../src/base/errors.js";
+import type { LogFields } from "../../../src/base/platform/index.js";
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { Backup } from "../../../src/tools/backup/index.js";
+import { CRASH_MODES, NAMES } from "../autopilot/fleet.js";
+import { Host, type HostEvents } from "../autopilot/host.js";
+import { Questions } from "../autopilot/questions.js";
+import { sha256 } from "../backup/site.js";
+import type { World } from "../backup/world.js";
+import type { Spawned } from "../machine.js";
+import { SimPeerNetwork } from "../peer-network.js";
+import type { CarelessPlan } from "./plan.js";
+import { codecFor, type Store } from "./store.js";
+
+const RESTART_MS_MAX = 1_500;
+const ignore = (): void => undefined;
+
+/** What all parts of a run share. */
+export interface Stage {
+  readonly plan: CarelessPlan;
+  readonly world: World;
+  readonly store: Store;
+  readonly sites: Site[];
+  /** Adds a line to the log that is shown after a violation. */
+  readonly note: (text: string) => void;
+}
+
+export class Site {
+  readonly name: string;
+  readonly hosts: readonly Host[];
+  readonly network: SimPeerNetwork;
+  /** The backup of each host's last process. */
+  readonly backups = new Map<Host, Backup>();
+  /** The hosts whose settings lack the backup's URL. */
+  readonly withoutBackup = new Set<Host>();
+  /** The key in the settings. */
+  key = 1;
+  observer: Partial<Pick<HostEvents, "onConnected" | "onServing" | "onDiskOperation">> = {};
+  readonly #stage: Stage;
+  readonly #random: SeededRandom;
+  readonly #enabled = new Set<Host>();
+
+  constructor(stage: Stage, name: string, random: SeededRandom) {
+    const { plan } = stage;
+    const { scheduler, trace, counts } = stage.world;
+    this.name = name;
+    this.#stage = stage;
+    this.#random = random;
+    const unobserved = { onSend: ignore, onSnapshotStream: ignore, onOpen: ignore };
+    this.network = new SimPeerNetwork(scheduler, random.stream("network"), trace, counts, unobserved);
+    const machines = { scheduler, trace, counts, network: this.network };
+    const questions = new Questions(machines, random.stream("questions"), ignore);
+    const environment = {
+      ...machines,
+      plan,
+      questions,
+      events: this.#events(),
+      openBackup: this.#openBackup.bind(this),
+    };
+    this.hosts = NAMES.slice(0, plan.members).map((each) => new Host(environment, each, each, random));
+    for (const host of this.hosts) questions.routes.set(host.name, host);
+    this.correctSettings();
+    stage.sites.push(this);
+  }
+
+  get leader(): Host | undefined {
+    return this.hosts.find(({ isServing, member }) => isServing && member!.leadership.isLeader);
+  }
+
+  /** Whether all hosts serve under one leader, as its only members and as voters at their present URLs. */
+  get isWhole(): boolean {
+    const leader = this.leader?.member;
+    const members = leader?.steering.members();
+    if (members?.length !== this.hosts.length) return false;
+    return this.hosts.every(({ isServing, member }) => {
+      if (!isServing || member!.leadership.leader !== leader!.memberId) return false;
+      const own = members.find(({ id }) => id === member!.memberId);
+      return own?.isLearner === false && own.peerUrls[0]!.endsWith(`:${this.network.port}`);
+    });
+  }
+
+  get needsPerson(): boolean {
+    return this.hosts.some(({ journal }) => journal?.content().waits.some(({ needsPerson }) => needsPerson) === true);
+  }
+
+  /** Gives all hosts the right flags and lists for their next start. */
+  correctSettings(): void {
+    this.withoutBackup.clear();
+    for (const host of this.hosts) {
+      host.flags = {};
+      host.hasAutopilot = true;
+      host.hasMembersFile = this.#stage.plan.hasMembersFile;
+      host.configure({ list: this.hosts.map(({ name }) => name) });
+    }
+  }
+
+  /** Each host starts at its own time. */
+  start(hosts = this.hosts): void {
+    const spreadMs = this.#random.pick([10, 300, RESTART_MS_MAX]);
+    for (const host of hosts) {
+      this.#enabled.add(host);
+      this.#startAfter(host, this.#random.below(spreadMs));
+    }
+  }
+
+  /** Kills the processes, or cuts the power. They stay down until `start`. */
+  stop(hosts = this.hosts): void {
+    for (const host of hosts) {
+      this.#enabled.delete(host);
+      if (host.isRunning) host.end(this.#random.pick(CRASH_MODES));
+    }
+  }
+
+  restart(hosts = this.hosts): void {
+    this.stop(hosts);
+    this.start(hosts);
+  }
+
+  crash(host: Host): void {
+    if (!host.isRunning) return;
+    this.#stage.world.counts.add("crashes");
+    this.#stage.note(`${host.name} crashes`);
+    this.restart([host]);
+  }
+
+  #startAfter(host: Host, delayMs: number): void {
+    this.#stage.world.scheduler.after(delayMs, undefined, () => {
+      if (host.isRunning || !this.#enabled.has(host)) return;
+      host.configure();
+      host.start();
+    });
+  }
+
+  #openBackup(host: Host, { platform }: Spawned): Backup | undefined {
+    if (this.withoutBackup.has(host)) return undefined;
+    const { store, plan } = this.#stage;
+    const d = { ...platform, store: store.clientFor(host), codec: codecFor(platform.random, this.key), sha256 };
+    this.backups.set(host, new Backup(d, { ...plan.timing, scratch: `${host.machine.dataDir}/backup.tmp` }));
+    return this.backups.get(host);
+  }
+
+  #events(): HostEvents {
+    return {
+      onBooted: ignore,
+      onMessage: ignore,
+      onConnected: (host, member) => this.observer.onConnected?.(host, member),
+      onServing: (host, member) => this.observer.onServing?.(host, member),
+      onDiskOperation: (host, operation) => this.observer.onDiskOperation?.(host, operation),
+      onLogLine: (_host, message, fields) => this.#onLogLine(message, fields),
+      onExit: (host, error) => this.#onExit(host, error),
+      onCrashPoint: (host) => this.crash(host),
+    };
+  }
+
+  #onLogLine(message: string, fields: LogFields | undefined): void {
+    const { counts } = this.#stage.world;
+    if (message === "autopilot waits") counts.add(`waits: ${String(fields!["cause"])}`);
+    if (message === "autopilot acts") counts.add(`actions: ${String(fields!["action"])}`);
+  }
+
+  /** To stop with a clear error is a safe answer to a mistake. */
+  #onExit(host: Host, error: unknown): void {
+    const { world, note } = this.#stage;
+    note(`${host.name} exits: ${describeError(error)}`);
+    if (error instanceof CodedError) world.counts.add(`exits: ${String(error.code)}`);
+    else world.violated("no-bug", `${host.name} has ended: ${error instanceof Error ? error.stack : String(error)}`);
+    host.end();
+    this.#startAfter(host, RESTART_MS_MAX);
+  }
+}

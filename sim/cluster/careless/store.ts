@@ -1,0 +1,44 @@
+/** The bucket of the runs with a backup, with keys that can be replaced and listings that can lose their order. */
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
+import { BackupError } from "../../../src/server/backup/index.js";
+import type { Codec, ObjectStore, StoredObject } from "../../../src/tools/backup/index.js";
+import type { Host } from "../autopilot/host.js";
+import { Bucket, BucketClient } from "../backup/bucket.js";
+import { joined, simCodec } from "../backup/objects.js";
+
+export class Store extends Bucket {
+  /** While it is set, it shuffles each listing. */
+  disorder: SeededRandom | undefined;
+
+  /** @param host undefined for a person's command */
+  clientFor(host?: Host): ObjectStore {
+    const client = new BucketClient(this, host);
+    const list = client.list.bind(client);
+    client.list = (...request) => (this.disorder ? shuffled(list(...request), this.disorder) : list(...request));
+    return client;
+  }
+
+  isDownFor(host: Host): boolean {
+    return this.outages.has(undefined) || this.outages.has(host);
+  }
+}
+
+async function* shuffled(listing: AsyncIterable<StoredObject>, random: SeededRandom): AsyncGenerator<StoredObject> {
+  const objects: StoredObject[] = [];
+  for await (const object of listing) objects.splice(random.below(objects.length + 1), 0, object);
+  yield* objects;
+}
+
+/** Keys are numbers, and the first byte of an object says which one opens it. The codec has the identities from `oldestKey` to `key`. */
+export function codecFor(random: Pick<SeededRandom, "bytes">, key: number, oldestKey = key): Codec {
+  const codec = simCodec({ bytes: (count) => random.bytes(count).fill(key, 0, 1) });
+  return {
+    ...codec,
+    async *unpack(parts, isEncrypted) {
+      const bytes = await joined(parts);
+      if (bytes[0]! < oldestKey || bytes[0]! > key)
+        throw new BackupError("BACKUP_WRONG_KEY", "it is encrypted for another key");
+      yield* codec.unpack([bytes], isEncrypted);
+    },
+  };
+}

@@ -1,0 +1,40 @@
+/**
+ * Finds out where a write still is, without any code of the product: each write has a key of its own, such as `<write 12>`, and the simulated
+ * codec hides nothing, so a search through the bytes is enough.
+ */
+import type { SimDisk } from "../../disk.js";
+import type { Host } from "../autopilot/host.js";
+import type { Bucket } from "../backup/bucket.js";
+import { timelineNumberOf, timelinesOf } from "../backup/objects.js";
+
+export const keyOfWrite = (number: number): string => `<write ${number}>`;
+
+function writesIn(contents: readonly Uint8Array[]): Set<string> {
+  return new Set(
+    contents.flatMap(
+      (bytes) =>
+        Buffer.from(bytes)
+          .toString("latin1")
+          .match(/<write \d+>/g) ?? [],
+    ),
+  );
+}
+
+/** The writes in the files below these paths. */
+export function writesInFiles(disk: SimDisk, ...roots: readonly string[]): Set<string> {
+  const files = [...disk.sizes()].flatMap(([path, size]) =>
+    size !== undefined && roots.some((root) => `${path}/`.startsWith(`${root}/`)) ? [disk.file(path)] : [],
+  );
+  return writesIn(files.map((file) => file.head(file.writtenBytes)));
+}
+
+/** The folders of the files that a host's member uses. Files that were moved aside are not in them. */
+export const foldersOf = ({ machine: { dataDir } }: Host): string[] => [`${dataDir}/member`, `${dataDir}-wal`];
+
+export const writesOn = (host: Host): Set<string> => writesInFiles(host.machine.disk, ...foldersOf(host));
+
+/** The writes in the newest timeline. */
+export function writesInBackup({ objects }: Bucket): Set<string> {
+  const newest = timelinesOf(objects).at(-1)?.record.number;
+  return writesIn([...objects].flatMap(([key, bytes]) => (timelineNumberOf(key) === newest ? [bytes] : [])));
+}

@@ -68,7 +68,7 @@ export class BucketLaws {
 
   #onChange(change: Change): void {
     const { key, before, after } = change;
-    if (kindOf(key) === "probe") return;
+    if (kindOf(key) === "probe" || kindOf(key) === "question") return;
     this.#checkWriter(change);
     if (change.request.step === "restore, create seal" && before === undefined)
       this.#unfinishedRestores.push(framesOf(after!)[0]!.successor!);

@@ -69,6 +69,16 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "if (2 * gone.length <= view.voters.length)",
     'if (gone.length === 0) return { kind: "restore" };\nif (false)',
   ]),
+  canary("owner-is-silent", "an idle owner does not answer a clone", ({ rival }) => rival === "clone", [
+    "tools/backup/owner-check",
+    "if (clusterId === undefined)",
+    "if (true)",
+  ]),
+  canary("owner-is-forgotten", "a clone takes the backup while its owner is down", ({ rival }) => rival === "clone", [
+    `${RESTORE}/restorer`,
+    "await this.#note.write();",
+    "",
+  ]),
   canary("write-waits", "a write waits for the store", beginsWith("long-outage"), [
     "server/autopilot/autopilot",
     "this.#hasServed = true;",
@@ -83,8 +93,8 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   ]),
   canary("bucket-before-peers", "a restore is completed without asking the members again", beginsWith("comeback"), [
     `${RESTORE}/restorer`,
-    "return await this.#prepare(end, index);",
-    "await this.#prepare(end, index);",
+    "return await this.#prepare(view);",
+    "await this.#prepare(view);",
   ]),
   canary(
     "restores-twice",

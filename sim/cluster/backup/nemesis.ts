@@ -13,6 +13,8 @@ const PAUSE_MS_MAX = 12_000;
 /** How much less often these steps are interrupted than the others. */
 const FREQUENT: Readonly<Record<string, number>> = {
   list: 80,
+  "read question": 40,
+  "restore, read question": 80,
   "create frame": 8,
   "create probe": 20,
   "read frame": 20,

@@ -19,8 +19,8 @@ export type StoreFault = (typeof STORE_FAULTS)[number];
 export const ROUNDS = ["chaos", "chaos-loss", "calm-loss", "dark-loss", "comeback", "long-outage"] as const;
 export type Round = (typeof ROUNDS)[number];
 
-/** A second cluster on the same prefix: at other peer URLs, with or without autopilot, or with the same ID. */
-export const RIVALS = ["autopilot", "flags", "twin"] as const;
+/** A second cluster on the same prefix: at other peer URLs, with or without autopilot, with the same ID, or a clone with autopilot and the same peer URLs. */
+export const RIVALS = ["autopilot", "flags", "twin", "clone"] as const;
 export type Rival = (typeof RIVALS)[number];
 
 export interface BackupPlan {

@@ -14,6 +14,8 @@ import { sha256, Site } from "./site.js";
 
 /** Time for which requests still fail after the hand-over. */
 const FAULTS_MS = 30_000;
+/** Longer than empty members wait before a restore. */
+const OWNER_DOWN_MS = 20_000;
 
 export class RivalCluster {
   readonly #stage: Stage;
@@ -24,7 +26,7 @@ export class RivalCluster {
   /** Starts it. The bucket has a backup. */
   constructor(stage: Stage, kind: Rival, random: SeededRandom) {
     const { plan, world, bucket, laws } = stage;
-    const origin = kind === "autopilot" ? "autopilot" : "flags";
+    const origin = kind === "autopilot" || kind === "clone" ? "autopilot" : "flags";
     const cluster = { ...plan.cluster, origin, links: CALM_HABITS, disks: CALM_DISK } as const;
     this.#stage = stage;
     this.#kind = kind;
@@ -33,7 +35,7 @@ export class RivalCluster {
     this.#site.observer = new RestoreLaws(world, bucket, laws, this.#site);
     laws.sites.push(this.#site);
     world.counts.add(`rivals: ${kind}`);
-    this.#site.changeList(kind === "twin" ? this.#site.list : ["m6"], 0);
+    this.#site.changeList(kind === "twin" || kind === "clone" ? this.#site.list : ["m6"], 0);
     this.#site.clients.begin();
   }
 
@@ -41,11 +43,8 @@ export class RivalCluster {
   async finish(first: Site): Promise<void> {
     const { world, bucket, laws } = this.#stage;
     const site = this.#site;
-    if (this.#kind === "autopilot") {
-      const waits = (): boolean =>
-        site.listed[0]!.journal!.content().waits.some(({ name }) => name === "other-cluster");
-      return world.until("the second cluster waits for a person", waits);
-    }
+    if (this.#kind === "autopilot") return this.#untilWaiting();
+    if (this.#kind === "clone") return this.#outliveOwner(first);
     await world.until("the second cluster says that it is rejected", () => isRejected(site));
     if (this.#kind === "twin") return;
     const { machine, member } = site.leader!;
@@ -67,6 +66,22 @@ export class RivalCluster {
     bucket.failsOneIn = 0;
     await world.until("the second cluster is backed up", hasTimeline);
     await world.until("the first cluster says that it is rejected", () => isRejected(first));
+  }
+
+  #untilWaiting(): Promise<void> {
+    const waits = (): boolean =>
+      this.#site.listed[0]!.journal?.content().waits.some(({ name }) => name === "other-cluster") === true;
+    return this.#stage.world.until("the second cluster waits for a person", waits);
+  }
+
+  /** The owner may have no leader when the clone asks. Then it is down altogether, and the clone restarts. */
+  async #outliveOwner(first: Site): Promise<void> {
+    if (this.#random.oneIn(2)) for (const host of first.listed.slice(1)) host.end();
+    await this.#untilWaiting();
+    for (const host of first.listed) if (host.isRunning) host.end();
+    this.#site.crash(this.#site.listed[0]!, 0);
+    await this.#stage.world.pass(OWNER_DOWN_MS);
+    await this.#untilWaiting();
   }
 }
 

@@ -14,7 +14,7 @@ import type { World } from "./world.js";
 /** Writes that were acknowledged this long before all disks are lost must be restored. */
 const PROMISE_MS = 2_000;
 /** Longer than the members need to notice that they are all empty, and to begin a restore. */
-const WATCH_MS = 8_000;
+const WATCH_MS = 11_000;
 /** The members delete old segments this often. */
 const PURGE_MS = 30_000;
 /** On a calm network and calm disks. */
@@ -186,7 +186,8 @@ export class Rounds {
     site.clients.isPaused = true;
     let last = { at: world.scheduler.now, step: "" };
     bucket.onRequest.add(({ host, step }) => {
-      if (site.hosts.includes(host!)) last = { at: world.scheduler.now, step: `${host!.name}: ${step}` };
+      if (site.hosts.includes(host!) && step !== "read question")
+        last = { at: world.scheduler.now, step: `${host!.name}: ${step}` };
     });
     await world.until(
       () => `an idle cluster makes no requests (${last.step})`,

@@ -44,10 +44,13 @@ async function play(stage: Stage, random: SeededRandom): Promise<void> {
   laws.sites.push(site);
   const rounds = new Rounds(stage, site, random.stream("rounds"));
   await rounds.found();
-  const rival = plan.rival && new RivalCluster(stage, plan.rival, random.stream("rival"));
+  const startRival = (): RivalCluster | undefined =>
+    plan.rival && new RivalCluster(stage, plan.rival, random.stream("rival"));
+  // A clone meets an idle owner. One that first starts while the owner is down cannot be told from the owner's own empty members.
+  const rival = plan.rival === "clone" ? undefined : startRival();
   for (const round of plan.rounds) await rounds.play(round);
   await rounds.checkLeftAlone();
-  await rival?.finish(site);
+  await (rival ?? startRival())?.finish(site);
 }
 
 interface Line {

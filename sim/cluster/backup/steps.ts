@@ -4,13 +4,24 @@ import { RIVALS, ROUNDS, STORE_FAULTS } from "./plan.js";
 
 const SEEDS_FOR_ALL = 1_000;
 
-export type ObjectKind = "frame" | "merged" | "snapshot" | "manifest" | "timeline" | "rehearsal" | "probe";
+export type ObjectKind =
+  | "frame"
+  | "merged"
+  | "snapshot"
+  | "manifest"
+  | "timeline"
+  | "rehearsal"
+  | "question"
+  | "retention"
+  | "probe";
 
 export function kindOf(key: string): ObjectKind {
   if (key.startsWith("log/")) return "frame";
   if (key.startsWith("merged/")) return "merged";
   if (key.startsWith("timelines/")) return "timeline";
   if (key.startsWith("rehearsals/")) return "rehearsal";
+  if (key.startsWith("owner-")) return "question";
+  if (key === "retention.json") return "retention";
   if (!key.startsWith("snapshots/")) return "probe";
   return key.endsWith(".json") ? "manifest" : "snapshot";
 }

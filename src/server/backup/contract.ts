@@ -101,11 +101,23 @@ export type BackupFinding =
   | {
       readonly kind: "backup";
       readonly end: BackupEnd;
-      /** The last entry. */
+      /** The cluster that owns the backup, in hexadecimal. */
+      readonly clusterId: string;
+      /** The last entry, and when its member had applied it, in milliseconds since 1970. */
       readonly index: number;
+      readonly at: number;
       /** The peer URLs of each voter at that time. */
       readonly voters: readonly (readonly string[])[];
     };
+
+/** How often the members on duty look for a question to the backup's owner. Those who ask rely on it, so it is not a setting. */
+export const OWNER_POLL_MS = 2000;
+
+/** The question that is now open, and whether the backup's owner has answered it. */
+export interface OwnerReply {
+  readonly questionId: string;
+  readonly isAnswered: boolean;
+}
 
 /** Makes the files of the only voter of a new cluster from the state at `end`. */
 export interface RestoreOrder {
@@ -130,6 +142,11 @@ export interface BackupService {
   /** Uploads the last entries, if the member was on duty and the store answers within a few seconds. Call it when the member has stopped. */
   unfollow(): Promise<void>;
   find(): Promise<BackupFinding>;
+  /**
+   * Asks through the store whether a cluster still runs. It does not wait: call it again with the ID of the last reply. If a reply has another
+   * ID, the owner's time to answer begins again.
+   */
+  askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply>;
   /** Makes the files, and uploads their `db`. The backup still belongs to the old cluster. */
   prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }>;
   /** Gives the backup to the prepared cluster. Returns false, without effect, if its end has moved. */

@@ -4,3 +4,4 @@ export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export { sourceOfMember } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
 export { restoreCommand } from "./restore-command.js";
+export { OWNER_POLL_MS } from "./contract.js";

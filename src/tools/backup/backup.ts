@@ -9,11 +9,13 @@ import {
   type BackupService,
   type BackupSource,
   type BackupState,
+  type OwnerReply,
   type RestoreOrder,
 } from "../../server/backup/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
+import { askOwner } from "./owner-check.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
 import { Catalog } from "./reading/catalog.js";
 import { restoreBackup } from "./restore.js";
@@ -103,8 +105,13 @@ export class Backup implements BackupService {
   async find(): Promise<BackupFinding> {
     const catalog = await Catalog.maybeOpen(this.#d);
     if (catalog === undefined) return { kind: "empty" };
-    const { index, voters } = await catalog.lastPosition();
-    return { kind: "backup", end: catalog.end, index, voters };
+    const { index, at, voters } = await catalog.lastPosition();
+    const { clusterId } = catalog.newest.timeline.record;
+    return { kind: "backup", end: catalog.end, clusterId, index, at, voters };
+  }
+
+  askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply> {
+    return askOwner(this.#d, clusterId, questionId);
   }
 
   async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {

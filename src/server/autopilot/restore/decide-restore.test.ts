@@ -6,9 +6,17 @@ const urlsOf = (name: string): string[] => [`https://${name}:2380`];
 const places = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: urlsOf(name) }));
 const failed = (code: string): BackupView => ({ kind: "failed", code, detail: "no" });
 
-function backup(voters: string, stillSeconds: number, moves = 0): BackupView {
+function backup(voters: string, stillSeconds: number, moves = 0, more: object = {}): BackupView {
   const end = { timelineId: "t", sequence: 1 };
-  return { kind: "backup", end, index: 9, voters: voters.split(" ").map(urlsOf), stillMs: 1000 * stillSeconds, moves };
+  const found = {
+    kind: "backup",
+    end,
+    clusterId: "c",
+    index: 9,
+    at: 0,
+    voters: voters.split(" ").map(urlsOf),
+  } as const;
+  return { ...found, stillMs: 1000 * stillSeconds, moves, silentMs: 8000, owner: "unknown", ...more };
 }
 
 /** `!` marks a wait that needs a person. */
@@ -23,8 +31,15 @@ const CASES: [title: string, view: BackupView, outcome: string, more?: Partial<R
   ["another member is the first", backup("m1 m2 m3", 5), "restore", { name: "m2" }],
   ["it has moved once", backup("m1 m2 m3", 29, 1), "restore"],
   ["it has moved once, long ago", backup("m1 m2 m3", 30, 1), "restores"],
-  ["it keeps moving", backup("m1 m2 m3", 599, 2), "other-cluster!"],
-  ["it has stopped moving at last", backup("m1 m2 m3", 600, 50), "restores"],
+  ["it has moved twice, long ago", backup("m1 m2 m3", 1e6, 2), "restore"],
+  [
+    "its owner has had too little time to answer",
+    backup("m1 m2 m3", 60, 0, { silentMs: 7999 }),
+    "restore",
+    { electionMs: 10 },
+  ],
+  ["its owner has just answered", backup("m1 m2 m3", 60, 0, { owner: "alive" }), "restore"],
+  ["its owner was once seen running", backup("m1 m2 m3", 1e6, 0, { owner: "noted" }), "other-cluster!"],
   ["a majority of its voters is listed", backup("m2 m3 x", 5), "restores"],
   ["its only voter is listed", backup("m3", 5), "restores"],
   ["half of its voters are listed", backup("m1 m2 x y", 600), "other-cluster!"],
@@ -33,7 +48,15 @@ const CASES: [title: string, view: BackupView, outcome: string, more?: Partial<R
 
 for (const [title, view, outcome, more] of CASES) {
   test(`${title}: ${outcome}`, () => {
-    const decided = decideRestore({ url: "s3://bucket/prefix", name: "m1", places, view, electionMs: 1000, ...more });
+    const decided = decideRestore({
+      url: "s3://bucket/prefix",
+      name: "m1",
+      places,
+      view,
+      electionMs: 1000,
+      notePath: "/note",
+      ...more,
+    });
     const action = decided.kind === "restore" ? "restores" : decided.kind;
     assert.equal(decided.kind === "wait" ? decided.cause + (decided.needsPerson ? "!" : "") : action, outcome);
   });

@@ -10,6 +10,9 @@ export type DataFolder = (typeof DATA_FOLDERS)[number];
 export const TIMELINES_FOLDER = "timelines/";
 /** Written twice at each start. */
 export const PROBE_KEY = "conditional-write-check";
+/** An empty member asks whether the backup's cluster still runs, and that cluster answers. */
+export const QUESTION_KEY = "owner-question.json";
+export const ANSWER_KEY = "owner-answer.json";
 
 /** Characters of a timeline's ID in the names of its snapshots. */
 const OWNER_CHARS = 8;

@@ -177,6 +177,19 @@ export const decodeRehearsal = decoder<Rehearsal>("the record of a rehearsal", {
   index: isCount,
 });
 
+/** Asks whether a cluster still runs. The answer is a copy of the question. */
+export interface OwnerQuestion {
+  /** 32 random hexadecimal digits. */
+  readonly id: string;
+  /** `UNKNOWN_CLUSTER` asks any cluster that uses the backup. */
+  readonly clusterId: string;
+}
+
+export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the backup's owner", {
+  id: isTimelineId,
+  clusterId: (value) => value === UNKNOWN_CLUSTER || isId(value),
+});
+
 /** The note that a restore leaves in a data directory: this cluster may continue the backup, if it still ends there. */
 export interface Succession {
   readonly timelineId: string;

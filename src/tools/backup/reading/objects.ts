@@ -2,7 +2,7 @@
 import { concatBytes } from "../../../base/bytes.js";
 import { BackupError, isUnreadable } from "../../../server/backup/index.js";
 import { damaged } from "../format/frame.js";
-import { RECORD_BYTES_MAX, type Decoder } from "../format/records.js";
+import { encodeRecord, RECORD_BYTES_MAX, type Decoder } from "../format/records.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 
 /** Puts the object's URL before the clause of an error that says what is wrong with it. Other errors are returned as they are. */
@@ -39,6 +39,18 @@ export async function maybeRecord<Record>(
   } catch (error) {
     throw withUrl(store, key, error);
   }
+}
+
+/** Writes or replaces a record. @throws BackupError */
+export function writeRecord(store: ObjectStore, key: string, record: object): Promise<void> {
+  const bytes = encodeRecord(record);
+  return store.write(key, [bytes], bytes.length);
+}
+
+/** For `catch`, where a damaged object is as good as none. */
+export function undefinedIfUnreadable(error: unknown): undefined {
+  if (isUnreadable(error)) return undefined;
+  throw error;
 }
 
 /** The objects of a folder whose names `parse` accepts. */

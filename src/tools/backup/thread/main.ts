@@ -72,6 +72,10 @@ class Service implements BackupCalls {
     return this.#backup.find();
   }
 
+  askOwner(clusterId: string, questionId: string | undefined): ReturnType<Backup["askOwner"]> {
+    return this.#backup.askOwner(clusterId, questionId);
+  }
+
   prepareRestore(order: RestoreOrder): ReturnType<Backup["prepareRestore"]> {
     return this.#backup.prepareRestore(order);
   }

@@ -96,6 +96,10 @@ export class ThreadBackup implements BackupService {
     return this.#running().link.call("find");
   }
 
+  async askOwner(clusterId: string, questionId: string | undefined): ReturnType<BackupService["askOwner"]> {
+    return this.#running().link.call("askOwner", clusterId, questionId);
+  }
+
   async prepareRestore(order: RestoreOrder): ReturnType<BackupService["prepareRestore"]> {
     this.#restoring = this.#running();
     return this.#restoring.link.call("prepareRestore", order);

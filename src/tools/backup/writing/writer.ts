@@ -13,6 +13,7 @@ import {
 } from "../../../server/backup/index.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
+import { OwnerResponder } from "../owner-check.js";
 import { Arrivals } from "./log/arrivals.js";
 import { Attacher, type Attached } from "./attach/attacher.js";
 import type { Chain } from "./log/chain.js";
@@ -52,6 +53,7 @@ export class Writer implements ChainHolder {
   readonly #d: WriterDependencies;
   readonly #work: Work;
   readonly #attacher: Attacher;
+  readonly #responder: OwnerResponder;
   readonly #arrivals = new Arrivals();
   /** Paces attempts that end with waiting for another member. */
   readonly #waits: Retry;
@@ -75,6 +77,7 @@ export class Writer implements ChainHolder {
     this.#d = d;
     this.#work = new Work(d.clock, bytesPerSecondMax);
     this.#attacher = new Attacher({ ...d, work: this.#work });
+    this.#responder = new OwnerResponder(d, () => this.#maybeOwnerId());
     this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
     this.#running = this.#run();
   }
@@ -111,6 +114,7 @@ export class Writer implements ChainHolder {
   async stop(): Promise<void> {
     const { clock, options, log } = this.#d;
     this.#isStopping = true;
+    this.#responder.stop();
     this.#work.cancel();
     this.#endKeeper();
     const patience = new Work(clock, Infinity);
@@ -118,6 +122,12 @@ export class Writer implements ChainHolder {
     patience.cancel();
     if (this.#stopProblem !== undefined)
       log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
+  }
+
+  /** A member without a leader answers, too: its cluster has not lost all its data. */
+  #maybeOwnerId(): string | undefined {
+    const isRejected = this.#d.tasks.problems.some(({ code }) => code === "BACKUP_OTHER_CLUSTER");
+    return isRejected || this.#status?.duty === "none" ? undefined : this.#status?.clusterId;
   }
 
   async #finish(patience: Work): Promise<void> {

@@ -149,9 +149,9 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "await scratch.remove(database);",
     "",
   ]),
-  canary("never-idle", "upkeep goes on without writes", any, [
-    `${WRITING}/keeper/keeper`,
-    "hasWork ? options.upkeepMs : options.snapshotMsMax",
-    "options.upkeepMs",
+  canary("never-idle", "upkeep goes on writing without new entries", ({ timing }) => timing.keepMs !== undefined, [
+    `${WRITING}/keeper/retention-ages`,
+    "JSON.stringify(marks) !== JSON.stringify(before.marks)",
+    "true",
   ]),
 ];

@@ -19,6 +19,8 @@ const WATCH_MS = 11_000;
 const PURGE_MS = 30_000;
 /** On a calm network and calm disks. */
 const WRITE_MS_MAX = 500;
+/** An idle leader looks for questions, and audits the backup. */
+const IDLE_STEPS = ["read question", "list", "read timeline", "read manifest"];
 
 export interface Stage {
   readonly plan: BackupPlan;
@@ -170,7 +172,7 @@ export class Rounds {
     await this.#chaos(false);
   }
 
-  /** The lag ends, a rehearsal succeeds, and then nothing is left: no problem, no scratch file, no request. */
+  /** The lag ends, a rehearsal succeeds, and then nothing is left: no problem, no scratch file, no request but the regular checks. */
   async checkLeftAlone(): Promise<void> {
     const { plan, world, bucket, laws } = this.#stage;
     const site = this.#site;
@@ -186,11 +188,11 @@ export class Rounds {
     site.clients.isPaused = true;
     let last = { at: world.scheduler.now, step: "" };
     bucket.onRequest.add(({ host, step }) => {
-      if (site.hosts.includes(host!) && step !== "read question")
+      if (site.hosts.includes(host!) && !IDLE_STEPS.includes(step))
         last = { at: world.scheduler.now, step: `${host!.name}: ${step}` };
     });
     await world.until(
-      () => `an idle cluster makes no requests (${last.step})`,
+      () => `an idle cluster makes only its checks (${last.step})`,
       () => world.scheduler.now - last.at > plan.timing.upkeepMs + plan.timing.uploadMs,
     );
     const leader = site.leader!;

@@ -32,7 +32,7 @@ export async function entryUpTo(
   use: "moment" | "range start" | "range end" = "moment",
 ): Promise<number> {
   const isArchive = (await listTimes(platform.disk, path)).length > 0;
-  if (isArchive || walFolder === undefined) return entryAt(platform.disk, path, ms);
+  if (isArchive || walFolder === undefined) return entryAt(platform.disk, path, ms, platform.clock.wallNow());
   const { HistoryError, indexAtTime } = await import("../../tools/history/index.js");
   const { low, high, uncertainSince = 0 } = await indexAtTime({ ...platform, timesOf: fileTimes }, walFolder, ms);
   if (low === high && (low > 0 || use === "range start")) return low;

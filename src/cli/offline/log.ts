@@ -84,7 +84,8 @@ async function log(platform: NodePlatform, dir: string, flags: LogFlags): Promis
 }
 
 async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): Promise<number> {
-  const { from, to } = flags;
+  const from = await despiteClock(platform, local, flags.from, "first");
+  const to = await despiteClock(platform, local, flags.to, "last");
   const { disk } = platform;
   const found = await logOf(disk, local.source, await maybeSourceAt(disk, flags.walDir));
   const { indexOfRevision, logSourceOf, readRevisions, spanOfKey, spanOfPrefix, writeLog } =
@@ -120,7 +121,8 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
     return withScratch("Searching", (options) => indexOfRevision(d, source, point.revision, options));
   };
   const [fromIndex, toIndex] = [await indexOf(from), await indexOf(to)];
-  if ((fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
+  const hasTime = flags.from?.kind === "time" || flags.to?.kind === "time"; // a span of time may have no entries
+  if (!hasTime && (fromIndex ?? 0) > (toIndex ?? Infinity)) return rejectOrder();
   const bar = process.stdout.isTTY ? undefined : openBar("Reading");
   try {
     const { damaged, isMemberUnknown } = await writeLog(
@@ -155,6 +157,20 @@ async function printLog(platform: NodePlatform, local: Local, flags: LogFlags): 
   } finally {
     bar?.close();
   }
+}
+
+/** Turns a time into an index if the times of an archive or a backup are out of order. @throws ArchiveError */
+async function despiteClock(
+  { disk, clock }: NodePlatform,
+  { source }: Local,
+  point: Point | undefined,
+  end: "first" | "last",
+): Promise<Point | undefined> {
+  if (point?.kind !== "time" || source.kind !== "archive") return point;
+  const { maybeEntryDespiteClock } = await import("../../tools/archive/arrival-times.js");
+  const step = end === "first" ? 1 : 0;
+  const index = await maybeEntryDespiteClock(disk, source.folder, point[end] - step, clock.wallNow());
+  return index === undefined ? point : { kind: "index", index: index + step };
 }
 
 /** Whether that is certain without reading the log. */

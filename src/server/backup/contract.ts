@@ -64,11 +64,22 @@ export interface Rehearsal {
   readonly index: number;
 }
 
+/** A restore by autopilot. Times are in milliseconds since 1970. */
+export interface AutomaticRestore {
+  readonly at: number;
+  /** The last entry that was restored, and when the old cluster had applied it. */
+  readonly index: number;
+  readonly stateAt: number;
+}
+
 /** For the metrics and `walnut doctor`. Times are in milliseconds since 1970, and 0 for never or unknown. */
 export interface BackupState {
   readonly duty: Duty;
   /** Whether the store rejects the second of two writes of one name; undefined until that was tried. */
   readonly isConditional: boolean | undefined;
+  /** Whether this member encrypts what it uploads, and a fingerprint of its recipients. Undefined until the backup is first used. */
+  readonly isEncrypted?: boolean | undefined;
+  readonly recipientsId?: string | undefined;
   /** The rest is known only on duty. */
   readonly timeline: number;
   /** The last entry in the backup, and when it was uploaded. */
@@ -80,7 +91,9 @@ export interface BackupState {
   readonly rehearsal: Rehearsal | undefined;
   /** When the next one is due; 0 if there is none. */
   readonly rehearsalDueAt: number;
-  /** The tasks that failed at their last attempt. */
+  /** Set if autopilot has restored this cluster from the backup. */
+  readonly restore?: AutomaticRestore | undefined;
+  /** The tasks that failed at their last attempt, and the reason why the backup needs a new snapshot before it can be restored. */
   readonly problems: readonly { readonly task: BackupTask; readonly code: string; readonly reason: string }[];
   /** Totals since the start of the process. */
   readonly uploadedBytes: Readonly<Record<"log" | "snapshot", number>>;
@@ -159,7 +172,7 @@ export interface BackupService {
 export interface BackupOptions {
   /** `s3://bucket/prefix` or `file:///path`: the same on all members, and one for each cluster. */
   readonly url: string;
-  /** Public keys of age, `age1…`. Without one, nothing is encrypted. */
+  /** Public keys of age, `age1…`. Without one, those of the identity file are used; without both, nothing is encrypted. */
   readonly recipients?: readonly string[] | undefined;
   /** Path of a file with the private keys. Only rehearsals and restores need it. */
   readonly identityFile?: string | undefined;

@@ -11,7 +11,7 @@ import { formatDuration } from "../../base/go-duration.js";
 import { joinPath, type DiskFile } from "../../base/platform/index.js";
 import { makeFolders } from "../../base/platform/make-folders.js";
 import { listSegments, type SegmentName } from "../../storage/wal/index.js";
-import { lastEntryBy } from "./arrival-times.js";
+import { advanceMarks, maybeExpiredMark } from "./age-marks.js";
 import { Carrier, type RunCommand } from "./carrier.js";
 import { ArchiveError } from "./errors.js";
 import {
@@ -31,6 +31,9 @@ import { Retry } from "./retry.js";
 import { saveSnapshot, type SnapshotDependencies } from "./save-snapshot.js";
 import { needsSnapshot, precedesArchive, readState, writeState, type ArchiveState } from "./state.js";
 import { Throttle } from "./throttle.js";
+
+/** A restart loses at most this much of the running time that retention counts. */
+const COUNT_AGES_MS = 5 * 60_000;
 
 /** The server's client API, as far as the archiver needs it. */
 export interface SnapshotSource {
@@ -98,6 +101,8 @@ export class Archiver {
   readonly #copier: LogCopier;
   readonly #carrier: Carrier | undefined;
   readonly #partials: PartialSchedule | undefined;
+  /** Up to when the ages in the state are counted, on the monotonic clock. */
+  #countedAt: number | undefined;
   readonly #retries: Record<Task, Retry> = {
     log: new Retry(),
     snapshot: new Retry(),
@@ -254,6 +259,8 @@ export class Archiver {
   async #saveSnapshotIfDue(): Promise<void> {
     const { clock, log } = this.#d;
     const { archive, server, snapshotIntervalMs, bytesPerSecondMax } = this.#options;
+    if (clock.now() - (this.#countedAt ?? -Infinity) >= COUNT_AGES_MS)
+      await this.#attempt("retention", () => this.#countAges());
     const newest = this.figures.snapshotIndex;
     const isNeeded = needsSnapshot(this.#state, newest === 0 ? undefined : newest);
     const age = clock.wallNow() - this.#state.snapshotAt;
@@ -318,11 +325,23 @@ export class Archiver {
     }
   }
 
+  async #countAges(): Promise<void> {
+    const { keepMs } = this.#options;
+    const now = this.#d.clock.now();
+    const elapsedMs = now - (this.#countedAt ?? now);
+    this.#countedAt = now;
+    const [{ ages = [] }, index] = [this.#state, this.figures.snapshotIndex];
+    if (keepMs === undefined || index === 0) return;
+    const added = ages.at(-1)?.index === index ? undefined : { index, ageMs: 0 };
+    await this.#updateState({ ages: advanceMarks(ages, elapsedMs, added, keepMs) });
+  }
+
   async #removeExpired(): Promise<void> {
-    const { disk, clock, log } = this.#d;
+    const { disk, log } = this.#d;
     const { archive, keepMs } = this.#options;
     if (keepMs === undefined) return;
-    const oldest = await lastEntryBy(disk, archive, clock.wallNow() - keepMs);
+    await this.#countAges();
+    const oldest = maybeExpiredMark(this.#state.ages ?? [], keepMs)?.index;
     const segments = await listSegments(disk, joinPath(archive, WAL_FOLDER));
     const expired = expiredFiles(segments, await listSnapshots(disk, archive), oldest);
     // Files that the command has not carried away yet stay.

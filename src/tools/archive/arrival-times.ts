@@ -12,6 +12,7 @@ import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js"
 import type { SegmentName } from "../../storage/wal/index.js";
 import { ArchiveError } from "./errors.js";
 import { listTimes, TIMES_FOLDER, timesName } from "./layout.js";
+import { isInOrder, selectByTime } from "./time-order.js";
 
 /** The entries `first` to `last`, and the time span in which they arrived, in milliseconds since 1970. */
 export interface Arrival {
@@ -88,13 +89,47 @@ export async function lastEntryBy(disk: Disk, archive: string, time: number): Pr
 }
 
 /**
+ * Like `lastEntryBy`, for an archive whose clock was set back at some time; 0 if the time is too early. Undefined for any other folder.
+ *
+ * @param now by the reader's clock
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND` if the clock showed that time more than once
+ */
+export async function maybeEntryDespiteClock(
+  disk: Disk,
+  folder: string,
+  time: number,
+  now: number,
+): Promise<number | undefined> {
+  const points: { readonly index: number; readonly at: number }[] = [];
+  for (const segment of await listTimes(disk, folder)) {
+    const all = (await readArrivals(disk, folder, segment)).map(({ last: index, before: at }) => ({ index, at }));
+    // An archive can have millions of lines. Those inside a steady stretch on one side of the time decide nothing.
+    const isEdge = (nth: number): boolean => {
+      const [a, b] = [all[nth - 1], all[nth]];
+      return a === undefined || b === undefined || a.at > time !== b.at > time || !isInOrder([a, b, a]);
+    };
+    for (const [nth, point] of all.entries()) if (isEdge(nth) || isEdge(nth + 1)) points.push(point);
+  }
+  if (isInOrder(points)) return undefined;
+  const selected = selectByTime(points, time, now);
+  if (selected.kind !== "ambiguous") return selected.kind === "found" ? selected.point.index : 0;
+  throw new ArchiveError(
+    "ARCHIVE_NOT_FOUND",
+    `a clock was set back while ${folder} was written, so that time may mean entry ${selected.first.index} or entry ` +
+      `${selected.last.index}: look at the entries with \`walnut log\`, and give an index instead of the time`,
+  );
+}
+
+/**
  * The last entry that had certainly arrived by a time, for a recovery.
  *
- * @throws ArchiveError `ARCHIVE_NOT_FOUND` where the folder has no entry from before
+ * @param now by the reader's clock
+ * @throws ArchiveError `ARCHIVE_NOT_FOUND` where the folder has no entry from before, or the time is ambiguous
  */
-export async function entryAt(disk: Disk, folder: string, time: number): Promise<number> {
-  const index = await lastEntryBy(disk, folder, time);
-  if (index !== undefined) return index;
+export async function entryAt(disk: Disk, folder: string, time: number, now = Infinity): Promise<number> {
+  const despiteClock = await maybeEntryDespiteClock(disk, folder, time, now);
+  const index = despiteClock ?? (await lastEntryBy(disk, folder, time));
+  if (index !== undefined && despiteClock !== 0) return index;
   const isArchive = (await listTimes(disk, folder)).length > 0;
   throw new ArchiveError(
     "ARCHIVE_NOT_FOUND",

@@ -2,6 +2,7 @@
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
 import { publishFile } from "../../base/platform/publish.js";
+import type { AgeMark } from "./age-marks.js";
 import { ArchiveError } from "./errors.js";
 import { STATE_FILE, UNFINISHED } from "./layout.js";
 
@@ -22,6 +23,8 @@ export interface ArchiveState {
   /** Time of the last snapshot in milliseconds since 1970; 0 when there is none. */
   readonly snapshotAt: number;
   readonly gaps: readonly Gap[];
+  /** The ages of the snapshots, for retention. */
+  readonly ages?: readonly AgeMark[];
 }
 
 /** Reads the state; undefined when the folder has no archive yet. @throws ArchiveError when the file is damaged */

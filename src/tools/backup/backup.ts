@@ -78,7 +78,9 @@ export class Backup implements BackupService {
     return {
       ...(this.#writer?.state ?? OFF_DUTY),
       isConditional,
-      problems,
+      isEncrypted: this.#d.codec.encrypts,
+      recipientsId: this.#d.codec.recipientsId,
+      problems: [...problems, ...(this.#writer?.flaws ?? [])],
       failures: { ...failures },
       uploadedBytes: { ...uploadedBytes },
       gaps,
@@ -124,7 +126,13 @@ export class Backup implements BackupService {
       other.timelineId === end.timelineId && other.sequence === end.sequence;
     if (catalog === undefined || !isSame(catalog.end) || !isSame(previous?.end ?? end))
       throw new BackupError("BACKUP_OTHER_CLUSTER", `the backup at ${this.url} has changed since it was looked at`);
-    const { clusterId, index, revision, warnings } = await restoreBackup(d, catalog, {
+    const {
+      clusterId,
+      index,
+      revision,
+      at: stateAt,
+      warnings,
+    } = await restoreBackup(d, catalog, {
       ...order,
       initialCluster: peerUrls.map((url) => `${name}=${url}`).join(","),
       initialAdvertisePeerUrls: peerUrls,
@@ -135,7 +143,8 @@ export class Backup implements BackupService {
     d.log.info("uploading the restored database, with which the next timeline begins", { index, revision });
     const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
     const start = { index: copy.index, at: copy.at, voters: [peerUrls], logBytes: 0 };
-    const record = nextRecord(d, previous, { clusterId: hexText(clusterId), cause: "restore", start });
+    const restore = { at: copy.at, stateAt, index };
+    const record = nextRecord(d, previous, { clusterId: hexText(clusterId), cause: "restore", start, restore });
     await commitSnapshot(d, await uploadSnapshot(d, record, copy, FIRST_PLACE, this.#work.pace));
     this.#prepared = { previous, record };
     d.log.info("prepared the restore", { took: formatDuration(d.clock.now() - began) });

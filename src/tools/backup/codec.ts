@@ -4,6 +4,8 @@ export interface Codec {
   /** Whether it has a recipient, and whether it has an identity. */
   readonly encrypts: boolean;
   readonly canDecrypt: boolean;
+  /** A fingerprint of the set of recipients, by which a writer sees that they have changed. Undefined without recipients. */
+  readonly recipientsId?: string | undefined;
   /** The parts may change once the next one is requested; the results stay valid. An error of `parts` is passed on. */
   pack(parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncIterable<Uint8Array>;
   /**

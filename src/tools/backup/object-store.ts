@@ -19,7 +19,7 @@ export interface ObjectStore {
   /** For messages: as it was given, without a last `/`. */
   readonly url: string;
   /**
-   * All objects below a folder, also those of its subfolders, in the order of their keys. Pages are requested as they are needed.
+   * All objects below a folder, also those of its subfolders, in any order. Pages are requested as they are needed.
    *
    * @param folder ends with `/`
    * @param after only keys that are greater

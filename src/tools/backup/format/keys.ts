@@ -10,6 +10,8 @@ export type DataFolder = (typeof DATA_FOLDERS)[number];
 export const TIMELINES_FOLDER = "timelines/";
 /** Written twice at each start. */
 export const PROBE_KEY = "conditional-write-check";
+/** The ages that retention has counted. */
+export const RETENTION_KEY = "retention.json";
 /** An empty member asks whether the backup's cluster still runs, and that cluster answers. */
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
@@ -26,10 +28,11 @@ export const rehearsalKey = (timeline: number): string => `${folderOf("rehearsal
 export const logKey = (timeline: number, sequence: number): string => folderOf("log", timeline) + padded(sequence);
 export const ownerOf = (timelineId: string): string => timelineId.slice(0, OWNER_CHARS);
 
-/** The number of a timeline's record, or of the timeline that has an object. Undefined for other keys. */
+/** The number of a timeline's record, or of the timeline that has an object. Undefined for a name that Walnut does not write. */
 export function maybeTimelineOf(key: string): number | undefined {
-  const match = /^timelines\/(\d{6})\.json$/.exec(key) ?? /^(?:snapshots|merged|log|rehearsals)\/(\d{6})\//.exec(key);
-  return match === null ? undefined : Number(match[1]);
+  const isRecord = /^timelines\/\d{6}\.json$|^rehearsals\/\d{6}\/last\.json$/.test(key);
+  const isOwn = isRecord || (maybeSequenceOf(key) ?? maybeMergedName(key) ?? maybeSnapshotName(key)) !== undefined;
+  return isOwn ? Number(/\d{6}/.exec(key)![0]) : undefined;
 }
 
 export function maybeSequenceOf(key: string): number | undefined {

@@ -1,7 +1,8 @@
 /** The JSON in a backup. None of it is encrypted, so none has a key, a value or a name from the database. All of it is checked when it is read. */
 import { textFromUtf8, utf8FromText } from "../../../base/text.js";
 import { mebibytes } from "../../../base/units.js";
-import { BackupError, type Rehearsal } from "../../../server/backup/index.js";
+import { BackupError, type AutomaticRestore, type Rehearsal } from "../../../server/backup/index.js";
+import type { AgeMark } from "../../archive/age-marks.js";
 
 export const FORMAT = 1;
 export const RECORD_BYTES_MAX = mebibytes(1);
@@ -27,6 +28,10 @@ export interface Position {
   readonly voters: readonly (readonly string[])[];
   /** Size of all entries since the timeline began. */
   readonly logBytes: number;
+  /** The last entry of the last frame in which the clock was set back. Readers do not rely on the order of the times up to it. */
+  readonly clockSetBackIndex?: number | undefined;
+  /** All entries after `sinceIndex` were packed by a codec with this `recipientsId`. */
+  readonly recipients?: { readonly id?: string | undefined; readonly sinceIndex: number } | undefined;
 }
 
 export const CAUSES = ["first", "restore", "hand-over", "gap", "damage"] as const;
@@ -40,6 +45,8 @@ export interface TimelineRecord {
   readonly cause: (typeof CAUSES)[number];
   /** That of its first snapshot. */
   readonly start: Position;
+  /** Set if autopilot has restored this cluster from the backup. */
+  readonly restore?: AutomaticRestore | undefined;
 }
 
 /** The entries after the previous range up to `last` were applied by `at`, and at most `withinMs` earlier. */
@@ -66,6 +73,8 @@ export interface Manifest {
   readonly timeline: TimelineRecord;
   readonly index: number;
   readonly isEncrypted: boolean;
+  /** See `Codec`. Earlier releases have not written it. */
+  readonly recipientsId?: string | undefined;
   /** Size and SHA-256 of the object as it is stored. */
   readonly bytes: number;
   readonly sha256: string;
@@ -78,6 +87,7 @@ type Check = (value: unknown) => boolean;
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 const isTime: Check = (value) => isCount(value) && (value as number) <= TIME_MAX;
+const isText: Check = (value) => typeof value === "string";
 const isBoolean: Check = (value) => typeof value === "boolean";
 const matching =
   (pattern: RegExp): Check =>
@@ -110,6 +120,8 @@ const isPosition = objectOf({
   mark: optional(objectOf({ index: isCount, request: isId })),
   voters: listOf(listOf(matching(/^\P{Cc}{0,2000}$/u))),
   logBytes: isCount,
+  clockSetBackIndex: optional(isCount),
+  recipients: optional(objectOf({ id: optional(isText), sinceIndex: isCount })),
 });
 
 /** Reads one kind of record. @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail */
@@ -145,6 +157,7 @@ const TIMELINE_FIELDS = {
   clusterId: isId,
   cause: oneOf(CAUSES),
   start: isPosition,
+  restore: optional(objectOf({ at: isTime, stateAt: isTime, index: isCount })),
 };
 
 export const decodeTimelineRecord = decoder<TimelineRecord>("the record of a timeline", TIMELINE_FIELDS);
@@ -165,6 +178,7 @@ export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
   timeline: objectOf(TIMELINE_FIELDS),
   index: isCount,
   isEncrypted: isBoolean,
+  recipientsId: optional(isText),
   bytes: isCount,
   sha256: matching(/^[0-9a-f]{64}$/),
   plainBytes: isCount,
@@ -175,6 +189,16 @@ export const decodeRehearsal = decoder<Rehearsal>("the record of a rehearsal", {
   at: isTime,
   outcome: oneOf(["restored", "checked", "failed"]),
   index: isCount,
+});
+
+/** A timeline had a complete snapshot with the entry `index` at least `ageMs` ago. */
+export interface RetentionMark extends AgeMark {
+  readonly timeline: number;
+  readonly timelineId: string;
+}
+
+export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[] }>("the record of retention", {
+  marks: listOf(objectOf({ timeline: isCount, timelineId: isTimelineId, index: isCount, ageMs: isCount })),
 });
 
 /** Asks whether a cluster still runs. The answer is a copy of the question. */

@@ -10,6 +10,7 @@ import { missing } from "./objects.js";
 import type { BackupPoint } from "./rebuild.js";
 import { listManifests, readCopies } from "./timeline-record.js";
 import { headOrFault, noBackup, Timeline } from "./timeline.js";
+import { maybeChosenDespiteClock } from "./wrong-clocks.js";
 
 /** A timeline, and where it ended when it was opened. */
 export interface Opened {
@@ -20,6 +21,8 @@ export interface Opened {
 /** `warnings` are sentences about damage that costs nothing, and about the choice. */
 export interface Chosen extends Opened {
   readonly warnings: readonly string[];
+  /** The entry for the time that was asked for, if the times are out of order. Readers must then not search by time. */
+  readonly index?: number;
 }
 
 export class Catalog {
@@ -71,7 +74,8 @@ export class Catalog {
   /** The timeline that was asked for; else the one that was current at a time, or the newest. @throws BackupError */
   async choose(number: number | undefined, point: BackupPoint | undefined): Promise<Chosen> {
     const chosen =
-      number === undefined ? await this.#byPoint(point) : { ...(await this.timeline(number)), warnings: [] };
+      (await this.#despiteClock(number, point)) ??
+      (number === undefined ? await this.#byPoint(point) : { ...(await this.timeline(number)), warnings: [] });
     const { fault, record } = chosen.timeline;
     if (fault === undefined || record.clusterId === UNKNOWN_CLUSTER) return chosen;
     return { ...chosen, warnings: [`${fault.detail}; using the copy in a manifest`, ...chosen.warnings] };
@@ -85,7 +89,9 @@ export class Catalog {
   async lastPosition(): Promise<Position> {
     for await (const opened of this.#backwards(this.newest.timeline.number)) {
       const position = await positionOf(opened);
-      if (position !== undefined) return position;
+      if (position === undefined) continue;
+      const { index, at } = (await opened.timeline.snapshots()).at(-1) ?? position;
+      return index > position.index ? { ...position, index, at } : position;
     }
     const { detail } = this.newest.timeline.fault!;
     throw new BackupError("BACKUP_DAMAGED", `${detail}. ${await this.adviceBefore(this.newest.timeline.number)}`);
@@ -115,6 +121,14 @@ export class Catalog {
     for (const number of older.reverse()) yield await this.timeline(number);
   }
 
+  async #despiteClock(number: number | undefined, point: BackupPoint | undefined): Promise<Chosen | undefined> {
+    if (point === undefined || !("time" in point)) return undefined;
+    const timelines: Opened[] = [];
+    for (const each of number === undefined ? await this.numbers() : [number])
+      timelines.push(await this.timeline(each));
+    return maybeChosenDespiteClock(this.#d, timelines, point.time);
+  }
+
   /** A restore begins again with entry 1, so several timelines can have an index. */
   async #byPoint(point: BackupPoint | undefined): Promise<Chosen> {
     if (point !== undefined && "time" in point) return this.#atTime(point.time);
@@ -132,7 +146,11 @@ export class Catalog {
   async #atTime(time: number): Promise<Chosen> {
     let later: Timeline | undefined;
     for await (const opened of this.#backwards(this.newest.timeline.number)) {
-      if (opened.timeline.record.start.at <= time)
+      // Retention may have removed a first snapshot whose clock was wrong.
+      if (
+        ((await opened.timeline.snapshots())[0] ?? opened.timeline.record.start).at <= time ||
+        opened.timeline.record.start.at <= time
+      )
         return { ...opened, warnings: await gapWarning(opened, later, time) };
       later = opened.timeline;
       // Nothing says when it began, so the time may be one of its own.

@@ -85,7 +85,8 @@ test("a state needs one snapshot, and the objects between it and the point, each
   const { snapshots, merged, single } = early.reads;
   assert.deepEqual([early.revision, snapshots, merged.length, single], [older.revision + 2, [older.index], 1, []]);
   const timed = await reading((d, catalog) => rebuildPoint(d, catalog, { database: "/db", point: { time: early.at } }));
-  assert.deepEqual([timed.index, timed.reads], [early.index, early.reads]);
+  const head = keysOf(objects, /^log\/000002/).slice(-1); // it says whether a clock was set back
+  assert.deepEqual([timed.index, timed.reads], [early.index, { ...early.reads, single: head }]);
 });
 
 test("a range of the log needs no snapshot, and few objects beside its own", async () => {

@@ -50,7 +50,11 @@ export async function fetchBackup(d: BackupDependencies, catalog: Catalog, optio
   const chosen = await catalog.choose(options.timeline, from ?? to);
   const fetcher = new Fetcher(d, catalog, chosen, await chosen.timeline.snapshots(), options);
   await d.disk.makeFolder(joinPath(folder, SNAPSHOTS_FOLDER));
-  await (need.kind === "log" ? fetcher.fetchRange(need) : fetcher.fetchNewest(need.log));
+  // Where times are out of order, the whole log is fetched, and the command finds its entries there.
+  const isTimeAfterIndex = from !== undefined && !("time" in from) && to !== undefined && "time" in to;
+  const { index } = isTimeAfterIndex ? await catalog.choose(chosen.timeline.number, to) : chosen;
+  const range = index === undefined ? { from, to } : { from: undefined, to: undefined };
+  await (need.kind === "log" ? fetcher.fetchRange({ ...need, ...range }) : fetcher.fetchNewest(need.log));
   const others = options.timeline === undefined ? await fetcher.otherTimelines() : [];
   const { warnings, hasGap } = fetcher;
   return { timeline: chosen.timeline.number, warnings: [...chosen.warnings, ...warnings, ...others], hasGap };

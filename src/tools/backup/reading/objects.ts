@@ -53,7 +53,7 @@ export function undefinedIfUnreadable(error: unknown): undefined {
   throw error;
 }
 
-/** The objects of a folder whose names `parse` accepts. */
+/** The objects of a folder whose names `parse` accepts, in the order of their keys, which not all stores keep. */
 export async function listNamed<Name>(
   store: ObjectStore,
   folder: string,
@@ -65,7 +65,7 @@ export async function listNamed<Name>(
     const name = parse(object.key);
     if (name !== undefined) found.push({ ...object, name });
   }
-  return found;
+  return found.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
 /** The results for the items in their order, with several requests in flight. An error is thrown in its turn. */

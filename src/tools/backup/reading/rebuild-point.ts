@@ -4,6 +4,7 @@ import type { BackupDependencies } from "../dependencies.js";
 import { timeText } from "./advice.js";
 import type { Catalog } from "./catalog.js";
 import { rebuild, type BackupPoint, type RebuildOptions, type Rebuilt } from "./rebuild.js";
+import { headOrFault } from "./timeline.js";
 
 export interface PointOptions extends Pick<RebuildOptions, "database" | "point" | "onProgress"> {
   /** By default the newest one, or the one that was current at the time of `point`. */
@@ -20,9 +21,10 @@ export interface RebuiltPoint extends Rebuilt {
 export async function rebuildPoint(
   d: BackupDependencies,
   catalog: Catalog,
-  { timeline: asked, database, point, onProgress }: PointOptions,
+  { timeline: asked, database, point: given, onProgress }: PointOptions,
 ): Promise<RebuiltPoint> {
-  const { timeline, end, warnings } = await catalog.choose(asked, point);
+  const { timeline, end, warnings, index } = await catalog.choose(asked, given);
+  const point = index === undefined ? given : { index };
   return withOthersAdvice(catalog, timeline.number, async () => {
     const adviceWithoutSnapshot = (): Promise<string> => catalog.adviceBefore(timeline.number);
     const rebuilt = await rebuild(d, timeline, { database, end, point, onProgress, adviceWithoutSnapshot });
@@ -33,7 +35,13 @@ export async function rebuildPoint(
           `(revision ${rebuilt.revision}, ${timeText(rebuilt.at)}): choose an earlier point`,
       );
     }
-    return { ...rebuilt, timeline: timeline.number, warnings: [...warnings, ...rebuilt.skipped.map(skippedWarning)] };
+    const all = [...warnings, ...rebuilt.skipped.map(skippedWarning)];
+    const head = rebuilt.snapshot.sequence > end.sequence ? await headOrFault(timeline, end) : undefined;
+    if (head instanceof BackupError)
+      all.push(
+        `${head.detail}. The snapshot of ${timeText(rebuilt.at)} has its entries, but any later ones may have been lost with it`,
+      );
+    return { ...rebuilt, timeline: timeline.number, warnings: all };
   });
 }
 

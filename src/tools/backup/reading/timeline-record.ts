@@ -59,7 +59,7 @@ export async function findRecord(d: Dependencies, number: number): Promise<Found
   }
   if (!(stored instanceof BackupError)) return { record: stored };
   if (isNewerFormat(stored)) throw stored;
-  // A timeline that begins in the far future makes retention keep the one before it.
+  // Nothing says when it began, so no time is taken to be later than its start.
   const start = { index: 0, at: TIME_MAX, voters: [], logBytes: 0 };
   const id = header?.timelineId ?? NO_ID;
   return { record: { format: FORMAT, number, id, clusterId: UNKNOWN_CLUSTER, cause: "damage", start }, fault };
@@ -70,7 +70,12 @@ export async function listManifests({ store }: Dependencies, number: number): Pr
   return (await listNamed(store, folderOf("snapshots", number), maybeSnapshotName))
     .map(({ name }) => name)
     .filter(({ isManifest }) => isManifest)
-    .sort((a, b) => a.index - b.index || a.at - b.at);
+    .sort(compareSnapshots);
+}
+
+/** Sorts the oldest snapshot first. Times decide only between snapshots of the same state. */
+export function compareSnapshots(a: SnapshotName, b: SnapshotName): number {
+  return a.index - b.index || a.sequence - b.sequence || a.at - b.at;
 }
 
 /** The copies in those manifests that can be read, the last one written first. */

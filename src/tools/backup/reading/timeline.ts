@@ -21,7 +21,7 @@ import {
 } from "../format/keys.js";
 import { decodeManifest, type Manifest, type Position, type TimelineRecord } from "../format/records.js";
 import type { StoredObject } from "../object-store.js";
-import { inOrder, joinParts, listNamed, maybeRecord, missing, withUrl } from "./objects.js";
+import { inOrder, joinParts, listNamed, maybeRecord, missing, undefinedIfUnreadable, withUrl } from "./objects.js";
 import { findRecord, listManifests } from "./timeline-record.js";
 
 export type TimelineDependencies = Pick<BackupDependencies, "store" | "codec" | "sha256">;
@@ -78,7 +78,7 @@ export class Timeline {
     const after = newest === undefined ? undefined : `${folderOf("log", newest)}~`;
     let last = newest;
     for await (const { key } of d.store.list("log/", after)) {
-      if (maybeSequenceOf(key) !== undefined) last = maybeTimelineOf(key);
+      if (maybeSequenceOf(key) !== undefined) last = Math.max(last ?? 0, maybeTimelineOf(key)!);
     }
     return last === undefined ? undefined : Timeline.open(d, last);
   }
@@ -112,10 +112,15 @@ export class Timeline {
     return listNamed(this.#d.store, folderOf("log", this.number), maybeSequenceOf, after);
   }
 
-  /** The last frame that there must be, by the listings. The newest frame is never merged, so one follows each merged object. */
+  /**
+   * The last frame that there must be, by the listings. The newest frame is never merged, so one follows each merged object. The frames before a
+   * snapshot count even if they are lost: later entries under their numbers would be passed over by those who read from that snapshot.
+   */
   async end(): Promise<BackupEnd> {
-    const afterMerged = (await this.merged()).reduce((last, { name }) => Math.max(last, name.last + 1), 0);
-    const sequence = Math.max(afterMerged, (await this.unmerged(afterMerged)).at(-1)?.name ?? 0);
+    const [merged, snapshots] = await Promise.all([this.merged(), this.snapshots()]);
+    const afterMerged = merged.reduce((last, { name }) => Math.max(last, name.last + 1), 0);
+    const listed = (await this.unmerged(afterMerged)).at(-1)?.name ?? 0;
+    const sequence = Math.max(afterMerged, listed, (snapshots.at(-1)?.sequence ?? 1) - 1);
     return { timelineId: this.record.id, sequence };
   }
 
@@ -126,9 +131,22 @@ export class Timeline {
    * @throws BackupError
    */
   async checkEnd(end: BackupEnd, snapshot: Cursor, index: number): Promise<void> {
+    if (snapshot.sequence === end.sequence + 1) await this.#checkNotReused(end, index);
     if (snapshot.sequence <= end.sequence + 1 && snapshot.index <= index) return;
     if ((await this.end()).sequence <= end.sequence)
       throw missing(this.#d.store, logKey(this.number, end.sequence + 1));
+  }
+
+  /** After the loss of the newest frames, a writer of an earlier release uses their numbers again. */
+  async #checkNotReused(end: BackupEnd, index: number): Promise<void> {
+    const last = (await this.unmerged()).findLast(({ name }) => name <= end.sequence);
+    const frame = last && (await this.#maybeFrame(last.name).catch(undefinedIfUnreadable));
+    if (frame !== undefined && frame.header.position.index > index)
+      throw withUrl(
+        this.#d.store,
+        frame.key,
+        damaged(`it has entries after ${index}, but its number is from before the snapshot`),
+      );
   }
 
   /** @throws BackupError */
@@ -152,7 +170,7 @@ export class Timeline {
    */
   async *frames(from: Cursor, end: BackupEnd): AsyncGenerator<StoredFrame> {
     let { index } = from;
-    for await (const frame of this.#framesInSequence(from.sequence, end.sequence)) {
+    for await (const frame of this.#framesFrom(from, end.sequence)) {
       const { first, position } = frame.header;
       if (position.index <= index && index === from.index) continue;
       if (index === from.index ? first > index + 1 : first !== index + 1)
@@ -170,6 +188,38 @@ export class Timeline {
     } catch (error) {
       throw withUrl(store, key, error);
     }
+  }
+
+  /** The first frames after a snapshot's place may have only entries that the snapshot has. Their loss costs nothing. */
+  async *#framesFrom(from: Cursor, last: number): AsyncGenerator<StoredFrame> {
+    let fault: BackupError | undefined;
+    let isNeeded = false;
+    for (let next = from.sequence; ;) {
+      try {
+        for await (const frame of this.#framesInSequence(next, last)) {
+          const { sequence, first, position, successor } = frame.header;
+          const followsFault = fault !== undefined && !isNeeded;
+          // A seal after a damaged frame does not know that frame's entries.
+          isNeeded ||= position.index > from.index || successor !== undefined;
+          if (followsFault && (first > from.index + 1 || successor !== undefined)) throw fault!;
+          [fault, next] = [undefined, sequence + 1];
+          yield frame;
+        }
+        return;
+      } catch (error) {
+        if (!isUnreadable(error) || isNeeded) throw error;
+        fault ??= error;
+        next = await this.#firstListedAfter(next);
+        if (next > last) throw fault;
+      }
+    }
+  }
+
+  /** The first frame of the next object; `Infinity` if there is none. */
+  async #firstListedAfter(sequence: number): Promise<number> {
+    const [single] = await this.unmerged(sequence + 1);
+    const merged = (await this.merged()).find(({ name }) => name.first > sequence);
+    return Math.min(single?.name ?? Infinity, merged?.name.first ?? Infinity);
   }
 
   async *#framesInSequence(first: number, last: number): AsyncGenerator<StoredFrame> {

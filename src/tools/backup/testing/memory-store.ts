@@ -77,6 +77,7 @@ export function fakeCodec({ recipient, identity }: { recipient?: number; identit
   return {
     encrypts: recipient !== undefined,
     canDecrypt: identity !== undefined,
+    recipientsId: recipient?.toString(),
     async *pack(parts) {
       if (recipient !== undefined) yield Uint8Array.of(recipient);
       for await (const part of parts)

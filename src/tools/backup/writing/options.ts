@@ -11,7 +11,7 @@ export interface BackupTiming {
   readonly frameBytesMax: number;
   /** How long a writer relies on what it knows of the head. At most a third of `upkeepMs`. */
   readonly confirmedMsMax: number;
-  /** Time between two passes that merge and remove objects, if anything was written. */
+  /** Time between two passes that check, merge and remove objects. */
   readonly upkeepMs: number;
   /** Fewer frames in a row are not merged. */
   readonly mergedFramesMin: number;

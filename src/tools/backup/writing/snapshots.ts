@@ -12,7 +12,8 @@ import type { Digest } from "../../restore/index.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { DIGEST_BYTES } from "../format/frame.js";
 import { manifestKey, ownerOf, snapshotKey, type SnapshotName } from "../format/keys.js";
-import { encodeRecord, type Manifest, type TimelineRecord } from "../format/records.js";
+import type { Manifest, TimelineRecord } from "../format/records.js";
+import { writeRecord } from "../reading/objects.js";
 import type { Pace } from "./work.js";
 
 const CHUNK_BYTES = mebibytes(1);
@@ -106,6 +107,7 @@ export async function uploadSnapshot(
       timeline: record,
       index,
       isEncrypted,
+      recipientsId: codec.recipientsId,
       bytes,
       sha256: hexOfBytes(digest.digest()),
       plainBytes,
@@ -122,8 +124,7 @@ export async function commitSnapshot(
   { store }: BackupDependencies,
   { timeline, name, manifest }: UploadedSnapshot,
 ): Promise<void> {
-  const bytes = encodeRecord(manifest);
-  await store.write(manifestKey(timeline, name), [bytes], bytes.length);
+  await writeRecord(store, manifestKey(timeline, name), manifest);
 }
 
 /** The form that `etcdutl snapshot restore` accepts. */

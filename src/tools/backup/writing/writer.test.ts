@@ -28,23 +28,24 @@ test("a write is in the backup a second later, across segments of the log", asyn
   await f.stop();
 });
 
-test("an idle member makes no request, and a busy one makes one a second", async () => {
-  const f = await BackupFixture.start({ timing: { upkeepMs: 30_000, confirmedMsMax: 10_000 } });
+test("an idle member only looks for questions and audits, and a busy one also writes once a second", async () => {
+  const f = await BackupFixture.start({ timing: { upkeepMs: 30_000, confirmedMsMax: 10_000, keepMs: 30_000 } });
+  const count = (pattern: RegExp): number => f.store.requests.filter((request) => pattern.test(request)).length;
   await f.write(2);
   await f.pass(61);
   f.store.requests.length = 0;
-  await f.pass(100);
-  assert.equal(f.store.requests.join(), "");
+  await f.pass(90);
+  assert.deepEqual(
+    [/^read owner-question/, /^list/, /^read (timelines|snapshots).*json$/, /^(?!list|read)/].map(count),
+    [45, 12, 6, 0],
+  );
   await f.write(2);
   f.store.requests.length = 0;
   for (let i = 0; i < 40; i++) {
     await f.put();
     await f.pass(0.25);
   }
-  assert.ok(
-    f.store.requests.length <= 11 && f.store.requests.every((request) => request.startsWith("create log/")),
-    f.store.requests.join(),
-  );
+  assert.ok(count(/^create log/) <= 11 && count(/^(?!create log|read owner-question)/) === 0, f.store.requests.join());
   await f.stop();
 });
 

@@ -60,6 +60,7 @@ export class Writer implements ChainHolder {
   readonly #running: Promise<void>;
   #keeper: Keeper | undefined;
   #status: SourceStatus | undefined;
+  #restore: BackupState["restore"];
   #mustAttach = false;
   #isStopping = false;
   /** What `stop` reports if it ends now; undefined once nothing is left to upload. */
@@ -84,7 +85,15 @@ export class Writer implements ChainHolder {
 
   get state(): Pick<
     BackupState,
-    "duty" | "timeline" | "durableIndex" | "uploadedAt" | "completeAt" | "snapshotAt" | "rehearsal" | "rehearsalDueAt"
+    | "duty"
+    | "timeline"
+    | "durableIndex"
+    | "uploadedAt"
+    | "completeAt"
+    | "snapshotAt"
+    | "rehearsal"
+    | "rehearsalDueAt"
+    | "restore"
   > {
     const duty = this.#status?.duty ?? "none";
     const { timeline, index, at } = this.#durable;
@@ -99,7 +108,16 @@ export class Writer implements ChainHolder {
       snapshotAt: snapshot?.at ?? 0,
       rehearsal,
       rehearsalDueAt: this.#keeper?.rehearsalDueAt ?? 0,
+      restore: this.#restore,
     };
+  }
+
+  /** What the leader's last audit has found, until a new snapshot has healed it. */
+  get flaws(): BackupState["problems"] {
+    const flaw = this.#keeper?.flaw;
+    return flaw === undefined
+      ? []
+      : [{ task: "snapshot", code: flaw.code, reason: `${flaw.detail}. A new snapshot is being uploaded` }];
   }
 
   attachAgain(): void {
@@ -264,6 +282,7 @@ export class Writer implements ChainHolder {
     else if (this.#durable.timeline !== timeline) log.info("continuing the backup", fields);
     totals.uploadedBytes.snapshot += began?.snapshotBytes ?? 0;
     this.chain = chain;
+    this.#restore = chain.timeline.record.restore;
     this.#durable = { timeline, index, at };
     this.#waits.succeeded();
   }

@@ -22,12 +22,14 @@ const ID_BYTES = 16;
 export function nextRecord(
   { random }: Pick<BackupDependencies, "random">,
   previous: Newest | undefined,
-  content: Pick<TimelineRecord, "clusterId" | "cause" | "start">,
+  content: Pick<TimelineRecord, "clusterId" | "cause" | "start" | "restore">,
 ): TimelineRecord {
+  const before = previous?.timeline.record;
   return {
     format: FORMAT,
     number: (previous?.timeline.number ?? 0) + 1,
     id: hexOfBytes(random.bytes(ID_BYTES)),
+    ...(before?.clusterId === content.clusterId && before.restore !== undefined ? { restore: before.restore } : {}),
     ...content,
   };
 }

@@ -28,14 +28,14 @@ const timing = { keepMs: KEEP, mergedFramesMin: 3, mergedBytesMax: 40 };
 const threeSnapshots = snapshots(snapshot(1, 3 * KEEP), snapshot(4, KEEP), snapshot(8, 1));
 
 /** `removes` has `|` between the lists, and `merges` between the objects. */
-type Outcome = { removes?: string; merges?: string; hasMore?: true };
+type Outcome = { removes?: string; merges?: string };
 
 const CASES: [title: string, facts: Partial<UpkeepFacts>, outcome: Outcome][] = [
   ["the newest frame is not merged", frames(1, 2, 3), {}],
-  ["a run is merged", frames(1, 2, 3, 4), { merges: "f1 f2 f3", hasMore: true }],
-  ["a hole divides runs", frames(1, 2, 4, 5, 6, 7), { merges: "f4 f5 f6", hasMore: true }],
-  ["the size divides a run", frames(1, 2, 3, 4, 5, 6, 7), { merges: "f1 f2 f3 f4|f5 f6", hasMore: true }],
-  ["frames stay while their merged object is new", { ...frames(1, 2, 3, 4), ...merged([1, 3]) }, { hasMore: true }],
+  ["a run is merged", frames(1, 2, 3, 4), { merges: "f1 f2 f3" }],
+  ["a hole divides runs", frames(1, 2, 4, 5, 6, 7), { merges: "f4 f5 f6" }],
+  ["the size divides a run", frames(1, 2, 3, 4, 5, 6, 7), { merges: "f1 f2 f3 f4|f5 f6" }],
+  ["frames stay while their merged object is new", { ...frames(1, 2, 3, 4), ...merged([1, 3]) }, {}],
   [
     "they go when it has settled",
     { ...frames(1, 2, 3, 4, 5), ...merged([1, 3]), settled: new Set(["m1-3"]) },
@@ -54,6 +54,27 @@ const CASES: [title: string, facts: Partial<UpkeepFacts>, outcome: Outcome][] = 
   [
     "nothing goes without a retention",
     { ...threeSnapshots, ...frames(1, 2), timing: { ...timing, keepMs: undefined } },
+    {},
+  ],
+  ["dates alone remove nothing", { ...threeSnapshots, ...frames(1, 2), expiredIndex: -1 }, {}],
+  [
+    "a late snapshot with an old date is no base",
+    { ...snapshots(snapshot(1, 2 * KEEP), snapshot(4, 400 * KEEP), snapshot(8, 1)), expiredIndex: 10 },
+    {},
+  ],
+  [
+    "a snapshot from the far future expires, too",
+    snapshots(snapshot(1, 3 * KEEP), snapshot(4, -400 * KEEP), snapshot(8, 1)),
+    { removes: "s1.json|s1.db" },
+  ],
+  [
+    "a manifest without its file is no base",
+    snapshots(snapshot(1, 3 * KEEP), snapshot(4, 2 * KEEP).slice(1), snapshot(8, 2), snapshot(9, 1)),
+    {},
+  ],
+  [
+    "an upload that has just appeared is not abandoned",
+    { ...snapshots(snapshot(2, 2 * ABANDONED_MS, { hasManifest: false })), settled: new Set() },
     {},
   ],
   ["two snapshots stay, however old", snapshots(snapshot(1, 9 * KEEP), snapshot(4, 8 * KEEP)), {}],
@@ -82,13 +103,18 @@ const CASES: [title: string, facts: Partial<UpkeepFacts>, outcome: Outcome][] = 
 
 for (const [title, facts, outcome] of CASES) {
   test(title, () => {
-    const none = { snapshots: [], merged: [], unmerged: [], settled: new Set<string>() };
+    const none = {
+      snapshots: [],
+      merged: [],
+      unmerged: [],
+      expiredIndex: Infinity,
+      settled: new Set(facts.snapshots?.map(({ key }) => key)),
+    };
     const plan = decideUpkeep({ timelineId: `${OWNER}ffff`, now: NOW, timing, ...none, ...facts });
     const found = {
       removes: plan.removals.map((keys) => keys.join(" ")).join("|"),
       merges: plan.merges.map((group) => group.map(({ key }) => key).join(" ")).join("|"),
-      hasMore: plan.hasMore,
     };
-    assert.deepEqual(found, { removes: "|", merges: "", hasMore: false, ...outcome });
+    assert.deepEqual(found, { removes: "|", merges: "", ...outcome });
   });
 }

@@ -1,22 +1,17 @@
 /** Decides which objects of a timeline are merged, and which are removed. */
-import { ownerOf, type MergedName, type SnapshotName } from "../../format/keys.js";
-import type { StoredObject } from "../../object-store.js";
+import type { MergedName, SnapshotName } from "../../format/keys.js";
 import type { BackupTiming } from "../options.js";
+import { completeSnapshots, stemOf, type Listing, type Named } from "./listing.js";
 
 /** An upload that was not committed after this time never will be. */
 export const ABANDONED_MS = 24 * 3600 * 1000;
 /** So that a snapshot that turns out to be damaged is never the only one. */
 const SNAPSHOTS_MIN = 2;
 
-type Named<Name> = StoredObject & { readonly name: Name };
-
-/** All in the order of their keys. */
-export interface UpkeepFacts {
-  readonly timelineId: string;
-  readonly snapshots: readonly Named<SnapshotName & { readonly isManifest: boolean }>[];
-  readonly merged: readonly Named<MergedName>[];
-  readonly unmerged: readonly Named<number>[];
-  /** The keys of merged objects that existed a whole interval ago. Readers and writers have had time to notice them. */
+export interface UpkeepFacts extends Listing {
+  /** A snapshot with this entry is older than the time to keep, by running time; -1 if none is known to be. */
+  readonly expiredIndex: number;
+  /** The keys of merged objects and snapshots that existed a whole interval ago. Readers and writers have had time to notice them. */
   readonly settled: ReadonlySet<string>;
   /** Milliseconds since 1970. */
   readonly now: number;
@@ -28,22 +23,25 @@ export interface UpkeepPlan {
   readonly removals: readonly (readonly string[])[];
   /** Consecutive frames that become one object. */
   readonly merges: readonly (readonly Named<number>[])[];
-  /** Whether a later pass has work, even if nothing is written. */
-  readonly hasMore: boolean;
 }
 
 export function decideUpkeep(facts: UpkeepFacts): UpkeepPlan {
-  const { timelineId, snapshots, merged, unmerged, settled, now, timing } = facts;
-  const committed = snapshots.filter(({ name }) => name.isManifest && name.owner === ownerOf(timelineId));
-  const base = oldestNeeded(committed, now, timing.keepMs);
+  const { expiredIndex, snapshots, merged, unmerged, settled, now, timing } = facts;
+  const committed = completeSnapshots(facts);
+  const isExpired = ({ name }: Named<SnapshotName>): boolean =>
+    name.index <= expiredIndex && mayBeOlder(name.at, now, timing.keepMs);
+  // The oldest moment to keep is restored from the newest snapshot before it.
+  const found = committed.findLastIndex(isExpired);
+  const base = Math.max(0, Math.min(found, committed.length - SNAPSHOTS_MIN));
   const kept = committed.slice(base);
   const stems = new Set(kept.map(({ key }) => stemOf(key)));
   const expired = new Set(committed.slice(0, base).map(({ key }) => stemOf(key)));
   const unused = snapshots.filter(
-    ({ key, name }) => expired.has(stemOf(key)) || (!stems.has(stemOf(key)) && now - name.at > ABANDONED_MS),
+    ({ key, name }) =>
+      expired.has(stemOf(key)) ||
+      (!stems.has(stemOf(key)) && settled.has(key) && mayBeOlder(name.at, now, ABANDONED_MS)),
   );
-  const isPast = timing.keepMs !== undefined && kept.length > 0 && now - kept[0]!.name.at >= timing.keepMs;
-  const firstNeeded = isPast ? Math.min(...kept.map(({ name }) => name.sequence)) : 0;
+  const firstNeeded = found >= 0 ? Math.min(...kept.map(({ name }) => name.sequence)) : 0;
   const frames = unmerged.slice(0, -1); // the newest one stays, so that writers find the head
   const coverOf = (sequence: number): Named<MergedName>[] =>
     merged.filter(({ name }) => name.first <= sequence && sequence <= name.last);
@@ -65,19 +63,12 @@ export function decideUpkeep(facts: UpkeepFacts): UpkeepPlan {
   return {
     removals: removals.map((objects) => objects.map(({ key }) => key)),
     merges,
-    hasMore: merges.length > 0 || loose.length < waiting.length,
   };
 }
 
-/** The position of the newest snapshot from before the time to keep: the oldest moment to keep is restored from it. */
-function oldestNeeded(committed: readonly Named<SnapshotName>[], now: number, keepMs: number | undefined): number {
-  if (keepMs === undefined) return 0;
-  const found = committed.findLastIndex(({ name }) => now - name.at >= keepMs);
-  return Math.max(0, Math.min(found, committed.length - SNAPSHOTS_MIN));
-}
-
-function stemOf(key: string): string {
-  return key.slice(0, key.indexOf("."));
+/** A date can only keep an object, never remove it. One that is far in the future is wrong, and does not keep it. */
+export function mayBeOlder(at: number, now: number, ageMs: number | undefined): boolean {
+  return Math.abs(now - at) >= (ageMs ?? Infinity);
 }
 
 function runsOf(frames: readonly Named<number>[]): Named<number>[][] {

@@ -1,4 +1,4 @@
-/** What only the leader does for the timeline that it writes: snapshots, upkeep and rehearsals. */
+/** What only the leader does for the timeline that it writes: snapshots, audits, upkeep and rehearsals. */
 import { formatDuration } from "../../../../base/go-duration.js";
 import {
   BackupError,
@@ -10,9 +10,11 @@ import {
 import type { BackupDependencies } from "../../dependencies.js";
 import { rehearsalKey, timelineKey } from "../../format/keys.js";
 import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../format/records.js";
-import { maybeRecord } from "../../reading/objects.js";
+import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import { Timeline } from "../../reading/timeline.js";
 import type { Chain } from "../log/chain.js";
+import { audit, maybeOtherRecipients } from "./audit.js";
+import { listTimeline, manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
 import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
 import type { BackupOptions } from "../options.js";
 import { rehearse } from "./rehearsal.js";
@@ -44,12 +46,16 @@ export class Keeper {
   /** Undefined before it was read; `null` if there is none that can be relied on. */
   snapshot: LastSnapshot | null | undefined;
   rehearsal: Rehearsal | undefined;
+  /** Why the newest state may not be restorable until the next snapshot is complete. */
+  flaw: BackupError | undefined;
   readonly #d: KeeperDependencies;
   readonly #work: Work;
   readonly #upkeep: Upkeep;
   readonly #taker: SnapshotTaker;
-  /** The last pass, on the monotonic clock, and the head then. */
-  #pass = { at: -Infinity, sweptAt: -Infinity, sequence: 0, hasMore: true };
+  /** The last pass and the last sweep, on the monotonic clock. */
+  #pass = { at: -Infinity, sweptAt: -Infinity };
+  /** The frame before the newest snapshot whose loss was logged last. */
+  #loggedLoss: number | undefined;
   /** A rehearsal that the store does not know of yet. */
   #unsaved: Rehearsal | undefined;
   #failedRehearsals = 0;
@@ -72,11 +78,10 @@ export class Keeper {
 
   /** Begins what is due. */
   onTick(status: SourceStatus, { head }: Chain): void {
-    const { clock, options, tasks } = this.#d;
-    const sincePass = clock.now() - this.#pass.at;
-    const hasWork = this.#pass.hasMore || head.sequence !== this.#pass.sequence || this.#unsaved !== undefined;
-    if (sincePass >= (hasWork ? options.upkeepMs : options.snapshotMsMax))
-      tasks.begin("upkeep", () => this.#keepUp(head.sequence));
+    const { clock, codec, options, tasks } = this.#d;
+    if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
+    const flaw = this.snapshot && maybeOtherRecipients(codec, this.snapshot, head.position);
+    if (flaw) this.#onFlaw(flaw);
     // They share the room for one copy of `db`.
     if (this.snapshot === undefined || tasks.isRunning("snapshot") || tasks.isRunning("rehearsal")) return;
     const now = clock.wallNow();
@@ -96,23 +101,26 @@ export class Keeper {
   }
 
   async #keepUp(sequence: number): Promise<void> {
-    const { clock, options, holder, log } = this.#d;
+    const { clock, options, holder, log, store } = this.#d;
     if (!(await this.#checkRecord())) return holder.attachAgain(); // the objects are not this cluster's to change
-    if ((await this.timeline.end()).sequence < sequence) holder.attachAgain();
-    else if (sequence === this.#pass.sequence && this.snapshot !== undefined) holder.attachAgain(); // an idle writer would not notice a seal
-    await this.#readLast();
+    const known = this.snapshot;
+    const listing = await listTimeline(store, this.timeline);
+    const listed = listing.unmerged.at(-1)?.name ?? 0;
+    // The newest frames are lost, or there is a seal, which an idle writer would not notice.
+    if (listed < sequence || (listed > sequence && holder.chain?.head.sequence === sequence)) holder.attachAgain();
+    await this.#audit(listing, Math.min(listed, sequence), known);
     await this.#saveRehearsal();
-    const { hasMore, damage } = await this.#upkeep.run(this.timeline, this.#work.pace);
+    const damage = await this.#upkeep.run(this.timeline, listing, this.#work.pace);
     for (const { sequence: at, error } of damage) {
       log.warn("an object of the backup cannot be merged", { error: error.message });
-      if (this.snapshot && this.snapshot.sequence <= at) this.snapshot = null; // only a later one leads past it
+      if (this.snapshot && this.snapshot.sequence <= at) this.#onFlaw(error); // only a later one leads past it
     }
     let { sweptAt } = this.#pass;
     if (clock.now() - sweptAt >= Math.min(options.snapshotMsMax, options.keepMs ?? Infinity)) {
       await this.#upkeep.sweep();
       sweptAt = clock.now();
     }
-    this.#pass = { at: clock.now(), sweptAt, sequence, hasMore };
+    this.#pass = { at: clock.now(), sweptAt };
   }
 
   /** Writes the timeline's record again if it was lost. Returns false if the store has another backup or a later timeline in its place. */
@@ -135,23 +143,42 @@ export class Keeper {
     return true;
   }
 
-  /** An earlier leader may have done these, and the objects may have been removed since. */
-  async #readLast(): Promise<void> {
-    const { store, codec } = this.#d;
-    const { timeline, snapshot: known } = this;
-    const name = (await timeline.snapshots()).at(-1);
-    if (known === null || (known !== undefined && name?.at === known.at)) return;
-    const manifest = name && (await timeline.manifest(name).catch(undefinedIfUnreadable));
-    this.rehearsal ??= await maybeRecord(store, rehearsalKey(timeline.number), decodeRehearsal).catch(
-      undefinedIfUnreadable,
-    );
+  /** Also learns what an earlier leader has done. @param known the snapshot from before the listing */
+  async #audit(listing: Listing, lastSequence: number, known: Keeper["snapshot"]): Promise<void> {
+    const { timeline } = this;
+    this.#taker.onListed(manifestsOf(listing).at(-1)?.name);
+    if (known === null) return;
+    const found = await audit(this.#d, timeline, listing, lastSequence).catch((error: unknown) => {
+      if (isUnreadable(error)) return error;
+      throw error;
+    });
+    if (known === undefined)
+      this.rehearsal = await maybeRecord(this.#d.store, rehearsalKey(timeline.number), decodeRehearsal).catch(
+        undefinedIfUnreadable,
+      );
     if (this.snapshot !== known) return; // one was committed meanwhile
-    this.snapshot = name && manifest?.isEncrypted === codec.encrypts ? { ...name, logBytes: manifest.logBytes } : null;
+    if (found instanceof BackupError) return this.#onFlaw(found);
+    this.snapshot = found;
+    const lost = maybeMissingFrame(listing, manifestsOf(listing)[0]!.name.sequence, lastSequence);
+    if (lost !== undefined && lost !== this.#loggedLoss) {
+      this.#d.log.warn(
+        "an older part of the backup's log is missing: the newest state can be restored, and `walnut archive verify` shows which earlier ones",
+        { timeline: timeline.number, frame: lost },
+      );
+    }
+    this.#loggedLoss = lost;
+  }
+
+  #onFlaw(flaw: BackupError): void {
+    this.#d.log.warn("the backup needs a new snapshot, which is uploaded now", { reason: flaw.detail });
+    this.flaw = flaw;
+    this.snapshot = null;
   }
 
   async #takeSnapshot({ databaseBytes }: SourceStatus): Promise<void> {
     const { name, manifest } = await this.#taker.take(databaseBytes);
     this.snapshot = { ...name, logBytes: manifest.logBytes };
+    this.flaw = undefined;
     this.#d.holder.onSnapshotUploaded(manifest.bytes);
   }
 
@@ -195,8 +222,7 @@ export class Keeper {
   async #saveRehearsal(): Promise<void> {
     const rehearsal = this.#unsaved;
     if (rehearsal === undefined) return;
-    const bytes = encodeRecord(rehearsal);
-    await this.#d.store.write(rehearsalKey(this.timeline.number), [bytes], bytes.length);
+    await writeRecord(this.#d.store, rehearsalKey(this.timeline.number), rehearsal);
     if (this.#unsaved === rehearsal) this.#unsaved = undefined;
   }
 
@@ -207,9 +233,4 @@ export class Keeper {
       if (chain !== undefined && chain.head.position.index >= index) return chain;
     }
   }
-}
-
-function undefinedIfUnreadable(error: unknown): undefined {
-  if (isUnreadable(error)) return undefined;
-  throw error;
 }

@@ -6,6 +6,7 @@
 import { formatDuration } from "../../../../base/go-duration.js";
 import type { BackupSource } from "../../../../server/backup/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
+import type { SnapshotName } from "../../format/keys.js";
 import type { TimelineRecord } from "../../format/records.js";
 import type { Chain } from "../log/chain.js";
 import type { BackupOptions } from "../options.js";
@@ -35,6 +36,9 @@ export class SnapshotTaker {
   /** A copy whose upload has failed, and an upload whose manifest has. */
   #copy: (DatabaseCopy & { readonly place: Place }) | undefined;
   #uploaded: UploadedSnapshot | undefined;
+  #newest: SnapshotName | undefined;
+  /** When the last copy was made, on the monotonic clock. */
+  #copiedAt = -Infinity;
 
   constructor(d: SnapshotTakerDependencies, record: TimelineRecord) {
     this.#d = d;
@@ -46,12 +50,16 @@ export class SnapshotTaker {
     return this.#copy !== undefined || this.#uploaded !== undefined;
   }
 
+  /** Tells it the newest snapshot in the store. */
+  onListed(newest: SnapshotName | undefined): void {
+    this.#newest = newest;
+  }
+
   /** Call it once at a time. @throws BackupError, DiskError; errors of the source */
   async take(databaseBytes: number): Promise<UploadedSnapshot> {
     const { clock, log, untilDurable } = this.#d;
     const began = clock.now();
-    if (this.#uploaded === undefined || !this.#isFresh(this.#uploaded.name))
-      this.#uploaded = await this.#upload(databaseBytes);
+    if (this.#uploaded === undefined || !this.#isFresh()) this.#uploaded = await this.#upload(databaseBytes);
     const uploaded = this.#uploaded;
     const { index, revision } = uploaded.name;
     // The log vouches for the snapshot: it could not have been written by another cluster with this ID.
@@ -69,12 +77,12 @@ export class SnapshotTaker {
     if (copy !== undefined) await this.#d.scratch.remove(copy.path);
   }
 
-  #isFresh({ at }: { readonly at: number }): boolean {
-    return Math.abs(this.#d.clock.wallNow() - at) < this.#d.options.snapshotMsMin;
+  #isFresh(): boolean {
+    return this.#d.clock.now() - this.#copiedAt < this.#d.options.snapshotMsMin;
   }
 
   async #upload(databaseBytes: number): Promise<UploadedSnapshot> {
-    if (this.#copy !== undefined && !this.#isFresh(this.#copy)) await this.dropCopy();
+    if (this.#copy !== undefined && !this.#isFresh()) await this.dropCopy();
     // A millisecond later, for a new name.
     const copy = this.#copy ? { ...this.#copy, at: this.#copy.at + 1 } : await this.#makeCopy(databaseBytes);
     this.#copy = copy;
@@ -93,7 +101,10 @@ export class SnapshotTaker {
     const path = await scratch.pathFor(databaseBytes);
     try {
       const copy = await copySource(this.#d, source, path, work.pace);
-      return { ...copy, place: await (await untilDurable(0)).placeAfter(copy.index) };
+      this.#copiedAt = this.#d.clock.now();
+      // One that replaces a snapshot of the same state must sort after it, whatever the clock says.
+      const at = this.#newest?.index === copy.index ? Math.max(copy.at, this.#newest.at + 1) : copy.at;
+      return { ...copy, at, place: await (await untilDurable(0)).placeAfter(copy.index) };
     } catch (error) {
       await scratch.remove(path);
       throw error;

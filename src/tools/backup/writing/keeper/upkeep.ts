@@ -1,17 +1,12 @@
 /** Merges small objects and removes old ones. It needs no key, and may be interrupted anywhere or run by two writers at once. */
 import { isUnreadable, type BackupError } from "../../../../server/backup/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
-import {
-  DATA_FOLDERS,
-  folderOf,
-  maybeSnapshotName,
-  maybeTimelineOf,
-  mergedKey,
-  timelineKey,
-} from "../../format/keys.js";
-import { inOrder, listNamed } from "../../reading/objects.js";
+import { DATA_FOLDERS, maybeTimelineOf, mergedKey, timelineKey } from "../../format/keys.js";
+import { inOrder } from "../../reading/objects.js";
 import { Timeline, type StoredFrame } from "../../reading/timeline.js";
-import { ABANDONED_MS, decideUpkeep } from "./decide-upkeep.js";
+import { ABANDONED_MS, decideUpkeep, mayBeOlder } from "./decide-upkeep.js";
+import { completeSnapshots, type Listing } from "./listing.js";
+import { RetentionAges } from "./retention-ages.js";
 import type { BackupTiming } from "../options.js";
 import type { Pace } from "../work.js";
 
@@ -19,13 +14,8 @@ const READS_IN_FLIGHT_MAX = 4;
 /** Keys that are removed at a time. */
 const REMOVED_KEYS_MAX = 1000;
 
-export interface UpkeepResult {
-  readonly hasMore: boolean;
-  /** Frames that could not be merged. */
-  readonly damage: readonly Damage[];
-}
-
-interface Damage {
+/** A frame that could not be merged. */
+export interface Damage {
   readonly sequence: number;
   readonly error: BackupError;
 }
@@ -33,7 +23,9 @@ interface Damage {
 export class Upkeep {
   readonly #d: BackupDependencies;
   readonly #timing: BackupTiming;
-  /** When each merged object was first seen, on the monotonic clock. */
+  /** Undefined if everything is kept for ever. */
+  readonly #ages: RetentionAges | undefined;
+  /** When each merged object and snapshot was first seen, on the monotonic clock. */
   #seenAt = new Map<string, number>();
 
   constructor(d: BackupDependencies, timing: BackupTiming) {
@@ -43,22 +35,24 @@ export class Upkeep {
       ...timing,
       keepMs: timing.keepMs === undefined ? undefined : Math.max(timing.keepMs, timing.upkeepMs),
     };
+    this.#ages = this.#timing.keepMs === undefined ? undefined : new RetentionAges(d, this.#timing.keepMs);
   }
 
   /** One pass over the timeline that is being written. @throws BackupError */
-  async run(timeline: Timeline, pace: Pace): Promise<UpkeepResult> {
+  async run(timeline: Timeline, listing: Listing, pace: Pace): Promise<Damage[]> {
     const { store, clock } = this.#d;
     const timing = this.#timing;
-    const snapshots = await listNamed(store, folderOf("snapshots", timeline.number), maybeSnapshotName);
-    const [merged, unmerged] = [await timeline.merged(), await timeline.unmerged()];
+    const newest = completeSnapshots(listing).at(-1);
+    if (newest !== undefined) await this.#ages?.advance(timeline.record, newest.name.index);
+    const expired = this.#ages?.expired;
     const now = clock.now();
-    this.#seenAt = new Map(merged.map(({ key }) => [key, this.#seenAt.get(key) ?? now]));
+    this.#seenAt = new Map(
+      [...listing.merged, ...listing.snapshots].map(({ key }) => [key, this.#seenAt.get(key) ?? now]),
+    );
     const settled = new Set([...this.#seenAt].flatMap(([key, at]) => (now - at >= timing.upkeepMs ? [key] : [])));
     const plan = decideUpkeep({
-      timelineId: timeline.record.id,
-      snapshots,
-      merged,
-      unmerged,
+      ...listing,
+      expiredIndex: expired?.timelineId === timeline.record.id ? expired.index : -1,
       settled,
       now: clock.wallNow(),
       timing,
@@ -73,7 +67,7 @@ export class Upkeep {
         damage,
       );
     }
-    return { hasMore: plan.hasMore && damage.length === 0, damage };
+    return damage;
   }
 
   /** Removes the timelines that ended before the time to keep, and what interrupted writes have left. @throws BackupError */
@@ -87,10 +81,11 @@ export class Upkeep {
   async #removeOldTimelines(keepMs: number): Promise<void> {
     const { store, clock } = this.#d;
     const numbers = await Timeline.numbers(this.#d);
+    const firstNeeded = await this.#firstNeededTimeline(numbers);
     // The record goes first, so that no timeline is listed with a part of its objects.
     while (
-      numbers.length > 1 &&
-      clock.wallNow() - (await Timeline.open(this.#d, numbers[1]!)).record.start.at >= keepMs
+      numbers[0]! < firstNeeded &&
+      mayBeOlder((await Timeline.open(this.#d, numbers[1]!)).record.start.at, clock.wallNow(), keepMs)
     ) {
       this.#d.log.info("removing an old timeline from the backup", { timeline: numbers[0] });
       await store.remove([timelineKey(numbers.shift()!)]);
@@ -99,13 +94,20 @@ export class Upkeep {
     for (const folder of DATA_FOLDERS) await this.#removeBefore(`${folder}/`, numbers[0]!);
   }
 
+  /** The newest timeline that is known to have begun before the time to keep, and still has a snapshot; 0 if there is none. */
+  async #firstNeededTimeline(numbers: readonly number[]): Promise<number> {
+    const expired = this.#ages?.expired;
+    if (expired === undefined || numbers.indexOf(expired.timeline) < 1) return 0;
+    const timeline = await Timeline.open(this.#d, expired.timeline);
+    return timeline.record.id === expired.timelineId && (await timeline.snapshots()).length > 0 ? timeline.number : 0;
+  }
+
   async #removeBefore(folder: string, timeline: number): Promise<void> {
     const { store } = this.#d;
     const keys: string[] = [];
     for await (const { key } of store.list(folder)) {
       const number = maybeTimelineOf(key);
-      if (number === undefined) continue;
-      if (number >= timeline) break;
+      if (number === undefined || number >= timeline) continue;
       if (keys.push(key) === REMOVED_KEYS_MAX) await store.remove(keys.splice(0));
     }
     if (keys.length > 0) await store.remove(keys);

@@ -32,7 +32,7 @@ export class Arrivals {
   of(first: number, last: number): ArrivalRange[] {
     const found: ArrivalRange[] = [];
     for (const range of this.#ranges) {
-      if (range.last >= first) found.push([Math.min(range.last, last), range.at, range.at - range.after]);
+      if (range.last >= first) found.push([Math.min(range.last, last), range.at, Math.max(0, range.at - range.after)]);
       if (range.last >= last) break;
     }
     return found.length > 0 ? found : [[last, this.#seen.at, this.#seen.at]];

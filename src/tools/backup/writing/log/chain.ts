@@ -7,6 +7,7 @@
  */
 import type { Entry } from "../../../../base/proto/raft.js";
 import type { SourceStatus } from "../../../../server/backup/index.js";
+import { isInOrder } from "../../../archive/time-order.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { encodeEntries, maybeMarkOf } from "../../format/entries.js";
 import { encodeFrame, PAYLOAD_BYTES_MAX } from "../../format/frame.js";
@@ -112,7 +113,20 @@ export class Chain {
     const plain = encodeEntries(timelineId, entries);
     const arrivals = times.of(first, index);
     const mark = maybeMarkOf(entries) ?? before.mark;
-    const position = { index, at: arrivals.at(-1)![1], mark, voters, logBytes: before.logBytes + plain.length };
+    const clockSetBackIndex = isInOrder([before, ...arrivals.map(([, at]) => ({ at }))])
+      ? before.clockSetBackIndex
+      : index;
+    const id = codec.recipientsId;
+    const recipients = before.recipients?.id === id ? before.recipients : { id, sinceIndex: before.index };
+    const position = {
+      index,
+      at: arrivals.at(-1)![1],
+      mark,
+      voters,
+      logBytes: before.logBytes + plain.length,
+      clockSetBackIndex,
+      recipients,
+    };
     const header = { timelineId, sequence: sequence + 1, first, position, arrivals };
     const payload = await joinParts(codec.pack([plain]), PAYLOAD_BYTES_MAX);
     return {

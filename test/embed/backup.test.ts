@@ -61,12 +61,26 @@ test("a member with autopilot is killed and loses its directory, and comes back 
   };
   assert.match(await ask("lease", "timetolive", "7", "--keys"), /TTL\(3600s\).*\[leased\]/);
   await until(async () => (await metric(second.address, "timeline")) === 2, "the backup goes on", OFTEN);
-  const report = JSON.parse(await ask("doctor", "--json")) as { backup: { url: string }[]; checks: { seen: string }[] };
+  const report = JSON.parse(await ask("doctor", "--json")) as {
+    backup: { url: string }[];
+    checks: { seen: string }[];
+    findings: { code: string }[];
+  };
   assert.equal(report.backup[0]?.url, url);
   assert.match(report.checks.at(-1)!.seen, /^last upload .* ago, no rehearsal yet$/);
+  const codes = report.findings.map(({ code }) => code).filter((code) => code.startsWith("backup-"));
+  assert.deepEqual(codes, ["backup-not-encrypted", "backup-restored"]);
   const anonymous = await (await fetch(`http://${second.address}/walnut/backup`)).text();
   assert.match(anonymous, /"duty":"leader"/);
   assert.doesNotMatch(anonymous, /file:/);
+
+  await second.kill();
+  const third = await servers.start(walnut(), config, options);
+  await until(async () => (await metric(third.address, "timeline")) === 2, "the backup goes on", OFTEN);
+  assert.match(
+    await (await fetch(`http://${third.address}/walnut/backup`)).text(),
+    /"restore":\{"at":\d+,"stateAt":\d+/,
+  );
 });
 
 test("a member in a worker thread starts while its store is missing, and then uploads and rehearses", async (t) => {

@@ -26,7 +26,7 @@ export function backupOf(given: GivenFlags): BackupOptions | undefined {
     .map((text) => text.trim());
   // A variable of the shell that is not set must not turn encryption off.
   if (recipients?.includes("") === true)
-    reject("--backup-recipient is empty: give a public key, age1…, or remove the flag for a backup without encryption");
+    reject("--backup-recipient is empty: give a public key, age1…, or remove the flag");
   return {
     url: given.get("backup-url")!,
     recipients,

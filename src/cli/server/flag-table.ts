@@ -601,7 +601,7 @@ const BACKUP = {
     kind: "list",
     isRepeatable: true,
     default: "",
-    help: "Public key of age for which the backup is encrypted; can be repeated. Without one, nothing is encrypted.",
+    help: "Public key of age for which the backup is encrypted; can be repeated. Without one or an identity, nothing is encrypted.",
   },
   "backup-identity-file": {
     ...OWN,

@@ -15,6 +15,8 @@ import type { ServerOptions } from "./options.js";
 import { throwInvalidOptions } from "./tls.js";
 
 const BACKUP_PATH = "/walnut/backup";
+/** How long the page shows an automatic restore. */
+const RESTORE_SHOWN_MS = 24 * 3600 * 1000;
 
 /** Checks the settings; nothing is written before the first call of the service. @throws BackupError */
 export type OpenBackup = (setup: BackupSetup, platform: Pick<Platform, "clock" | "log">) => Promise<BackupService>;
@@ -76,12 +78,14 @@ export function backupEndpoints(
 
 /** It has ages, so that the reader's clock does not matter. What is unknown is left out. */
 function contentOf({ url, state }: BackupService, mayRead: boolean, now: number): object {
-  const { duty, isConditional, timeline, durableIndex, rehearsal } = state;
+  const { duty, isConditional, timeline, durableIndex, rehearsal, restore } = state;
   const age = (at: number): number | undefined => (at === 0 ? undefined : Math.max(0, now - at) / 1000);
   return {
     url: mayRead ? url : undefined,
     duty,
     isConditional,
+    isEncrypted: state.isEncrypted,
+    recipientsId: state.recipientsId,
     timeline,
     lastIndex: durableIndex,
     lagSeconds: lagMsOf(state, now) / 1000,
@@ -90,6 +94,7 @@ function contentOf({ url, state }: BackupService, mayRead: boolean, now: number)
     rehearsalAgeSeconds: age(rehearsal?.at ?? 0),
     rehearsalOutcome: rehearsal?.outcome,
     rehearsalOverdueSeconds: age(state.rehearsalDueAt),
+    restore: restore && Math.abs(now - restore.at) < RESTORE_SHOWN_MS ? restore : undefined,
     problems: state.problems.map(({ task, code, reason }) => ({ task, code, reason: mayRead ? reason : undefined })),
   };
 }

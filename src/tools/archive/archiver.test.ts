@@ -186,9 +186,10 @@ async function startArchiver(
   { disk, log }: ArchiveFixture,
   server: FakeServer,
   options: Partial<ArchiverOptions> = {},
+  clock = new FastClock(),
 ): Promise<{ archiver: Archiver; stop: () => Promise<void> }> {
   const archiver = await Archiver.open(
-    { disk, log, clock: new FastClock(), sha256: () => createHash("sha256") },
+    { disk, log, clock, sha256: () => createHash("sha256") },
     {
       walFolder: "/data/wal",
       archive: ARCHIVE,
@@ -215,6 +216,28 @@ async function rangesIn({ disk }: ArchiveFixture, archive: string): Promise<numb
   assert.deepEqual(damage, []);
   return parts.map(({ first, last }) => [first, last]);
 }
+
+test("a start with a clock that is far ahead removes nothing", async (t) => {
+  const day = 24 * 3600 * 1000;
+  const fixture = new ArchiveFixture();
+  const server = new FakeServer(fixture);
+  const wal = await fixture.create(SMALL);
+  for (const [nth, days] of [0, 2, 400].entries()) {
+    await save(wal, server, 1 + 10 * nth, 11 + 10 * nth);
+    const clock = Object.assign(new FastClock(), { wallNow: () => (1000 + days) * day });
+    const { archiver, stop } = await startArchiver(
+      t,
+      fixture,
+      server,
+      { keepMs: 7 * day, snapshotIntervalMs: day },
+      clock,
+    );
+    await until(() => archiver.figures.snapshotIndex === 10 + 10 * nth);
+    await stop();
+  }
+  await wal.close();
+  assert.equal((await listNames(fixture.disk, `${ARCHIVE}/snapshots`)).length, 3);
+});
 
 test("a log that begins after a snapshot has no gap, even if archive.json has one; a later gap counts", async (t) => {
   const fixture = new ArchiveFixture();

@@ -29,7 +29,8 @@ export function selectByTime<Point extends Dated>(
   now: number,
 ): Selection<Point> {
   // Two kinds of times are plainly wrong: those in the future, and those from before the history began.
-  const past = points.filter(({ at }) => at <= Math.max(now, time) + CLOCK_TOLERANCE_MS);
+  const future = now + CLOCK_TOLERANCE_MS;
+  const past = time > future ? points : points.filter(({ at }) => at <= future); // a time in the future puts the reader's clock in doubt
   const credible = past.filter(({ at }) => at >= past[0]!.at - CLOCK_TOLERANCE_MS);
   const next = credible.findIndex(({ at }) => at > time);
   if (next === 0 || credible.length === 0) return { kind: "too-early" };

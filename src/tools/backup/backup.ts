@@ -57,12 +57,18 @@ export class Backup implements BackupService {
   /** Checks the store in the background, so that each member reports wrong settings at its start, and not when it first leads. */
   constructor(d: BackupDependencies, options: BackupOptions) {
     this.url = d.store.url;
-    this.#store = new CheckedStore(d.store, d.log);
+    this.#store = new CheckedStore(d);
     this.#d = { ...d, store: this.#store };
     this.#options = options;
     this.#tasks = new Tasks(d, options.uploadMs);
     this.#scratch = new Scratch(d.disk, options.scratch);
     this.#work = new Work(d.clock, Infinity);
+    if (!d.codec.encrypts) {
+      d.log.warn(
+        "the backup is not encrypted, so whoever can read the store can read all keys and values: add --backup-identity-file or --backup-recipient",
+        { url: this.url },
+      );
+    }
     if (d.codec.encrypts && !d.codec.canDecrypt) {
       d.log.warn(
         "the backup is encrypted and there is no identity file: a rehearsal only compares checksums, and autopilot cannot restore",

@@ -20,7 +20,7 @@ export async function handOver(
   given: BackupDependencies,
   clusterId: string,
 ): Promise<{ readonly timeline: number; readonly clusterId: string }> {
-  const d = { ...given, store: new CheckedStore(given.store, given.log) };
+  const d = { ...given, store: new CheckedStore(given) };
   await mustHaveTimeline(d);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const newest = await maybeNewest(d);

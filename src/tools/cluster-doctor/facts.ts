@@ -137,6 +137,11 @@ export interface BackupPage {
   readonly duty: string;
   /** Null until the store has answered. */
   readonly isConditional: boolean | null;
+  /** Null for a member of an earlier release. The fingerprint of the recipients is also null without encryption. */
+  readonly isEncrypted: boolean | null;
+  readonly recipientsId: string | null;
+  /** An automatic restore of the last day: its time, and the time and the last entry of its state. Milliseconds since 1970. */
+  readonly restore: { readonly at: number; readonly stateAt: number; readonly index: number } | null;
   readonly timeline: number;
   readonly lastIndex: number;
   readonly lagSeconds: number;

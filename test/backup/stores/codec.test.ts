@@ -33,13 +33,22 @@ test("each recipient opens an object, and a codec with keys also opens a plain o
     [writer, reader, plain].map(({ encrypts, canDecrypt }) => [encrypts, canDecrypt]),
     [
       [true, false],
-      [false, true],
+      [true, true],
       [false, false],
     ],
   );
   const packed = await bytesOf(writer.pack([Buffer.from("text")]));
   for (const codec of [keyed, reader]) assert.equal(String(await bytesOf(codec.unpack([packed], true))), "text");
-  assert.equal(String(await bytesOf(keyed.unpack(reader.pack([Buffer.from("text")]), false))), "text");
+  assert.equal(String(await bytesOf(keyed.unpack(plain.pack([Buffer.from("text")]), false))), "text");
+});
+
+test("an identity file without a recipient encrypts for each of its identities", async () => {
+  const both = await openCodec([], fileWith(`${key.identity}\n${other.identity}\n`));
+  const packed = await bytesOf(both.pack([Buffer.from("text")]));
+  for (const { file } of [key, other])
+    assert.equal(String(await bytesOf((await openCodec([], file)).unpack([packed], true))), "text");
+  assert.equal(both.recipientsId, (await openCodec([other.recipient, key.recipient], undefined)).recipientsId);
+  assert.notEqual(both.recipientsId, keyed.recipientsId);
 });
 
 test("a wrong key and a missing key are no damage", async () => {

@@ -40,6 +40,21 @@ test("writes have a checksum that all stores know, and share a connection", asyn
   assert.equal(connections(), 1);
 });
 
+test("a listing skips ahead only in a store that has listed its keys in order", async (t) => {
+  const sorted = Array.from({ length: 20 }, (_, nth) => `prod/a/${10 + nth}`);
+  const truncated = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
+  for (const keys of [sorted, sorted.toReversed()]) {
+    const { store, requests } = await mockStore(t, (_, count) =>
+      count === 1 ? page(keys, truncated) : page(["prod/a/60"]),
+    );
+    assert.deepEqual(await keysIn(store, "a/", "a/50"), ["a/60"]);
+    assert.deepEqual(
+      requests.map(({ query }) => query.get("start-after")),
+      [null, keys === sorted ? "prod/a/50" : null],
+    );
+  }
+});
+
 test("throttling, a conflict and a damaged upload are repeated, a few times", async (t) => {
   const refusals = [
     refusal(503, "SlowDown"),
@@ -110,7 +125,7 @@ test("a listing is decoded if the store has encoded it, and goes on after an emp
   assert.deepEqual(
     requests.map(({ query }) => [query.get("start-after"), query.get("continuation-token")]),
     [
-      ["prod/a/0", null],
+      [null, null],
       [null, "x+/="],
       [null, "y"],
     ],

@@ -7,23 +7,13 @@ import { UNKNOWN_CLUSTER, type Position } from "../format/records.js";
 import { newestPointAdvice, timeText, verifyAdvice } from "./advice.js";
 import { unpackSnapshot } from "./download.js";
 import { missing } from "./objects.js";
+import type { Chosen, Opened } from "./opened.js";
 import type { BackupPoint } from "./rebuild.js";
 import { listManifests, readCopies } from "./timeline-record.js";
 import { headOrFault, noBackup, Timeline } from "./timeline.js";
 import { maybeChosenDespiteClock } from "./wrong-clocks.js";
 
-/** A timeline, and where it ended when it was opened. */
-export interface Opened {
-  readonly timeline: Timeline;
-  readonly end: BackupEnd;
-}
-
-/** `warnings` are sentences about damage that costs nothing, and about the choice. */
-export interface Chosen extends Opened {
-  readonly warnings: readonly string[];
-  /** The entry for the time that was asked for, if the times are out of order. Readers must then not search by time. */
-  readonly index?: number;
-}
+export type { Chosen, Opened };
 
 export class Catalog {
   /** The timeline with the newest state. */

@@ -3,7 +3,7 @@ import { BackupError, isUnreadable } from "../../../server/backup/index.js";
 import { isInOrder, selectByTime } from "../../archive/time-order.js";
 import type { BackupDependencies } from "../dependencies.js";
 import { timeText } from "./advice.js";
-import type { Chosen, Opened } from "./catalog.js";
+import type { Chosen, Opened } from "./opened.js";
 import { headOrFault, type Cursor } from "./timeline.js";
 
 interface Point {

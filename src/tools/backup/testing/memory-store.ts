@@ -23,12 +23,14 @@ export class MemoryStore implements ObjectStore {
     return [...this.objects.keys()].filter((key) => key.startsWith(folder)).sort();
   }
 
+  /** In descending order, so that all tests show that nothing relies on the order of a listing. */
   async *list(folder: string, after = ""): AsyncGenerator<StoredObject> {
     const sized = (key: string): StoredObject => ({ key, bytes: this.objects.get(key)!.length });
     yield* await this.#request("list", folder, () =>
       this.keys(folder)
         .filter((key) => key > after)
-        .map(sized),
+        .map(sized)
+        .reverse(),
     );
   }
 

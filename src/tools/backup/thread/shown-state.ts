@@ -56,8 +56,9 @@ export class ShownState {
   onDuty(duty: Duty, now: number): void {
     if (duty === "none") {
       this.#behind = undefined;
-      const { isConditional, uploadedBytes, failures, gaps } = this.#reported;
-      if (this.#reported.duty !== "none") this.#reported = { ...UNKNOWN, isConditional, uploadedBytes, failures, gaps };
+      const { isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps } = this.#reported;
+      if (this.#reported.duty !== "none")
+        this.#reported = { ...UNKNOWN, isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps };
     } else if (this.#reported.duty !== duty) {
       this.#behind ??= { completeAt: this.#reported.completeAt || now };
       this.#reported = { ...this.#reported, duty };

@@ -1,6 +1,7 @@
 /** Finds out whether a store has conditional writes, before anything relies on them. */
-import { utf8FromText } from "../../../base/text.js";
-import type { Log } from "../../../base/platform/index.js";
+import { hexOfBytes, utf8FromText } from "../../../base/text.js";
+import type { Log, Random } from "../../../base/platform/index.js";
+import type { BackupDependencies } from "../dependencies.js";
 import { PROBE_KEY } from "../format/keys.js";
 import type { ObjectStore } from "../object-store.js";
 
@@ -18,8 +19,15 @@ export class CheckedStore implements ObjectStore {
   isConditional: boolean | undefined;
   readonly #store: ObjectStore;
   readonly #log: Log;
+  readonly #random: Random;
+  #checking: Promise<boolean> | undefined;
+  /** Kept across attempts: a store may allow only one write a second for a name. */
+  #hasWrittenProbe = false;
+  /** Whether the store accepts a conditional write of a new name; undefined until that was seen. Some stores reject each one. */
+  #acceptsCondition: boolean | undefined;
 
-  constructor(store: ObjectStore, log: Log) {
+  constructor({ store, log, random }: Pick<BackupDependencies, "store" | "log" | "random">) {
+    this.#random = random;
     this.#store = store;
     this.#log = log;
     this.url = store.url;
@@ -33,24 +41,56 @@ export class CheckedStore implements ObjectStore {
 
   /** @throws BackupError */
   async check(): Promise<boolean> {
-    if (this.isConditional !== undefined) return this.isConditional;
-    const isConditional =
-      !(await this.#store.create(PROBE_KEY, PROBE)) || !(await this.#store.create(PROBE_KEY, PROBE));
-    if (!isConditional && this.isConditional === undefined) {
-      this.#log.warn(
-        "the store has no conditional writes: two clusters that write to this URL in the same second can damage the backup, and a change of leaders can delay it",
-        { url: this.url },
-      );
-    }
-    return (this.isConditional = isConditional);
+    return this.isConditional ?? (this.#checking ??= this.#probe().finally(() => (this.#checking = undefined)));
   }
 
   /** Without conditional writes it looks first, which leaves a short time for two writers to collide. */
   async create(key: string, bytes: Uint8Array): Promise<boolean> {
-    if (await this.check()) return this.#store.create(key, bytes);
-    const found = await this.#store.read(key);
-    if (found === undefined) return this.#store.create(key, bytes);
-    for await (const _ of found) break;
+    if (await this.check()) {
+      const isCreated = await this.#createIfSupported(key, bytes);
+      if (isCreated !== undefined) return isCreated;
+    }
+    if (await this.#exists(key)) return false;
+    if (this.#acceptsCondition !== false) return this.#store.create(key, bytes);
+    await this.#store.write(key, [bytes], bytes.length);
+    return true;
+  }
+
+  async #probe(): Promise<boolean> {
+    const isCreated = await this.#createIfSupported(PROBE_KEY, PROBE);
+    if (isCreated === false) return (this.isConditional = true);
+    if (isCreated === true && !this.#hasWrittenProbe) {
+      this.#hasWrittenProbe = true;
+      return this.#probe();
+    }
+    this.#onUnconditional();
     return false;
+  }
+
+  /** Undefined if the store rejects each conditional write. */
+  async #createIfSupported(key: string, bytes: Uint8Array): Promise<boolean | undefined> {
+    if (await this.#store.create(key, bytes)) return (this.#acceptsCondition = true);
+    if (this.#acceptsCondition === true || (await this.#exists(key))) return false;
+    // The object may just have been removed. Only a name that nobody else uses gives certainty.
+    const unique = `${PROBE_KEY}-${hexOfBytes(this.#random.bytes(8))}`;
+    this.#acceptsCondition = (await this.#store.create(unique, PROBE)) || (await this.#exists(unique));
+    if (!this.#acceptsCondition) return void this.#onUnconditional();
+    await this.#store.remove([unique]);
+    return false;
+  }
+
+  #onUnconditional(): void {
+    if (this.isConditional === false) return;
+    this.isConditional = false;
+    this.#log.warn(
+      "the store has no conditional writes: two clusters that write to this URL in the same second can damage the backup, and a change of leaders can delay it",
+      { url: this.url },
+    );
+  }
+
+  async #exists(key: string): Promise<boolean> {
+    const found = await this.#store.read(key);
+    for await (const _ of found ?? []) break;
+    return found !== undefined;
   }
 }

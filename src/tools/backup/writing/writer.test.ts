@@ -274,6 +274,37 @@ test("a store without conditional writes is reported at the start, and used", as
   await f.stop();
 });
 
+const ODD_STORES: Record<string, (store: MemoryStore, now: () => number) => void> = {
+  "ignores conditions and allows one write a second for a name": (store, now) => {
+    const writtenAt = new Map<string, number>();
+    store.isConditional = false;
+    store.fault = (operation, key) => {
+      if (operation !== "create" && operation !== "write") return undefined;
+      return now() - (writtenAt.get(key) ?? -Infinity) < 1000 ? "fail" : void writtenAt.set(key, now());
+    };
+  },
+  "rejects each conditional write": (store) => void (store.create = () => Promise.resolve(false)),
+  "rejects each conditional write, and has the probe from another store": (store) => {
+    store.objects.set("conditional-write-check", new Uint8Array(1));
+    store.create = () => Promise.resolve(false);
+  },
+};
+
+for (const [title, prepare] of Object.entries(ODD_STORES)) {
+  test(`a store that ${title} gets one snapshot, and all entries`, async () => {
+    const machine = machineOf(new SimDisk());
+    const f = await BackupFixture.start({
+      machine,
+      prepareStore: (store) => prepare(store, () => machine.clock.now()),
+    });
+    await f.write(6);
+    await f.assertComplete();
+    const uploads = f.store.requests.filter((request) => /^write .*\.db\.gz$/.test(request));
+    assert.deepEqual([uploads.length, f.backup.state.isConditional, f.problems()], [1, false, []]);
+    await f.stop();
+  });
+}
+
 test("a bucket that is emptied under a running member is filled again", async () => {
   const f = await BackupFixture.start({ timing: QUICK_UPKEEP });
   await f.write(5);

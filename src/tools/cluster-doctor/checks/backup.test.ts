@@ -8,6 +8,9 @@ const PAGE: BackupPage = {
   url: "s3://b/p",
   duty: "none",
   isConditional: true,
+  isEncrypted: true,
+  recipientsId: "a",
+  restore: null,
   timeline: 1,
   lastIndex: 5000,
   lagSeconds: 0.4,
@@ -58,6 +61,9 @@ test("each fault of a backup is one finding, with a way out", () => {
     [[{ rehearsalOutcome: "failed" }, {}, {}], "critical backup-rehearsal-failed a1", /archive verify s3:/],
     [[{ rehearsalOverdueSeconds: 4000 }, {}, {}], "warning backup-rehearsal-overdue a1", /archive verify s3:/],
     [[{}, { isConditional: false }, {}], "warning backup-unconditional a2", /If-None-Match/],
+    [[{}, { isEncrypted: false, recipientsId: null }, {}], "warning backup-not-encrypted a2", /--backup-identity-file/],
+    [[{}, {}, { recipientsId: "b" }], "warning backup-recipients-differ a1,a2,a3", /the same --backup-recipient/],
+    [[{ restore: { at: 9000, stateAt: 1000, index: 7 } }, {}, {}], "note backup-restored a1,a2,a3", /keep them/],
     [[null, {}, {}], "critical backup-not-on-leader a1", /move-leader a2 --endpoints=http:\/\/m1:2379/],
     [[{}, {}, null], "warning backup-not-on-member a3", /Restart m3/],
     [[{}, {}, { url: "s3://b/q" }], "warning backup-urls-differ a1,a2,a3", /the same --backup-url/],
@@ -70,4 +76,11 @@ test("each fault of a backup is one finding, with a way out", () => {
     );
     assert.match(JSON.stringify(findings[0]!.steps), wayOut);
   }
+});
+
+test("the restore of an old state is a warning with its date and its age", () => {
+  const restore = { at: Date.UTC(2026, 3, 1), stateAt: Date.UTC(2026, 0, 1), index: 7 };
+  const [finding] = judge({ restore }, {}, {}).findings;
+  assert.equal(finding?.severity, "warning");
+  assert.match(finding.summary, /at 2026-04-01T00:00:00Z, to the state of 2026-01-01T00:00:00Z \(then 2160h0m0s old/);
 });

@@ -1,6 +1,7 @@
 /** Whether the continuous backup is current, and can be restored. */
 import { formatDuration } from "../../../base/go-duration.js";
 import { shellWord } from "../../../base/shell-word.js";
+import { utcText } from "../../../base/utc-time.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { backupOf, type BackupPage } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
@@ -9,6 +10,8 @@ const LAG_WARNING_SECONDS = 10;
 const LAG_CRITICAL_SECONDS = 300;
 /** A rehearsal of a large `db` takes minutes, and may wait for a snapshot. */
 const OVERDUE_SECONDS = 3600;
+/** A restored state that was older than this suggests a backup that had stopped. */
+const STALE_STATE_SECONDS = 24 * 3600;
 
 interface BackedUp {
   readonly member: Answering;
@@ -21,7 +24,8 @@ const WAYS_OUT: Readonly<Record<string, string>> = {
   BACKUP_DENIED: "Correct the credentials or their rights, or create the bucket or folder",
   BACKUP_SETTING_INVALID: "Correct the setting, and restart the member",
   BACKUP_OTHER_CLUSTER: "Give this cluster a --backup-url of its own, and restart its members one at a time",
-  BACKUP_WRONG_KEY: "Put all keys that were used into the file of --backup-identity-file, and restart the member",
+  BACKUP_WRONG_KEY:
+    "Keep all keys that were used in the file of --backup-identity-file. The leader uploads a snapshot for its recipients by itself",
   BACKUP_DAMAGED: "Find out what else changes or removes objects there, such as a lifecycle rule",
   BACKUP_DIFFERS: "See whether the check hashes names a member, and save a snapshot of another one now",
   BACKUP_THREAD_ENDED: "If it lasts, check the member's memory and the disks that the backup uses, and restart it",
@@ -41,6 +45,9 @@ export function checkBackup(cluster: ClusterView): Outcome {
     ...problems(cluster, all),
     ...(leading === undefined ? [] : rehearsal(leading)),
     ...unconditional(all),
+    ...unencrypted(all),
+    ...differentRecipients(all),
+    ...restored(all),
   ];
   const gaps = cluster.gaps(({ backup }) => backup ?? {});
   if (leading !== undefined) return { seen: seenOf(leading.page), findings, gaps };
@@ -176,6 +183,55 @@ function unconditional(all: readonly BackedUp[]): Problem[] {
       summary:
         "The backup's store has no conditional writes: a second cluster or a deposed leader can overwrite objects.",
       steps: [step("Upgrade the store, or use one that supports If-None-Match")],
+    },
+  ];
+}
+
+function unencrypted(all: readonly BackedUp[]): Problem[] {
+  const members = membersOf(all.filter(({ page }) => page.isEncrypted === false));
+  if (members.length === 0) return [];
+  const summary = `The backup is not encrypted on ${namesOf(members)}: whoever can read the store can read all keys and values.`;
+  const steps = [
+    step(
+      "Make a key with `age-keygen -o FILE`, unless other members have one, and keep a copy of it off these machines",
+    ),
+    step(`Restart ${namesOf(members)} with --backup-identity-file FILE, one at a time`),
+  ];
+  return [{ code: "backup-not-encrypted", severity: "warning", members: idsOf(members), summary, steps }];
+}
+
+function differentRecipients(all: readonly BackedUp[]): Problem[] {
+  const ids = [...new Set(all.flatMap(({ page }) => page.recipientsId ?? []))];
+  if (ids.length < 2) return [];
+  const groups = ids.map((id) => membersOf(all.filter(({ page }) => page.recipientsId === id)));
+  const summary =
+    `The members encrypt the backup for different recipients (${groups.map((group) => namesOf(group)).join("; ")}), ` +
+    "so the identity of one member may not open what another has uploaded.";
+  const steps = [
+    step("Give all members the same --backup-recipient and --backup-identity-file, and restart them one at a time"),
+  ];
+  return [{ code: "backup-recipients-differ", severity: "warning", members: idsOf(groups.flat()), summary, steps }];
+}
+
+function restored(all: readonly BackedUp[]): Problem[] {
+  const [restore] = all.flatMap(({ page }) => page.restore ?? []);
+  if (restore === undefined) return [];
+  const date = (at: number): string => `${utcText(Math.floor(at / 1000))}Z`;
+  const ageSeconds = (restore.at - restore.stateAt) / 1000;
+  const age = ageSeconds < 0 ? "a later time, so a clock was wrong" : `then ${timeText(ageSeconds)} old`;
+  return [
+    {
+      code: "backup-restored",
+      severity: Math.abs(ageSeconds) > STALE_STATE_SECONDS ? "warning" : "note",
+      members: idsOf(membersOf(all)),
+      summary:
+        `Autopilot restored this cluster from its backup at ${date(restore.at)}, to the state of ${date(restore.stateAt)} ` +
+        `(${age}; entry ${restore.index}). Any later writes to the old cluster are not in this one.`,
+      steps: [
+        step(
+          "Find out why all members were empty. If their old data directories still exist, keep them: they may have later writes",
+        ),
+      ],
     },
   ];
 }

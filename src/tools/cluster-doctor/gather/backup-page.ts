@@ -5,13 +5,16 @@ import { fieldsOf, parseJson, textOf } from "./journal.js";
 /** Null for any other page, such as that of a proxy. */
 export function parseBackupPage(text: string): BackupPage | null {
   const page = fieldsOf(parseJson(text));
-  const { duty, problems, isConditional } = page;
+  const { duty, problems, isConditional, isEncrypted } = page;
   if (typeof duty !== "string" || !Array.isArray(problems)) return null;
   const number = (name: string): number | null => (typeof page[name] === "number" ? page[name] : null);
   return {
     url: textOf(page["url"]),
     duty,
     isConditional: typeof isConditional === "boolean" ? isConditional : null,
+    isEncrypted: typeof isEncrypted === "boolean" ? isEncrypted : null,
+    recipientsId: textOf(page["recipientsId"]),
+    restore: restoreOf(page["restore"]),
     timeline: number("timeline") ?? 0,
     lastIndex: number("lastIndex") ?? 0,
     lagSeconds: number("lagSeconds") ?? 0,
@@ -26,4 +29,11 @@ export function parseBackupPage(text: string): BackupPage | null {
       reason: textOf(reason),
     })),
   };
+}
+
+function restoreOf(value: unknown): BackupPage["restore"] {
+  const { at, stateAt, index } = fieldsOf(value);
+  return typeof at === "number" && typeof stateAt === "number" && typeof index === "number"
+    ? { at, stateAt, index }
+    : null;
 }

@@ -1,5 +1,6 @@
 /** Encryption in the format of age. The library's own messages may repeat a key, so they are not passed on. */
-import { Decrypter, Encrypter } from "age-encryption";
+import { createHash } from "node:crypto";
+import { Decrypter, Encrypter, identityToRecipient } from "age-encryption";
 import { kibibytes } from "../../../../base/units.js";
 import { BackupError } from "../../../../server/backup/errors.js";
 import { blocksOf, printable, type Parts } from "../stores.js";
@@ -10,30 +11,43 @@ const BLOCK_BYTES = kibibytes(256);
 const HEADER_BYTES_MAX = 4 * BLOCK_BYTES;
 
 export class AgeKeys {
-  readonly hasRecipients: boolean;
   readonly identityFile: string | undefined;
+  readonly #recipients = new Set<string>();
   readonly #encrypter = new Encrypter();
   readonly #decrypter = new Decrypter();
 
-  private constructor(hasRecipients: boolean, identityFile: string | undefined) {
-    this.hasRecipients = hasRecipients;
+  private constructor(identityFile: string | undefined) {
     this.identityFile = identityFile;
   }
 
-  /** @throws BackupError `BACKUP_SETTING_INVALID` */
+  /** Without recipients, it encrypts for the identities of the file. @throws BackupError `BACKUP_SETTING_INVALID` */
   static async open(recipients: readonly string[], identityFile: string | undefined): Promise<AgeKeys> {
-    const keys = new AgeKeys(recipients.length > 0, identityFile);
+    const keys = new AgeKeys(identityFile);
     for (const [index, recipient] of recipients.entries()) {
       await checkRecipient(recipient.trim(), recipients.length === 1 ? "the recipient" : `recipient ${index + 1}`);
-      keys.#encrypter.addRecipient(recipient.trim());
+      keys.#addRecipient(recipient.trim());
     }
     if (identityFile === undefined) return keys;
-    readIdentities(identityFile, (identity) => keys.#decrypter.addIdentity(identity));
-    if (keys.hasRecipients && !(await keys.#opensOwnObjects()))
+    const identities: string[] = [];
+    readIdentities(identityFile, (identity) => {
+      keys.#decrypter.addIdentity(identity);
+      identities.push(identity);
+    });
+    if (recipients.length === 0)
+      for (const identity of identities) keys.#addRecipient(await identityToRecipient(identity));
+    if (recipients.length > 0 && !(await keys.#opensOwnObjects()))
       throw invalid(
         `no identity in ${printable(identityFile)} belongs to a recipient, so it could not open the backup: \`age-keygen -y FILE\` prints the recipients of a file`,
       );
     return keys;
+  }
+
+  /** A hash, because whoever knows a recipient can encrypt a forged object for it. */
+  get recipientsId(): string {
+    return createHash("sha256")
+      .update([...this.#recipients].sort().join())
+      .digest("hex")
+      .slice(0, 16);
   }
 
   async *encrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
@@ -61,6 +75,11 @@ export class AgeKeys {
     } finally {
       source.close();
     }
+  }
+
+  #addRecipient(recipient: string): void {
+    this.#recipients.add(recipient);
+    this.#encrypter.addRecipient(recipient);
   }
 
   async #opensOwnObjects(): Promise<boolean> {

@@ -15,16 +15,18 @@ export async function openCodec(recipients: readonly string[], identityFile: str
 class NodeCodec implements Codec {
   readonly encrypts: boolean;
   readonly canDecrypt: boolean;
+  readonly recipientsId: string | undefined;
   readonly #keys: AgeKeys | undefined;
 
   constructor(keys: AgeKeys | undefined) {
     this.#keys = keys;
-    this.encrypts = keys?.hasRecipients ?? false;
+    this.encrypts = keys !== undefined;
+    this.recipientsId = keys?.recipientsId;
     this.canDecrypt = keys?.identityFile !== undefined;
   }
 
   pack(parts: Parts): AsyncIterable<Uint8Array> {
-    return this.#keys?.hasRecipients === true ? this.#keys.encrypt(compress(parts)) : compress(parts);
+    return this.#keys === undefined ? compress(parts) : this.#keys.encrypt(compress(parts));
   }
 
   async *unpack(parts: Parts, isEncrypted: boolean): AsyncIterable<Uint8Array> {

@@ -19,6 +19,8 @@ import { partBytesFor, uploadInParts, Uploads } from "./multipart.js";
 const KEYS_MAX = 1000;
 /** For a store without DeleteObjects. */
 const REMOVALS_IN_FLIGHT = 8;
+/** So many keys in a row are not in order by chance. */
+const SORTED_KEYS_MIN = 20;
 
 export class S3Store implements ObjectStore {
   readonly url: string;
@@ -54,20 +56,25 @@ export class S3Store implements ObjectStore {
       EncodingType: "url",
     } as const;
     const tokens = new Set<string>();
-    // With a start outside the folder, SeaweedFS lists other folders, too.
-    let from: object =
-      after?.startsWith(folder) === true && after !== folder ? { StartAfter: this.#prefix + after } : {};
+    let from: object = {};
+    let [last, count, isSorted] = ["", 0, true];
     for (;;) {
       const page = await this.#connection.request(purpose, (client) =>
         client.send(new ListObjectsV2Command({ ...all, ...from })),
       );
       if (page.IsTruncated === undefined) throw this.#odd("the response is no listing", purpose);
-      yield* this.#objectsOf(page, folder, purpose).filter(({ key }) => compareKeys(key, after ?? "") > 0);
+      const objects = this.#objectsOf(page, folder, purpose);
+      for (const { key } of objects) [last, count, isSorted] = [key, count + 1, isSorted && compareKeys(last, key) < 0];
+      yield* objects.filter(({ key }) => compareKeys(key, after ?? "") > 0).sort((a, b) => compareKeys(a.key, b.key));
       if (!page.IsTruncated) return;
       const token = page.NextContinuationToken ?? "";
       if (token === "" || tokens.has(token)) throw this.#odd("the listing does not say where it continues", purpose);
       tokens.add(token);
-      from = { ContinuationToken: token };
+      // A store with another order would skip later keys, too. With a start outside the folder, SeaweedFS lists other folders.
+      const maySkip =
+        isSorted && count >= SORTED_KEYS_MIN && after?.startsWith(folder) === true && compareKeys(last, after) < 0;
+      from = maySkip ? { StartAfter: this.#prefix + after } : { ContinuationToken: token };
+      if (maySkip) last = after;
     }
   }
 
@@ -149,8 +156,7 @@ export class S3Store implements ObjectStore {
     });
     return objects
       .filter(({ name }) => !name.endsWith("/"))
-      .map(({ name, bytes }) => ({ key: name.slice(this.#prefix.length), bytes }))
-      .sort((a, b) => compareKeys(a.key, b.key));
+      .map(({ name, bytes }) => ({ key: name.slice(this.#prefix.length), bytes }));
   }
 
   #get(key: string, purpose: Purpose, range = {}): Promise<GetObjectCommandOutput> {

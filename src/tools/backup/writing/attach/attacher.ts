@@ -9,7 +9,14 @@ import { CommittedLog } from "../log/committed-log.js";
 import { decideAttach, type Comparison } from "./decide-attach.js";
 import type { BackupOptions } from "../options.js";
 import type { Scratch } from "../scratch.js";
-import { commitSnapshot, copySource, FIRST_PLACE, uploadSnapshot, type DatabaseCopy } from "../snapshots.js";
+import {
+  commitSnapshot,
+  copySource,
+  FIRST_PLACE,
+  uploadSnapshot,
+  type DatabaseCopy,
+  type UploadedSnapshot,
+} from "../snapshots.js";
 import { commitTimeline, nextRecord } from "./succession.js";
 import type { Work } from "../work.js";
 
@@ -29,6 +36,12 @@ export interface Attached {
   readonly began?: { readonly cause: TimelineRecord["cause"]; readonly snapshotBytes: number };
 }
 
+/** The first snapshot of a timeline that has not begun yet. */
+interface FirstUpload extends UploadedSnapshot {
+  readonly previousId: string | undefined;
+  hasManifest: boolean;
+}
+
 export class Attacher {
   readonly #d: AttacherDependencies;
   /** The timeline that was seen to have another history. That can no longer be seen once the log has lost the entry. */
@@ -37,6 +50,8 @@ export class Attacher {
   #behind: { readonly index: number; readonly since: number } | undefined;
   /** The copy for a new timeline whose upload has failed. */
   #copy: DatabaseCopy | undefined;
+  /** That copy in the store, if a later step has failed. The next attempt goes on from that step. */
+  #upload: FirstUpload | undefined;
 
   constructor(d: AttacherDependencies) {
     this.#d = d;
@@ -78,6 +93,7 @@ export class Attacher {
   async dropCopy(): Promise<void> {
     const copy = this.#copy;
     this.#copy = undefined;
+    this.#upload = undefined;
     if (copy !== undefined) await this.#d.scratch.remove(copy.path);
   }
 
@@ -95,25 +111,39 @@ export class Attacher {
     return clock.now() - this.#behind.since >= BEHIND_INTERVALS_MAX * options.uploadMs;
   }
 
-  async #begin(
+  async #uploadFirst(
     status: SourceStatus,
     previous: Newest | undefined,
     cause: TimelineRecord["cause"],
-  ): Promise<Attached | undefined> {
+  ): Promise<FirstUpload> {
     const d = this.#d;
     const copy = await this.#freshCopy(status);
+    const [kept, previousId] = [this.#upload, previous?.end.timelineId];
+    if (kept?.manifest.timeline.cause === cause && kept.previousId === previousId) return kept;
     const { index, at } = copy;
     const now = await d.source.status();
     const mark = await maybeMarkAt(d.disk, d.source.walDir, now, index);
     const start = { index, at, mark, voters: now.voters, logBytes: 0 };
     const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start });
     const uploaded = await uploadSnapshot(d, record, copy, FIRST_PLACE, d.work.pace);
-    await commitSnapshot(d, uploaded);
+    return (this.#upload = { ...uploaded, previousId, hasManifest: false });
+  }
+
+  async #begin(
+    status: SourceStatus,
+    previous: Newest | undefined,
+    cause: TimelineRecord["cause"],
+  ): Promise<Attached | undefined> {
+    const d = this.#d;
+    const uploaded = await this.#uploadFirst(status, previous, cause);
+    const { timeline: record, index } = uploaded.manifest;
+    if (!uploaded.hasManifest) await commitSnapshot(d, uploaded);
+    uploaded.hasManifest = true;
     const began = d.clock.now();
     const isCommitted = await commitTimeline(d, previous, record);
     await this.dropCopy();
     if (!isCommitted) return undefined;
-    const head = { sequence: 0, position: start, successor: undefined };
+    const head = { sequence: 0, position: record.start, successor: undefined };
     const log = new CommittedLog(d.disk, d.source.walDir, index + 1);
     return {
       chain: new Chain(d, d.options, new Timeline(d, record), head, log, began),
@@ -124,7 +154,8 @@ export class Attacher {
   /** The log must still continue it. It is then also later than the end of a timeline that the log no longer continues. */
   async #isUsable({ at, index }: DatabaseCopy, status: SourceStatus): Promise<boolean> {
     const { clock, options, disk, source } = this.#d;
-    if (Math.abs(clock.wallNow() - at) >= options.snapshotMsMin) return false;
+    const ageMsMax = this.#upload === undefined ? options.snapshotMsMin : options.snapshotMsMax;
+    if (Math.abs(clock.wallNow() - at) >= ageMsMax) return false;
     const { comparison, log } = await compareLog(disk, source.walDir, status, { index });
     await log?.close();
     return comparison === "continues";

@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { logKey, maybeSnapshotName } from "../../format/keys.js";
+import { BackupFixture } from "../../testing/fixture.js";
+import { fakeCodec, type MemoryStore } from "../../testing/memory-store.js";
+
+const timing = { upkeepMs: 9000, confirmedMsMax: 3000, mergedFramesMin: 3 };
+const keyed = (key: number): ReturnType<typeof fakeCodec> => fakeCodec({ recipient: key, identity: key });
+const failSnapshots: MemoryStore["fault"] = (operation, key) =>
+  operation === "write" && key.includes(".db.gz") ? "fail" : undefined;
+
+function lose({ store }: BackupFixture, pattern: RegExp): void {
+  const keys = store.keys().filter((key) => pattern.test(key));
+  assert.notDeepEqual(keys, []);
+  for (const key of keys) store.objects.delete(key);
+}
+
+for (const lost of [/\.db\.gz$/, /^snapshots.*json$/, /^merged/, /^log/, /^(log|merged)/, /^/]) {
+  test(`an idle leader heals the loss of ${String(lost)} within one pass`, async () => {
+    const f = await BackupFixture.start({ timing });
+    await f.write(6);
+    await f.pass(25);
+    lose(f, lost);
+    await f.pass(10);
+    await f.assertComplete();
+    assert.deepEqual(f.problems(), []);
+    await f.stop();
+  });
+}
+
+test("a loss is a problem until it is healed", async () => {
+  const f = await BackupFixture.start({ timing });
+  await f.write(3);
+  f.store.fault = failSnapshots;
+  lose(f, /^log.*01$/);
+  await f.pass(10);
+  assert.ok(f.problems().includes("BACKUP_DAMAGED"));
+  await f.stop();
+});
+
+test("a snapshot is restored without the frames before it, and later writes are not hidden behind it", async () => {
+  const first = await BackupFixture.start({ timing: { snapshotMsMax: 8000 } });
+  await first.write(4);
+  await first.pass(6);
+  lose(first, /^log/);
+  await first.assertComplete();
+  await first.stop();
+  const f = await BackupFixture.start({ machine: first.running, objects: first.store.objects });
+  await f.write(2);
+  await f.assertComplete();
+  await f.stop();
+});
+
+test("a lost frame after a snapshot's place matters only if it has entries that the snapshot lacks", async () => {
+  const f = await BackupFixture.start({ timing: { snapshotMsMax: 8000 } });
+  await f.write(2);
+  f.store.fault = (operation) => (operation === "create" ? "fail" : undefined); // so the snapshot is ahead of the log
+  await f.put();
+  await f.pass(6);
+  f.store.fault = () => undefined;
+  await f.pass(3);
+  await f.write(3);
+  const { sequence } = maybeSnapshotName(f.store.keys("snapshots/").at(-1)!)!;
+  lose(f, new RegExp(logKey(1, sequence)));
+  await f.assertComplete();
+  lose(f, new RegExp(logKey(1, sequence + 1)));
+  await assert.rejects(f.restore(), { code: "BACKUP_DAMAGED" });
+  await f.stop();
+});
+
+test("a new key restores at once, also after a member with the old key has uploaded; the same key needs no snapshot", async () => {
+  let f = await BackupFixture.start({ codec: keyed(1) });
+  const restart = async (key: number, fault: MemoryStore["fault"] = () => undefined): Promise<number> => {
+    await f.stop();
+    const prepareStore = (store: MemoryStore): void => void (store.fault = fault);
+    f = await BackupFixture.start({ machine: f.running, objects: f.store.objects, codec: keyed(key), prepareStore });
+    await f.write(2);
+    return f.store.keys("snapshots/").length / 2;
+  };
+  assert.deepEqual([await restart(1), await restart(2)], [1, 2]);
+  await f.assertComplete();
+  await restart(1, failSnapshots);
+  assert.ok(f.problems().includes("BACKUP_WRONG_KEY"));
+  assert.deepEqual([await restart(2), await restart(2), f.problems()], [3, 3, []]);
+  await f.assertComplete();
+  await f.stop();
+});

@@ -34,6 +34,7 @@ export function codecFor(random: Pick<SeededRandom, "bytes">, key: number, oldes
   const codec = simCodec({ bytes: (count) => random.bytes(count).fill(key, 0, 1) });
   return {
     ...codec,
+    recipientsId: key.toString(16).padStart(16, "0"),
     async *unpack(parts, isEncrypted) {
       const bytes = await joined(parts);
       if (bytes[0]! < oldestKey || bytes[0]! > key)

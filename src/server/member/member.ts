@@ -27,6 +27,7 @@ import { connectParts, type MemberParts, type PartsDependencies } from "./parts.
 import type { PeerTransport } from "../../storage/membership/peer-transport.js";
 import { type MemberState, stateMetrics } from "./maintenance/state-metrics.js";
 import { StoredFiles } from "./maintenance/stored-files.js";
+import { StoredLog } from "./maintenance/stored-log.js";
 import { defragmentAtBoot } from "./start/defragment-at-boot.js";
 import { adviseDoctor } from "./start/refusal.js";
 import { recordCompaction, storageTimings } from "./start/storage-timings.js";
@@ -74,6 +75,7 @@ export interface MemberHooks extends StartControl {
   readonly onBootProgress?: (progress: BootProgress) => void;
   /** Replaces the flags that say which cluster a member without data founds or joins. It may take as long as it needs. */
   readonly identify?: BootHooks["identify"];
+  readonly forcesWholeLog?: BootHooks["forcesWholeLog"];
   /** Called when the data directory was read, before the member talks to others. A rejection ends the start. */
   readonly onBooted?: (member: Member) => Promise<void>;
   /** The member has failed and must be discarded. Called once. */
@@ -119,6 +121,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly space: Space;
   readonly maintenance: MaintenanceRequests;
   readonly files: StoredFiles;
+  readonly log: StoredLog;
   readonly requests: LoggedRequests;
   readonly leadership: Leadership;
   readonly ownVersion: OwnVersion;
@@ -157,6 +160,7 @@ export class Member implements MemberServices, FailureHandler {
         );
       },
       identify: hooks.identify,
+      forcesWholeLog: hooks.forcesWholeLog,
       timings: storageTimings(metrics, platform.clock),
       ...(hooks.onBootProgress === undefined ? {} : { onProgress: hooks.onBootProgress }),
     };
@@ -203,6 +207,7 @@ export class Member implements MemberServices, FailureHandler {
     this.space = parts.space;
     this.maintenance = parts.maintenance;
     this.files = new StoredFiles(context.platform, booted.wal, parts.current);
+    this.log = new StoredLog(booted);
     this.requests = parts.requests;
     this.leadership = parts.leadership;
     this.ownVersion = parts.own;

@@ -127,6 +127,12 @@ export class Dialer {
     return request;
   }
 
+  /** See `RefusedHosts.maybeReason`. */
+  maybeTlsFailure(url: string): string | undefined {
+    const { host, port, socketPath } = peerAddress(url);
+    return this.#refused.maybeReason(socketPath ?? `${host}:${port}`);
+  }
+
   /** Starts a connection to one address of a host. */
   #open(host: string, port: number): Socket {
     const options = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: TCP_KEEP_ALIVE_MS };

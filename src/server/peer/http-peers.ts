@@ -84,6 +84,8 @@ export class HttpPeers implements PeerTransport {
   readonly autopilot: AutopilotTransport = {
     serve: (answer) => this.#port.serveAlways(AUTOPILOT_PATH, autopilotRoute(answer)),
     ask: (...request) => this.#client.askAutopilot(...request),
+    maybeTlsFailure: (urls) => urls.filter(isPeerUrl).flatMap((url) => this.#dialer.maybeTlsFailure(url) ?? [])[0],
+    isSought: () => this.#port.isSought,
   };
   readonly #port: PeerPort;
   readonly #dialer: Dialer;

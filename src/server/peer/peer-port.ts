@@ -54,6 +54,7 @@ export class PeerPort {
   readonly #early = new Map<string, PeerHandler>();
   /** Each ends the wait of a request that came before `serve`. */
   readonly #waiting = new Set<() => void>();
+  #soughtAt = -Infinity;
 
   private constructor(options: PeerPortOptions) {
     const { clock } = options;
@@ -92,6 +93,12 @@ export class PeerPort {
     return this.#urls;
   }
 
+  /** Whether another member has just asked for a stream before `serve`. It asks again as soon as its request has ended. */
+  get isSought(): boolean {
+    const { clock, timeouts } = this.#options;
+    return clock.now() - this.#soughtAt < timeouts.connectionMs;
+  }
+
   /** Sets the handler of all further requests. */
   serve(handler: PeerHandler): void {
     this.#handler = handler;
@@ -119,6 +126,7 @@ export class PeerPort {
     const handler = this.#early.get(request.path) ?? this.#handler;
     if (handler !== undefined) return handler(request);
     if (!request.path.startsWith("/raft/stream/")) return notServing(request);
+    this.#soughtAt = this.#options.clock.now();
     return this.#whileStarting().then(() => (this.#handler ?? notServing)(request));
   }
 

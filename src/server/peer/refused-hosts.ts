@@ -14,6 +14,10 @@ const PAUSE_MS = 1_000;
 /** More than the connections that are opened to a member at the same time. */
 export const REFUSALS_BEFORE_PAUSE = 10;
 
+/** A refusal is reported for this long, and closed connections only from this number on. */
+const RECENT_MS = 3 * PAUSE_MS;
+const CLOSINGS_MIN = 3;
+
 const CLOSED = "the connection was closed without an answer: this member's certificate may be refused there";
 
 export class RefusedHosts {
@@ -30,6 +34,13 @@ export class RefusedHosts {
     const refusal = this.#refused.get(host);
     if (refusal === undefined || refusal.count < REFUSALS_BEFORE_PAUSE) return;
     if (this.#clock.now() < refusal.at + PAUSE_MS) throw new PeerError("PEER_REFUSED", refusal.reason);
+  }
+
+  /** The reason why the connections to a host are failing now, if that is a certificate. */
+  maybeReason(host: string): string | undefined {
+    const refusal = this.#refused.get(host);
+    if (refusal === undefined || this.#clock.now() - refusal.at > RECENT_MS) return undefined;
+    return refusal.reason === CLOSED && refusal.count < CLOSINGS_MIN ? undefined : refusal.reason;
   }
 
   /** Watches the first request after a handshake. */

@@ -56,6 +56,10 @@ export interface AutopilotTransport {
     timeoutMs: number,
     attachment?: Uint8Array,
   ): Promise<{ readonly text: string } | "absent" | undefined>;
+  /** Why connections to these URLs fail, if that is because of a certificate. */
+  maybeTlsFailure?(urls: readonly string[]): string | undefined;
+  /** Whether a member, also one of etcd, is trying to connect to this one while it does not run. */
+  isSought?(): boolean;
 }
 
 /** Requests between members. All URLs are peer URLs, which are tried in order. */

@@ -68,6 +68,8 @@ export interface ClusterRequestsDependencies {
 }
 
 export class ClusterRequests {
+  /** Set while autopilot promotes learners. A second voter is then added as a learner, because it would stop all writes until it runs. */
+  addsSecondAsLearner = false;
   readonly #d: ClusterRequestsDependencies;
 
   constructor(d: ClusterRequestsDependencies) {
@@ -94,12 +96,14 @@ export class ClusterRequests {
 
   async memberAdd({
     peerUrls,
-    isLearner,
+    isLearner: wantsLearner,
   }: {
     readonly peerUrls: readonly string[];
     readonly isLearner: boolean;
   }): Promise<MembersResponse & { member: ClusterMember }> {
-    const { options, clock } = this.#d;
+    const { options, clock, membership } = this.#d;
+    const voters = membership.members().filter((each) => !each.isLearner);
+    const isLearner = wantsLearner || (this.addsSecondAsLearner && voters.length === 1);
     const id = computeMemberId(peerUrls, options.initialClusterToken, clock.wallNow() / 1000);
     const member: ClusterMember = { id, peerUrls: [...peerUrls], isLearner, name: "", clientUrls: [] };
     this.#refuseIf("add", member, (view) => refusalToAdd(view, member));

@@ -8,7 +8,7 @@ import { ConfChangeType, EntryType } from "../../../base/proto/raft.js";
 import { bigintOf } from "../../../base/proto/request-id.js";
 import type { MemoryStorage, RawNode } from "../../../raft/index.js";
 import { followConfChange } from "../../../storage/membership/logged-members.js";
-import { encodeChangeContext, type Member } from "../../../storage/membership/member.js";
+import { encodeChangeContext, encodeMember, type Member } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import { RequestError } from "../errors.js";
 import type { KeyReads } from "../keys/key-reads.js";
@@ -125,6 +125,17 @@ export class Steering {
   async remove(id: bigint): Promise<void> {
     await this.#change(ConfChangeType.removeNode, id, EMPTY_BYTES);
     this.#heardAt.delete(id);
+  }
+
+  /** Stores other peer URLs for a voter. @throws RequestError, MembershipError */
+  update(id: bigint, peerUrls: readonly string[]): Promise<void> {
+    const member: Member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
+    return this.#change(ConfChangeType.updateNode, id, encodeMember(member));
+  }
+
+  /** Connects to these members, by their IDs, at other URLs than the cluster has stored, until the next call. */
+  redirect(urls: ReadonlyMap<bigint, readonly string[]>): void {
+    this.#d.links.redirect(urls);
   }
 
   /** Asks the leader, which may be another member, to hand over to this voter. Nothing reports whether it did. */

@@ -42,6 +42,7 @@ export class PeerLinks {
   readonly notices: CommitNotices;
   readonly #repeated: RepeatedAppends;
   #peers = NO_PEERS;
+  #redirects: ReadonlyMap<bigint, readonly string[]> = new Map();
 
   constructor(d: PeerLinksDependencies) {
     this.#d = d;
@@ -102,6 +103,14 @@ export class PeerLinks {
     for (const member of members) this.#addPeer(member);
   }
 
+  /** See `Steering.redirect`. */
+  redirect(urls: ReadonlyMap<bigint, readonly string[]>): void {
+    const before = this.#redirects;
+    this.#redirects = urls;
+    for (const member of this.#d.membership.members())
+      if (before.get(member.id)?.join() !== urls.get(member.id)?.join()) this.#addPeer(member);
+  }
+
   onMembershipChanged({ nodeId }: ConfChange): void {
     const member = this.#d.membership.member(nodeId);
     if (member === undefined) {
@@ -116,7 +125,8 @@ export class PeerLinks {
 
   #addPeer({ id, peerUrls }: ClusterMember): void {
     const { local, current, aloneAt } = this.#d;
-    if (id !== local.memberId && current.appliedIndex >= aloneAt) this.#peers.add(id, peerUrls);
+    if (id !== local.memberId && current.appliedIndex >= aloneAt)
+      this.#peers.add(id, this.#redirects.get(id) ?? peerUrls);
   }
 
   async stop(): Promise<void> {

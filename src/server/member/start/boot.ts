@@ -29,6 +29,7 @@ import {
   type Member,
 } from "../../../storage/membership/member.js";
 import { lastForcedIndex } from "../../../storage/membership/forced-voter.js";
+import { forksAmong, type Fork } from "../../../storage/membership/forks.js";
 import { pastLearnerAdditions } from "../../../storage/membership/learner-additions.js";
 import { Membership, type MembershipState } from "../../../storage/membership/membership.js";
 import { joinPath, parentPath, DiskError, silentLog, type Disk, type Platform } from "../../../base/platform/index.js";
@@ -97,6 +98,8 @@ export interface Booted {
   readonly forcedAt: number;
   /** Until this entry is applied, the other members are those that `--force-new-cluster` has removed; 0 if it has not. */
   readonly aloneAt: number;
+  /** The forced starts in the log, this one included. */
+  readonly forks: readonly Fork[];
 }
 
 export interface BootHooks {
@@ -107,6 +110,8 @@ export interface BootHooks {
   readonly timings: StorageTimings;
   /** Called only for a directory that was never used. */
   readonly identify?: (() => Promise<Identity>) | undefined;
+  /** Whether a forced start also keeps the entries that are not known to be committed. A lost leader may have acknowledged them. */
+  readonly forcesWholeLog?: boolean | undefined;
 }
 
 /** @throws MemberError, or an error of the module that failed; the directory is unchanged then */
@@ -256,6 +261,7 @@ async function startMember(
     lacksSnapshotFile: false,
     forcedAt: 0,
     aloneAt: 0,
+    forks: [],
   };
 }
 
@@ -399,7 +405,13 @@ async function restartMember(
       } else if (options.forceNewCluster) {
         const state = stateOf(found);
         const copy = membershipOf(new SnapshotData(state.snapshot?.data), silentLog);
-        forced = forceNewCluster(copy, options.initialAdvertisePeerUrls, state, progress.consistentIndex);
+        const last = hooks.forcesWholeLog === true ? (state.entries.at(-1)?.index ?? 0) : 0;
+        forced = forceNewCluster(
+          copy,
+          options.initialAdvertisePeerUrls,
+          state,
+          Math.max(last, progress.consistentIndex),
+        );
       }
       await hooks.openTables(backend);
       if (plan.damagedEnd !== undefined) damagedEnd = await writeDamagedEnd(disk, layout, plan.damagedEnd);
@@ -435,6 +447,8 @@ async function restartMember(
     // The interrupted first start did not write the first entries. In etcd a member in this state waits for a leader indefinitely.
     bootstrap(node, initialCluster(options).members);
   }
+  const appended = forced?.appended ?? [];
+  const kept = history.changes.filter(({ index }) => index <= state.hardState.commit - appended.length);
   return {
     kind: "restart",
     memberId: nodeId,
@@ -455,6 +469,7 @@ async function restartMember(
     lacksSnapshotFile: plan.record !== undefined,
     forcedAt,
     aloneAt: forced?.hardState.commit ?? forcedAt,
+    forks: forksAmong([...kept, ...appended], history.termAt),
   };
 }
 

@@ -34,17 +34,17 @@ export interface ForcedLog extends StartState {
 /**
  * @param membership a copy of that in the snapshot; the entries are applied to it
  * @param peerUrls of this member, if the log does not have it
- * @param consistentIndex index up to which `db` has applied entries; they were committed, even if the hard state's commit index is lower
+ * @param keptIndex entries up to here are kept even if the hard state's commit index is lower, such as those that `db` has applied
  * @throws MemberError `OPTIONS_INVALID` if the member has no data, `ENTRY_UNKNOWN` if it could not apply its log
  */
 export function forceNewCluster(
   membership: Membership,
   peerUrls: readonly string[],
   { snapshot, entries, hardState }: StartState,
-  consistentIndex: number,
+  keptIndex: number,
 ): ForcedLog {
   const { localId } = membership;
-  let commit = Math.max(hardState.commit, consistentIndex);
+  let commit = Math.max(hardState.commit, keptIndex);
   if (commit === 0) {
     throw new MemberError(
       "OPTIONS_INVALID",

@@ -2,6 +2,9 @@
  * What a member and its backup know of each other. The server may not import the tools, so `tools/backup` is given to it from above. All
  * arguments and results but `BackupSource` are plain data, so that they can pass between threads.
  */
+import type { Entry } from "../../base/proto/raft.js";
+import type { LogPoint } from "../../storage/membership/forks.js";
+import type { Relation } from "./histories.js";
 
 /**
  * Committed entries are the same on all members, so any of them can upload.
@@ -30,6 +33,11 @@ export interface SourceStatus {
   readonly logEnds?: readonly LogEnd[];
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
+  /** The IDs of all members, in hexadecimal, and the revision of the keys. */
+  readonly memberIds?: readonly string[] | undefined;
+  readonly revision?: number | undefined;
+  /** Set if the member went on alone after this entry while the store did not answer. Later entries in the backup are then not its own. */
+  readonly uncheckedAfter?: number | undefined;
   /** Size of `db`. */
   readonly databaseBytes: number;
 }
@@ -132,6 +140,27 @@ export interface OwnerReply {
   readonly isAnswered: boolean;
 }
 
+/** The files of a member that does not run yet. */
+export interface StoredMember
+  extends Pick<BackupSource, "walDir" | "memberDir">, Pick<SourceStatus, "clusterId" | "uncheckedAfter"> {
+  /** Its log is compared up to this entry. */
+  readonly last: LogPoint;
+}
+
+/** How the files of a member stand to the backup. */
+export interface BackupComparison {
+  readonly relation: Relation;
+  /** The backup's last entry, and its time in milliseconds since 1970; undefined without a backup. */
+  readonly end:
+    | (Pick<SourceStatus, "clusterId" | "voters" | "memberIds" | "revision"> & {
+        readonly index: number;
+        readonly at: number;
+      })
+    | undefined;
+  /** The clusters that had the backup before the member's own. */
+  readonly replaced: readonly string[];
+}
+
 /** Makes the files of the only voter of a new cluster from the state at `end`. */
 export interface RestoreOrder {
   readonly end: BackupEnd;
@@ -160,6 +189,11 @@ export interface BackupService {
    * ID, the owner's time to answer begins again.
    */
   askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply>;
+  compare(member: StoredMember): Promise<BackupComparison>;
+  /** Some megabytes of this cluster's newest timeline, after `index` or from where that timeline begins. None at its end. */
+  entriesAfter(clusterId: string, index: number): Promise<Entry[]>;
+  /** As `walnut archive hand-over`. */
+  handOver(clusterId: string): Promise<void>;
   /** Makes the files, and uploads their `db`. The backup still belongs to the old cluster. */
   prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }>;
   /** Gives the backup to the prepared cluster. Returns false, without effect, if its end has moved. */

@@ -11,14 +11,18 @@ const SILENT_TICKS_MAX = 2;
 const LOG_ENDS_MAX = 32;
 
 /** `status` also works after the member has stopped, and then has the duty that it had last. */
-export function sourceOfMember(member: Member, options: Pick<MemberOptions, "dataDir" | "walDir">): BackupSource {
+export function sourceOfMember(
+  member: Member,
+  options: Pick<MemberOptions, "dataDir" | "walDir">,
+  uncheckedAfter?: () => number | undefined,
+): BackupSource {
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   let logEnds: readonly LogEnd[] = [];
   return {
     walDir,
     memberDir,
     status: () => {
-      const { appliedIndex, appliedTerm } = member.observe();
+      const { appliedIndex, appliedTerm, revision } = member.observe();
       const end = member.files.logEnd();
       if (end !== undefined && end.offset !== logEnds.at(-1)?.offset) logEnds = [...logEnds, end].slice(-LOG_ENDS_MAX);
       return Promise.resolve({
@@ -28,6 +32,9 @@ export function sourceOfMember(member: Member, options: Pick<MemberOptions, "dat
         appliedIndex,
         term: appliedTerm,
         voters: member.steering.members().flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : [peerUrls])),
+        memberIds: member.steering.members().map(({ id }) => memberIdText(id)),
+        revision,
+        uncheckedAfter: uncheckedAfter?.(),
         databaseBytes: member.maintenance.status().dbSize,
       });
     },

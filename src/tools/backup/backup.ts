@@ -1,9 +1,11 @@
 /** The backup at one URL, for a member or an archiver. */
 import { invariant } from "../../base/errors.js";
 import { formatDuration } from "../../base/go-duration.js";
+import type { Entry } from "../../base/proto/raft.js";
 import { hexOfBytes, hexText } from "../../base/text.js";
 import {
   BackupError,
+  type BackupComparison,
   type BackupEnd,
   type BackupFinding,
   type BackupService,
@@ -11,15 +13,18 @@ import {
   type BackupState,
   type OwnerReply,
   type RestoreOrder,
+  type StoredMember,
 } from "../../server/backup/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
+import { handOver } from "./hand-over.js";
 import { askOwner } from "./owner-check.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
 import { Catalog } from "./reading/catalog.js";
 import { restoreBackup } from "./restore.js";
 import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
+import { compareMember, entriesAfter } from "./writing/attach/compare.js";
 import { CheckedStore } from "./writing/checked-store.js";
 import type { BackupOptions } from "./writing/options.js";
 import { Scratch } from "./writing/scratch.js";
@@ -120,6 +125,18 @@ export class Backup implements BackupService {
 
   askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply> {
     return askOwner(this.#d, clusterId, questionId);
+  }
+
+  compare(member: StoredMember): Promise<BackupComparison> {
+    return compareMember(this.#d, member);
+  }
+
+  entriesAfter(clusterId: string, index: number): Promise<Entry[]> {
+    return entriesAfter(this.#d, clusterId, index);
+  }
+
+  async handOver(clusterId: string): Promise<void> {
+    await handOver(this.#d, clusterId);
   }
 
   async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {

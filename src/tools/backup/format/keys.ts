@@ -25,12 +25,14 @@ const padded = (value: number): string => String(value).padStart(15, "0");
 export const folderOf = (folder: DataFolder, timeline: number): string => `${folder}/${timelineText(timeline)}/`;
 export const timelineKey = (timeline: number): string => `${TIMELINES_FOLDER}${timelineText(timeline)}.json`;
 export const rehearsalKey = (timeline: number): string => `${folderOf("rehearsals", timeline)}last.json`;
+/** Exists once a cluster with the ID of that timeline and another history has served. */
+export const disputeKey = (timeline: number): string => `${folderOf("rehearsals", timeline)}disputed.json`;
 export const logKey = (timeline: number, sequence: number): string => folderOf("log", timeline) + padded(sequence);
 export const ownerOf = (timelineId: string): string => timelineId.slice(0, OWNER_CHARS);
 
 /** The number of a timeline's record, or of the timeline that has an object. Undefined for a name that Walnut does not write. */
 export function maybeTimelineOf(key: string): number | undefined {
-  const isRecord = /^timelines\/\d{6}\.json$|^rehearsals\/\d{6}\/last\.json$/.test(key);
+  const isRecord = /^timelines\/\d{6}\.json$|^rehearsals\/\d{6}\/(?:last|disputed)\.json$/.test(key);
   const isOwn = isRecord || (maybeSequenceOf(key) ?? maybeMergedName(key) ?? maybeSnapshotName(key)) !== undefined;
   return isOwn ? Number(/\d{6}/.exec(key)![0]) : undefined;
 }

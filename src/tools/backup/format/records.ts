@@ -26,6 +26,9 @@ export interface Position {
   readonly mark?: Mark | undefined;
   /** The peer URLs of each voter. */
   readonly voters: readonly (readonly string[])[];
+  /** The IDs of all members and the revision, at that entry or shortly after it, if the writer knew them. */
+  readonly memberIds?: readonly string[] | undefined;
+  readonly revision?: number | undefined;
   /** Size of all entries since the timeline began. */
   readonly logBytes: number;
   /** The last entry of the last frame in which the clock was set back. Readers do not rely on the order of the times up to it. */
@@ -43,6 +46,8 @@ export interface TimelineRecord {
   readonly id: string;
   readonly clusterId: string;
   readonly cause: (typeof CAUSES)[number];
+  /** The clusters of earlier timelines, which retention may have removed. */
+  readonly ancestors?: readonly string[] | undefined;
   /** That of its first snapshot. */
   readonly start: Position;
   /** Set if autopilot has restored this cluster from the backup. */
@@ -119,6 +124,8 @@ const isPosition = objectOf({
   at: isTime,
   mark: optional(objectOf({ index: isCount, request: isId })),
   voters: listOf(listOf(matching(/^\P{Cc}{0,2000}$/u))),
+  memberIds: optional(listOf(isId)),
+  revision: optional(isCount),
   logBytes: isCount,
   clockSetBackIndex: optional(isCount),
   recipients: optional(objectOf({ id: optional(isText), sinceIndex: isCount })),
@@ -156,6 +163,7 @@ const TIMELINE_FIELDS = {
   id: isTimelineId,
   clusterId: isId,
   cause: oneOf(CAUSES),
+  ancestors: optional(listOf(isId)),
   start: isPosition,
   restore: optional(objectOf({ at: isTime, stateAt: isTime, index: isCount })),
 };

@@ -66,6 +66,14 @@ export class BackupFixture {
     return fixture;
   }
 
+  /** A new writer, which knows as little as that of a new process. */
+  async followAgain(uncheckedAfter?: number): Promise<void> {
+    await this.until(this.backup.unfollow());
+    this.backup.follow(
+      sourceOfMember(this.running.member, { dataDir: DATA_DIR, walDir: undefined }, () => uncheckedAfter),
+    );
+  }
+
   pass(seconds: number): Promise<void> {
     return this.running.clock.run(seconds * 1000);
   }

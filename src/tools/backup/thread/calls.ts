@@ -17,7 +17,15 @@ export type SourcePaths = Pick<BackupSource, "walDir" | "memberDir">;
 /** Served by the backup's thread. */
 export interface BackupCalls extends Pick<
   BackupService,
-  "unfollow" | "find" | "askOwner" | "prepareRestore" | "completeRestore" | "close"
+  | "unfollow"
+  | "find"
+  | "askOwner"
+  | "compare"
+  | "entriesAfter"
+  | "handOver"
+  | "prepareRestore"
+  | "completeRestore"
+  | "close"
 > {
   /** The first call. Checks the settings, and returns the URL. */
   open(setup: BackupSetup): Promise<string>;

@@ -4,7 +4,13 @@ import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
 import { NodeRandom } from "../../../base/platform/node/random.js";
-import type { BackupFinding, BackupSetup, BackupSource, RestoreOrder } from "../../../server/backup/index.js";
+import type {
+  BackupFinding,
+  BackupSetup,
+  BackupSource,
+  RestoreOrder,
+  StoredMember,
+} from "../../../server/backup/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { Backup } from "../backup.js";
 import { openBackupDependencies, scratchFolder } from "../node/index.js";
@@ -74,6 +80,18 @@ class Service implements BackupCalls {
 
   askOwner(clusterId: string, questionId: string | undefined): ReturnType<Backup["askOwner"]> {
     return this.#backup.askOwner(clusterId, questionId);
+  }
+
+  compare(member: StoredMember): ReturnType<Backup["compare"]> {
+    return this.#backup.compare(member);
+  }
+
+  entriesAfter(clusterId: string, index: number): ReturnType<Backup["entriesAfter"]> {
+    return this.#backup.entriesAfter(clusterId, index);
+  }
+
+  handOver(clusterId: string): ReturnType<Backup["handOver"]> {
+    return this.#backup.handOver(clusterId);
   }
 
   prepareRestore(order: RestoreOrder): ReturnType<Backup["prepareRestore"]> {

@@ -14,6 +14,7 @@ import type {
   BackupSource,
   BackupState,
   RestoreOrder,
+  StoredMember,
 } from "../../../server/backup/index.js";
 import { Retry } from "../../archive/retry.js";
 import { BackupThread, isOutOfMemory } from "./backup-thread.js";
@@ -98,6 +99,18 @@ export class ThreadBackup implements BackupService {
 
   async askOwner(clusterId: string, questionId: string | undefined): ReturnType<BackupService["askOwner"]> {
     return this.#running().link.call("askOwner", clusterId, questionId);
+  }
+
+  async compare(member: StoredMember): ReturnType<BackupService["compare"]> {
+    return this.#running().link.call("compare", member);
+  }
+
+  async entriesAfter(clusterId: string, index: number): ReturnType<BackupService["entriesAfter"]> {
+    return this.#running().link.call("entriesAfter", clusterId, index);
+  }
+
+  async handOver(clusterId: string): ReturnType<BackupService["handOver"]> {
+    return this.#running().link.call("handOver", clusterId);
   }
 
   async prepareRestore(order: RestoreOrder): ReturnType<BackupService["prepareRestore"]> {

@@ -185,11 +185,11 @@ test("small objects are merged, and what no kept moment needs is removed", async
   await f.stop();
 });
 
-for (const [title, member] of [
-  ["another cluster", otherCluster],
-  ["a cluster with the same ID", {}],
+for (const [title, member, added] of [
+  ["another cluster", otherCluster, []],
+  ["a cluster with the same ID", {}, ["rehearsals/000001/disputed.json"]],
 ] as const) {
-  test(`${title} is rejected, and changes nothing`, async () => {
+  test(`${title} is rejected, also after a restart, and changes no object`, async () => {
     const first = await BackupFixture.start();
     await first.write(3);
     const before = new Map(first.store.objects);
@@ -206,8 +206,13 @@ for (const [title, member] of [
     await second.pass(40);
     await second.put(45, 500);
     await second.pass(70);
+    await second.followAgain();
+    await second.pass(5);
     assert.deepEqual(second.problems(), ["BACKUP_OTHER_CLUSTER"], "when its log no longer shows the difference");
-    assert.deepEqual(first.store.objects, before);
+    assert.deepEqual(
+      first.store.objects,
+      new Map([...before, ...added.map((key) => [key, first.store.objects.get(key)!] as const)]),
+    );
     await first.write(1);
     await first.assertComplete();
     await Promise.all([first.stop(), second.stop()]);
@@ -347,4 +352,24 @@ test("a rehearsal succeeds after compactions at 0 and at the newest revision", a
     assert.deepEqual([f.backup.state.rehearsal?.outcome, f.backup.state.failures.rehearsal], ["restored", 0]);
   }
   await f.stop();
+});
+
+test("a member that went on alone while the store was down does not take newer entries for a gap", async () => {
+  const first = await BackupFixture.start();
+  await first.write(3);
+  await first.stop();
+  const second = await BackupFixture.start({
+    objects: first.store.objects,
+    seed: 2,
+    member: { segmentsKept: 1 },
+    prepareStore: (store) => void (store.fault = () => "fail"),
+  });
+  await second.followAgain(4);
+  await second.put(55, 500);
+  await second.pass(70);
+  second.store.fault = () => undefined;
+  await second.pass(70);
+  assert.match(second.backup.state.problems[0]!.reason, /may belong to a cluster with the same ID/);
+  assert.equal(second.store.keys("timelines/").length, 1);
+  await second.stop();
 });

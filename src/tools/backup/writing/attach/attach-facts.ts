@@ -2,9 +2,16 @@
 import { joinPath, type Disk } from "../../../../base/platform/index.js";
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
-import { BackupError, isUnreadable, type BackupEnd, type BackupSource } from "../../../../server/backup/index.js";
+import {
+  BackupError,
+  isUnreadable,
+  type BackupEnd,
+  type BackupSource,
+  type SourceStatus,
+} from "../../../../server/backup/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { maybeMarkOf } from "../../format/entries.js";
+import { disputeKey } from "../../format/keys.js";
 import {
   decodeSuccession,
   RECORD_BYTES_MAX,
@@ -13,6 +20,7 @@ import {
   type Position,
   type Succession,
 } from "../../format/records.js";
+import { maybeRecord } from "../../reading/objects.js";
 import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
 import { CommittedLog, type Applied } from "../log/committed-log.js";
 import type { Comparison } from "./decide-attach.js";
@@ -43,6 +51,28 @@ export async function maybeNewest(d: BackupDependencies): Promise<Newest | undef
 export type Compared =
   | { readonly comparison: "continues"; readonly log: CommittedLog }
   | { readonly comparison: Exclude<Comparison, "continues">; readonly log?: undefined };
+
+/** Undefined for the timeline of another cluster. @throws DiskError, BackupError */
+export async function compareWithNewest(
+  d: BackupDependencies,
+  walDir: string,
+  status: Applied & Pick<SourceStatus, "clusterId" | "uncheckedAfter">,
+  newest: Newest,
+): Promise<Compared | undefined> {
+  const { record, number } = newest.timeline;
+  if (record.clusterId !== status.clusterId) return undefined;
+  const position = newest.head?.position ?? (await positionBeforeDamage(newest));
+  const compared = await compareLog(d.disk, walDir, status, position);
+  if (compared.comparison !== "missing") return compared;
+  // The log no longer shows whether it has the backup's entries, so an earlier sign that it has not decides.
+  const isDisputed = (await maybeRecord(d.store, disputeKey(number), () => true)) === true;
+  return isDisputed || position.index > (status.uncheckedAfter ?? Infinity) ? { comparison: "disputed" } : compared;
+}
+
+async function positionBeforeDamage({ timeline, end }: Newest): Promise<Position> {
+  const before = await headOrFault(timeline, { ...end, sequence: Math.max(0, end.sequence - 1) });
+  return before instanceof BackupError ? timeline.record.start : before.position;
+}
 
 /** @throws DiskError, BackupError */
 export async function compareLog(
@@ -98,7 +128,7 @@ async function readAll(log: CommittedLog, applied: Applied, first: number): Prom
 
 export async function maybeSuccession(
   { disk, log }: BackupDependencies,
-  { memberDir }: BackupSource,
+  { memberDir }: Pick<BackupSource, "memberDir">,
 ): Promise<Succession | undefined> {
   const path = joinPath(memberDir, SUCCESSION_FILE);
   const found = await disk.stat(path);

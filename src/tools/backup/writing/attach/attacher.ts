@@ -1,12 +1,21 @@
 /** Finds or begins the timeline that a member writes: carries out `decideAttach`. */
 import { BackupError, type BackupSource, type SourceStatus } from "../../../../server/backup/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
-import type { TimelineRecord } from "../../format/records.js";
+import { disputeKey } from "../../format/keys.js";
+import { encodeRecord, type TimelineRecord } from "../../format/records.js";
 import { Timeline } from "../../reading/timeline.js";
-import { compareLog, maybeMarkAt, maybeNewest, maybeSuccession, type Compared, type Newest } from "./attach-facts.js";
+import {
+  compareLog,
+  compareWithNewest,
+  maybeMarkAt,
+  maybeNewest,
+  maybeSuccession,
+  type Compared,
+  type Newest,
+} from "./attach-facts.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
-import { decideAttach, type Comparison } from "./decide-attach.js";
+import { decideAttach } from "./decide-attach.js";
 import type { BackupOptions } from "../options.js";
 import type { Scratch } from "../scratch.js";
 import {
@@ -44,8 +53,8 @@ interface FirstUpload extends UploadedSnapshot {
 
 export class Attacher {
   readonly #d: AttacherDependencies;
-  /** The timeline that was seen to have another history. That can no longer be seen once the log has lost the entry. */
-  #foreignId: string | undefined;
+  /** The timeline that this member has marked as disputed. */
+  #disputedId: string | undefined;
   /** Since when the member has not reached an entry of the backup, on the monotonic clock. */
   #behind: { readonly index: number; readonly since: number } | undefined;
   /** The copy for a new timeline whose upload has failed. */
@@ -72,19 +81,19 @@ export class Attacher {
     const newest = await maybeNewest(d);
     const succession = await maybeSuccession(d, d.source);
     const status = await statusNow();
-    const ownHead = newest?.timeline.record.clusterId === status.clusterId ? newest.head : undefined;
-    const compared = ownHead && (await compareLog(d.disk, d.source.walDir, status, ownHead.position));
+    const compared = newest && (await compareWithNewest(d, d.source.walDir, status, newest));
     const decision = decideAttach({
       url: d.store.url,
       status,
       newest: newest && { ...newest, record: newest.timeline.record },
-      comparison: compared && this.#remembered(newest!, compared),
+      comparison: compared?.comparison,
       succession,
       isLongBehind: this.#isLongBehind(status, newest, compared),
     });
     if (decision.kind !== "continue") await compared?.log?.close();
     if (decision.kind === "begin") return this.#begin(status, newest, decision.cause);
     await this.dropCopy();
+    if (decision.kind === "reject" && decision.isTwin) await this.#dispute(newest!);
     if (decision.kind === "reject") throw new BackupError("BACKUP_OTHER_CLUSTER", decision.reason);
     if (decision.kind === "wait") return undefined;
     return { chain: new Chain(d, d.options, newest!.timeline, newest!.head!, compared!.log!, began) };
@@ -97,9 +106,11 @@ export class Attacher {
     if (copy !== undefined) await this.#d.scratch.remove(copy.path);
   }
 
-  #remembered({ end }: Newest, { comparison }: Compared): Comparison {
-    if (comparison === "differs") this.#foreignId = end.timelineId;
-    return this.#foreignId === end.timelineId ? "differs" : comparison;
+  /** The difference cannot be seen once the log has lost the entry, and then no member may take it for a gap. */
+  async #dispute({ timeline, end }: Newest): Promise<void> {
+    if (this.#disputedId === end.timelineId) return;
+    await this.#d.store.create(disputeKey(timeline.number), encodeRecord(end));
+    this.#disputedId = end.timelineId;
   }
 
   #isLongBehind({ appliedIndex }: SourceStatus, newest: Newest | undefined, compared: Compared | undefined): boolean {
@@ -107,7 +118,7 @@ export class Attacher {
     if (compared?.comparison !== "behind" || appliedIndex >= (this.#behind?.index ?? Infinity))
       this.#behind = undefined;
     if (compared?.comparison !== "behind") return false;
-    this.#behind ??= { index: newest!.head!.position.index, since: clock.now() };
+    this.#behind ??= { index: newest!.head?.position.index ?? Infinity, since: clock.now() };
     return clock.now() - this.#behind.since >= BEHIND_INTERVALS_MAX * options.uploadMs;
   }
 
@@ -123,7 +134,15 @@ export class Attacher {
     const { index, at } = copy;
     const now = await d.source.status();
     const mark = await maybeMarkAt(d.disk, d.source.walDir, now, index);
-    const start = { index, at, mark, voters: now.voters, logBytes: 0 };
+    const start = {
+      index,
+      at,
+      mark,
+      voters: now.voters,
+      memberIds: now.memberIds,
+      revision: now.revision,
+      logBytes: 0,
+    };
     const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start });
     const uploaded = await uploadSnapshot(d, record, copy, FIRST_PLACE, d.work.pace);
     return (this.#upload = { ...uploaded, previousId, hasManifest: false });

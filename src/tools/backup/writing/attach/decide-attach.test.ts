@@ -15,7 +15,7 @@ function timeline(clusterId: string, head: Partial<Head> | "damaged" = {}): Pick
 
 const [own, other] = [timeline("a"), timeline("b")];
 const sealedForGap = timeline("a", { successor: "a", cause: "gap" });
-const standIn = { status: { clusterId: "a", duty: "stand-in" } } as const;
+const standIn = { status: { clusterId: "a", duty: "stand-in", appliedIndex: 5 } } as const;
 const heir = { succession: { ...END, clusterId: "a" } };
 
 const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegExp][] = [
@@ -29,6 +29,9 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
   ["it stays behind", { ...own, comparison: "behind", isLongBehind: true }, /it has later entries/],
   ["a follower stays behind", { ...own, ...standIn, comparison: "behind", isLongBehind: true }, "wait"],
   ["the logs differ", { ...own, comparison: "differs" }, /their logs differ at entry 4/],
+  ["its log has lost the entry, after a dispute", { ...own, comparison: "disputed" }, /may belong to a cluster/],
+  ["it is behind a damaged head", { ...timeline("a", "damaged"), comparison: "behind" }, "wait"],
+  ["it differs before a damaged head", { ...timeline("a", "damaged"), comparison: "differs" }, /their logs differ/],
   ["its head is damaged", timeline("a", "damaged"), "begin damage"],
   ["another cluster's backup", other, /belongs to cluster b, so .* --cluster-id a/],
   ["another cluster's head is damaged", timeline("b", "damaged"), /belongs to cluster b/],
@@ -54,7 +57,7 @@ for (const [title, facts, outcome] of CASES) {
   test(`${title}: ${typeof outcome === "string" ? outcome : "reject"}`, () => {
     const decided = decideAttach({
       url: "s3://bucket/prefix",
-      status: { clusterId: "a", duty: "leader" },
+      status: { clusterId: "a", duty: "leader", appliedIndex: 5 },
       newest: undefined,
       comparison: undefined,
       succession: undefined,

@@ -12,11 +12,12 @@ import { hexOfBytes } from "../../../../base/text.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { encodeFrame } from "../../format/frame.js";
 import { logKey, timelineKey } from "../../format/keys.js";
-import { encodeRecord, FORMAT, type TimelineRecord } from "../../format/records.js";
+import { encodeRecord, FORMAT, UNKNOWN_CLUSTER, type TimelineRecord } from "../../format/records.js";
 import { headOrFault, Timeline, type Head } from "../../reading/timeline.js";
 import type { Newest } from "./attach-facts.js";
 
 const ID_BYTES = 16;
+const ANCESTORS_MAX = 100;
 
 /** The record of the timeline after `previous`. Nothing is written. */
 export function nextRecord(
@@ -25,11 +26,13 @@ export function nextRecord(
   content: Pick<TimelineRecord, "clusterId" | "cause" | "start" | "restore">,
 ): TimelineRecord {
   const before = previous?.timeline.record;
+  const { ancestors = [], clusterId = UNKNOWN_CLUSTER } = before ?? {};
   return {
     format: FORMAT,
     number: (previous?.timeline.number ?? 0) + 1,
     id: hexOfBytes(random.bytes(ID_BYTES)),
     ...(before?.clusterId === content.clusterId && before.restore !== undefined ? { restore: before.restore } : {}),
+    ancestors: [...new Set([...ancestors, clusterId])].filter((id) => id !== UNKNOWN_CLUSTER).slice(-ANCESTORS_MAX),
     ...content,
   };
 }

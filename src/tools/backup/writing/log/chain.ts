@@ -103,7 +103,7 @@ export class Chain {
 
   async #frameOf(
     entries: readonly Entry[],
-    { voters }: SourceStatus,
+    { voters, memberIds, revision }: SourceStatus,
     times: Arrivals,
   ): Promise<{ bytes: Uint8Array; position: Position }> {
     const { codec, sha256 } = this.#d;
@@ -123,6 +123,8 @@ export class Chain {
       at: arrivals.at(-1)![1],
       mark,
       voters,
+      memberIds,
+      revision,
       logBytes: before.logBytes + plain.length,
       clockSetBackIndex,
       recipients,

@@ -1,0 +1,54 @@
+/**
+ * Says how two histories relate. A cluster's history can lie on this member's disk, on another member and in the backup. The start, the actions of
+ * autopilot and the backup's writer all ask here before they let one history take the place of another; `doctor` reports their answers.
+ */
+import { compareLogEnds, isSameFork, type Fork, type LogPoint } from "../../storage/membership/forks.js";
+
+/** What is known of a history. Cluster IDs are hexadecimal. */
+export interface History {
+  readonly clusterId: string;
+  /** The last entry that is known to be committed. */
+  readonly index: number;
+  /** The last entry of a member's log. It may have been acknowledged, although that member has not heard so. */
+  readonly last?: LogPoint | undefined;
+  /** The forced starts that it has gone through; undefined if it does not tell. */
+  readonly forks?: readonly Fork[] | undefined;
+  /** The clusters that it was restored from, or whose backup it was given. */
+  readonly replaced?: readonly string[] | undefined;
+}
+
+/**
+ * - `same`, `behind`: the other history contains this one, which can therefore be given up;
+ * - `ahead`: this one contains the other one, or has replaced it;
+ * - `forked`: each has entries that the other one lacks;
+ * - `replaced`: the other one is a new cluster that has taken the place of this one;
+ * - `unrelated`: the other one is another cluster;
+ * - `unknown`: the other side does not answer.
+ */
+export type Relation = "same" | "behind" | "ahead" | "forked" | "replaced" | "unrelated" | "unknown";
+
+/** How `own` stands to `other`. @param entriesDiffer whether they are known to have different entries at one index */
+export function relate(own: History, other: History | undefined, entriesDiffer = false): Relation {
+  if (other === undefined) return "unknown";
+  if (entriesDiffer) return "forked";
+  if (own.clusterId !== other.clusterId) {
+    if (other.replaced?.includes(own.clusterId) === true) return "replaced";
+    return own.replaced?.includes(other.clusterId) === true ? "ahead" : "unrelated";
+  }
+  const [ownFork, otherFork] = [maybeForkFrom(own, other), maybeForkFrom(other, own)];
+  if (ownFork !== undefined) return otherFork !== undefined || goesBeyond(other, ownFork) ? "forked" : "ahead";
+  if (otherFork !== undefined) return goesBeyond(own, otherFork) ? "forked" : "behind";
+  return own.index === other.index ? "same" : own.index < other.index ? "behind" : "ahead";
+}
+
+/** Whether nothing is lost when the history is given up for the other one. */
+export const isContained = (relation: Relation): boolean => relation === "same" || relation === "behind";
+
+/** The first forced start of `history` that `other` has not gone through. */
+export function maybeForkFrom(history: History, { forks }: History): Fork | undefined {
+  return forks && history.forks?.find((fork) => !forks.some((each) => isSameFork(each, fork)));
+}
+
+function goesBeyond({ index, last }: History, fork: Fork): boolean {
+  return index > fork.index || (last !== undefined && compareLogEnds(last, fork) > 0);
+}

@@ -19,6 +19,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
 /** Groups that work on the files of a member that is not running. */
 export const OFFLINE_GROUPS: Readonly<Record<string, readonly string[]>> = {
   archive: ["run", "hand-over", "verify", "fetch"],
+  autopilot: ["continue", "set-aside"],
   db: ["check", "stats", "salvage"],
   wal: ["verify", "dump", "repair"],
 };

@@ -36,6 +36,15 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "auth enable": ["Enable authentication", "walnut user add root && walnut auth enable"],
   "auth disable": ["Disable authentication", "walnut auth disable --user=root"],
   "auth status": ["Show whether authentication is enabled", "walnut auth status"],
+  autopilot: ["Decide for a member with --autopilot that waits for a person"],
+  "autopilot continue": [
+    "Continue the cluster from this member's data, as after a lost quorum",
+    "walnut autopilot continue /var/lib/etcd",
+  ],
+  "autopilot set-aside": [
+    "Move this member's data aside, so that it joins the others or restores the backup",
+    "walnut autopilot set-aside /var/lib/etcd",
+  ],
   check: ["Check the cluster's performance or memory use, or check whether a data directory contains v2 data"],
   "check perf": [
     "Write for a minute and check throughput and latency",

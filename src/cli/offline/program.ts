@@ -5,6 +5,7 @@ import { describeFailure } from "../../base/errors.js";
 import { emulateOption } from "../commands/emulate-option.js";
 import { registerTop } from "../top/command.js";
 import { registerArchive } from "./archive.js";
+import { registerAutopilot } from "./autopilot.js";
 import { registerDb } from "./db.js";
 import { registerDiff } from "./diff.js";
 import { registerDoctor } from "./doctor.js";
@@ -22,6 +23,7 @@ import { registerWal } from "./wal.js";
 
 const COMMANDS: readonly RegisterCommands[] = [
   registerArchive,
+  registerAutopilot,
   registerDb,
   registerDiff,
   registerDoctor,

@@ -10,21 +10,27 @@ import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { sourceOfMember, type BackupService } from "../backup/index.js";
 import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../member/index.js";
-import { asideCauseOf, decideSetAside } from "./decide-set-aside.js";
+import { asideCauseOf } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
+import { Notes } from "./history/notes.js";
+import { historyOfMember } from "./history/own-history.js";
 import type { Journal } from "./journal.js";
 import { Admissions } from "./members/admissions.js";
-import { arrive, checkReturn } from "./members/before-start.js";
+import { arrive } from "./members/arrive.js";
+import { mayForceUnread, Returns } from "./members/returns.js";
 import { MembersPart } from "./members/members-part.js";
+import { StartAgain, type NextStart, type Unusable } from "./next-start.js";
+import { Orders } from "./orders/orders.js";
 import type { PilotContext, RunningPart } from "./part.js";
 import type { LoadDoctor } from "./repair/doctor.js";
 import { RepairPart } from "./repair/repair-part.js";
 import { Repairs } from "./repair/repairs.js";
-import { suspicionOf, type Suspicion } from "./repair/suspicion.js";
+import { suspicionOf } from "./repair/suspicion.js";
 import { installRestored } from "./restore/restored-files.js";
 import { runRounds } from "./rounds.js";
 import { Run, type Ports } from "./run.js";
-import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
+import { completeSetAside } from "./set-aside.js";
+import { setAsideWhenSafe } from "./set-aside-when-safe.js";
 import { readSettingFile } from "./setting-files.js";
 import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
 import { SpacePart } from "./space/space-part.js";
@@ -43,13 +49,6 @@ export interface AutopilotDependencies {
   readonly onFailure: (error: unknown) => void;
 }
 
-/** Why the files of the last run are of no use. */
-interface Unusable {
-  readonly cause: AsideCause;
-  readonly finding: string;
-  readonly clusterId: bigint | undefined;
-}
-
 export class Autopilot {
   readonly #settings: AutopilotSettings;
   readonly #options: MemberOptions;
@@ -64,6 +63,11 @@ export class Autopilot {
   #repairs: Repairs | undefined;
   /** The last run in which the member has served. */
   #served: Run | undefined;
+  /** The last run whose start was forced. */
+  #forced: Run | undefined;
+  /** Those of the current run's member, with the part `members`. */
+  #notes: Notes | undefined;
+  readonly #returns = new Returns();
 
   constructor(settings: AutopilotSettings, options: MemberOptions, dependencies: AutopilotDependencies) {
     this.#settings = settings;
@@ -99,19 +103,34 @@ export class Autopilot {
       await first.close(undefined);
       throw error;
     });
-    let unusable: Unusable | Suspicion | undefined;
+    let plan: NextStart = { kind: "start" };
     for (let ports = first; ; ports = await this.#d.reopen()) {
       const run = new Run(context, ports);
       this.#run = run;
       this.#clusterId = undefined;
       if (this.#stop !== undefined) run.end(this.#stop);
-      const cause = await this.#runOnce(run, unusable, ports === first, onServing);
-      const isGivenUp = unusable !== undefined && "error" in unusable && unusable.error === cause;
-      if (this.#stop !== undefined || isGivenUp) throw cause;
-      const isRestored = cause instanceof AutopilotError && cause.code === "AUTOPILOT_RESTORED";
-      unusable = (await this.#unusableAfter(context, cause)) ?? this.#suspicionAfter(run, cause, ports === first);
-      if (unusable === undefined && !isRestored) throw cause;
+      const cause = await this.#runOnce(run, plan, onServing);
+      const next: NextStart | undefined = await this.#nextAfter(run, plan, cause);
+      if (this.#stop !== undefined) throw cause instanceof StartAgain ? this.#stop : cause;
+      if (next === undefined) throw cause;
+      plan = next;
     }
+  }
+
+  /** Undefined if autopilot cannot help. @param last what the run began with */
+  async #nextAfter(run: Run, last: NextStart, cause: unknown): Promise<NextStart | undefined> {
+    if (cause instanceof StartAgain) return cause.next;
+    if (cause instanceof AutopilotError && cause.code === "AUTOPILOT_RESTORED") return { kind: "start" };
+    if (last.kind === "repair" && last.suspicion.error === cause) return undefined;
+    const hasServed = this.#served === run;
+    const suspicion = suspicionOf(cause, hasServed);
+    // A forced start that fails is left to the person who forces it.
+    if (this.#forced === run && !hasServed) return undefined;
+    const { orders } = run.context;
+    if (orders.force === "flag" && suspicion?.sign === "refused") return { kind: "force-unread", refusal: cause };
+    orders.force = undefined;
+    const unusable = await this.#unusableAfter(run.context, cause);
+    return unusable ?? (this.#repairs && suspicion && { kind: "repair", suspicion });
   }
 
   async #openContext(): Promise<PilotContext> {
@@ -123,7 +142,11 @@ export class Autopilot {
     if (settings.rootPasswordFile !== undefined)
       await readSettingFile(platform.disk, "--autopilot-root-password-file", settings.rootPasswordFile);
     const lists = await ListSource.open(() => this.#readList());
-    const context = { platform, settings, options, timing: timingOf(options), journal, lists, backup };
+    const orders = new Orders(platform, journal, options.dataDir);
+    const isLeftOver =
+      settings.parts.includes("members") && (await Notes.read(platform, options.dataDir)).content.isForceFlagSpent;
+    if (options.forceNewCluster && !isLeftOver) orders.force = "flag";
+    const context = { platform, settings, options, timing: timingOf(options), journal, orders, lists, backup };
     if (settings.parts.includes("repair")) {
       invariant(this.#d.loadDoctor !== undefined, "the part repair is given the doctor");
       this.#repairs = new Repairs(context, this.#d.loadDoctor);
@@ -143,19 +166,13 @@ export class Autopilot {
   }
 
   /** @returns the cause of its end, when everything is closed */
-  async #runOnce(
-    run: Run,
-    last: Unusable | Suspicion | undefined,
-    isFirst: boolean,
-    onServing: () => void,
-  ): Promise<unknown> {
+  async #runOnce(run: Run, plan: NextStart, onServing: () => void): Promise<unknown> {
     let member: Member | undefined;
     try {
-      const unusable = last !== undefined && "sign" in last ? await this.#repairs!.repair(run, last) : last;
-      if (unusable !== undefined) await setAsideWhenSafe(run, unusable);
-      member = await this.#startMember(run, isFirst);
+      if (await this.#prepare(run, plan)) this.#forced = run;
+      member = await this.#startMember(run);
       run.ports.serve(member);
-      this.#d.backup?.follow(sourceOfMember(member, this.#options));
+      this.#d.backup?.follow(sourceOfMember(member, this.#options, () => this.#notes?.content.uncheckedAfter));
       this.#hasServed = true;
       this.#served = run;
       onServing();
@@ -171,10 +188,31 @@ export class Autopilot {
     return cause;
   }
 
-  async #startMember(run: Run, isFirst: boolean): Promise<Member> {
-    const { platform, settings, options } = run.context;
+  /** Does what must be done to the files before the member reads them. @returns whether its start is forced */
+  async #prepare(run: Run, plan: NextStart): Promise<boolean> {
+    const { settings, orders } = run.context;
+    switch (plan.kind) {
+      case "start":
+        return orders.force === "flag" && !settings.parts.includes("members");
+      case "force":
+        return true;
+      case "force-unread":
+        if (await mayForceUnread(run)) return true;
+        throw plan.refusal;
+      case "repair": {
+        const unusable = await this.#repairs!.repair(run, plan.suspicion);
+        return unusable !== undefined && this.#prepare(run, unusable);
+      }
+      case "set-aside":
+        await setAsideWhenSafe(run, plan);
+        return false;
+    }
+  }
+
+  async #startMember(run: Run): Promise<Member> {
+    const { platform, settings, options, orders } = run.context;
     const managesMembers = settings.parts.includes("members");
-    const forceNewCluster = options.forceNewCluster && isFirst;
+    const forceNewCluster = this.#forced === run;
     if (run.context.backup !== undefined)
       await installRestored(platform.disk, layoutOf(options.dataDir, options.walDir));
     await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
@@ -191,24 +229,23 @@ export class Autopilot {
       { ...options, forceNewCluster, ...(managesMembers ? { initialClusterState: "existing" } : {}) },
       {
         identify: managesMembers ? identify : undefined,
+        forcesWholeLog: managesMembers,
         onBooted: async (member) => {
           this.#clusterId = member.clusterId;
           run.throwIfAborted();
           if (!isNew && !forceNewCluster) await this.#repairs?.checkOwnLog(run, member);
-          if (managesMembers && !isNew && !forceNewCluster) await checkReturn(run, member);
-          startParts(run, member, this.#repairs);
+          const notes = (this.#notes = managesMembers ? await openNotes(run, member) : undefined);
+          if (notes !== undefined && !isNew && !forceNewCluster) await this.#returns.check(run, member, notes);
+          orders.hasForcedByFlag ||= forceNewCluster && orders.force === "flag";
+          orders.force = undefined;
+          await notes?.save({ isForceFlagSpent: options.forceNewCluster });
+          run.throwIfAborted();
+          startParts(run, member, notes, this.#repairs);
         },
         signal: run,
         onFailure: (error) => run.end(error),
       },
     );
-  }
-
-  /** Undefined if the files are not in question. A forced start that fails is left to the person who forces it. */
-  #suspicionAfter(run: Run, error: unknown, isFirst: boolean): Suspicion | undefined {
-    const hasServed = this.#served === run;
-    if (this.#repairs === undefined || (this.#options.forceNewCluster && isFirst && !hasServed)) return undefined;
-    return suspicionOf(error, hasServed);
   }
 
   /** Undefined if autopilot cannot help. */
@@ -218,7 +255,7 @@ export class Autopilot {
     const cause = asideCauseOf(String(error.code), isListed(await lists.refresh(), self));
     if (cause === undefined) return undefined;
     const finding = cause === "removed" ? "this member was removed from the cluster, but is on the list" : error.detail;
-    return { cause, finding, clusterId: this.#clusterId };
+    return { kind: "set-aside", cause, finding, clusterId: this.#clusterId };
   }
 }
 
@@ -231,37 +268,23 @@ async function checkOwnPlace({ platform, settings, options, lists }: PilotContex
   );
 }
 
-function startParts(run: Run, member: Member, repairs: Repairs | undefined): void {
+/** From now on, the member tells the others its history. */
+async function openNotes({ context, responder }: Run, member: Member): Promise<Notes> {
+  const notes = await Notes.read(context.platform, context.options.dataDir);
+  notes.learn(member.log);
+  responder.files = () => ({ history: historyOfMember(member, notes), listedUrls: notes.content.listedUrls });
+  return notes;
+}
+
+/** @param notes set with the part `members` */
+function startParts(run: Run, member: Member, notes: Notes | undefined, repairs: Repairs | undefined): void {
   const { context } = run;
   const admissions = new Admissions(member, context.settings.checksPeerCertificates);
   run.responder.onRunning(member, admissions);
   const parts: RunningPart[] = [];
-  if (context.settings.parts.includes("members"))
-    parts.push(new MembersPart(context, member, admissions, (cause) => run.end(cause)));
+  member.cluster.addsSecondAsLearner = notes !== undefined;
+  if (notes !== undefined) parts.push(new MembersPart(run, member, notes, admissions));
   if (context.settings.parts.includes("space")) parts.push((run.responder.space = new SpacePart(run, member)));
   if (repairs !== undefined) parts.push(new RepairPart(run, member, repairs));
   void runRounds(run, member, parts);
-}
-
-async function setAsideWhenSafe(run: Run, { cause, finding, clusterId }: Unusable): Promise<void> {
-  const { platform, options, lists, journal, timing } = run.context;
-  const { disk, clock } = platform;
-  const { dataDir } = options;
-  const layout = layoutOf(dataDir, options.walDir);
-  const part = cause === "damaged" ? "repair" : "members";
-  const began = clock.now();
-  for (;;) {
-    const others = (await lists.refresh()).places.filter(({ name }) => name !== options.name);
-    const answers = await run.ask(cause === "unused" ? [] : others, () => ({ id: run.self.process, confirm: true }));
-    const before = await foldersAside(disk, layout);
-    const times = { wallNow: clock.wallNow(), waitedMs: clock.now() - began, patienceMs: timing.givenUpMs };
-    const decision = decideSetAside({ cause, finding, dataDir, clusterId, answers, before, ...times });
-    if (decision.kind === "set-aside") {
-      const suffix = nextSuffix(cause, times.wallNow, before);
-      journal.onAction(part, "set-aside", `${finding}; its files are moved to ${layout.memberDir}${suffix}`);
-      return setAside(disk, layout, suffix);
-    }
-    journal.onWait(part, decision);
-    await run.pause(decision.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
-  }
 }

@@ -6,6 +6,7 @@ import { CodedError } from "../../base/errors.js";
  * `AUTOPILOT_UNUSED`: it has a log without entries. `AUTOPILOT_STOPPED`: a start was ended by a stop. `AUTOPILOT_DAMAGED`: a running member has
  * found damage in its files. `AUTOPILOT_DIVERGED`: its keys differ from those of a majority. `AUTOPILOT_WRONG_LOG`: it has another member's log.
  * `AUTOPILOT_RESTORED`: a start without data has restored a backup, and is repeated.
+ * `AUTOPILOT_NO_CHOICE`: the member is not in a situation for the command that a person has given.
  */
 export class AutopilotError extends CodedError<
   | "AUTOPILOT_MALFORMED"
@@ -16,6 +17,7 @@ export class AutopilotError extends CodedError<
   | "AUTOPILOT_DIVERGED"
   | "AUTOPILOT_WRONG_LOG"
   | "AUTOPILOT_RESTORED"
+  | "AUTOPILOT_NO_CHOICE"
 > {
   override readonly name = "AutopilotError";
 }

@@ -5,3 +5,6 @@ export { AUTOPILOT_METRICS, Journal, type JournalContent, type JournalRow } from
 export type { LoadDoctor } from "./repair/doctor.js";
 export type { Ports } from "./run.js";
 export { AUTOPILOT_PARTS, LEADER_PRIORITY_DEFAULT, type AutopilotPart, type AutopilotSettings } from "./settings.js";
+export type { Choice, Order, OrderKind } from "./orders/order.js";
+export { giveOrder } from "./orders/order-files.js";
+export { planOrder } from "./orders/plan-order.js";

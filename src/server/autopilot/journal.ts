@@ -1,5 +1,6 @@
 /** What autopilot did, and what it waits for: each is a line in the log, a count in the metrics and a row for `walnut doctor --endpoints`. */
 import type { Clock, Log } from "../../base/platform/index.js";
+import type { Choice } from "./orders/order.js";
 import type { AutopilotPart } from "./settings.js";
 
 /** A decision not to act. */
@@ -11,6 +12,8 @@ export interface Wait {
   readonly reason: string;
   /** Whether it lasts until a person acts, as far as can be known. */
   readonly needsPerson: boolean;
+  /** The commands that end it, the one that loses least first. */
+  readonly choices?: readonly Choice[] | undefined;
 }
 
 /** A wait that ends by itself. */
@@ -31,7 +34,7 @@ export interface JournalContent {
   /** The newest last. */
   readonly actions: readonly JournalRow[];
   /** At most one for each part; `at` is when it began. */
-  readonly waits: readonly (JournalRow & Pick<Wait, "needsPerson">)[];
+  readonly waits: readonly (JournalRow & Pick<Wait, "needsPerson" | "choices">)[];
 }
 
 export const AUTOPILOT_METRICS = {
@@ -94,9 +97,16 @@ export class Journal {
       this.#waits.delete(part);
       return;
     }
-    const { cause, reason, needsPerson } = wait;
+    const { cause, reason, needsPerson, choices } = wait;
     if (this.#waits.get(part)?.reason === reason) return;
-    this.#waits.set(part, { at: this.#clock.wallNow(), part, name: cause, reason, needsPerson });
+    this.#waits.set(part, {
+      at: this.#clock.wallNow(),
+      part,
+      name: cause,
+      reason,
+      needsPerson,
+      ...(choices && { choices }),
+    });
     this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
     if (needsPerson) this.#log.warn("autopilot waits", { part, cause, reason });
     else this.#log.info("autopilot waits", { part, cause, reason });

@@ -3,6 +3,7 @@ import type { Platform } from "../../base/platform/index.js";
 import type { BackupService } from "../backup/index.js";
 import type { MemberOptions } from "../member/index.js";
 import type { Journal } from "./journal.js";
+import type { Orders } from "./orders/orders.js";
 import type { AutopilotSettings, Timing } from "./settings.js";
 import type { Answer } from "./survey.js";
 import type { ListSource } from "./wanted-list.js";
@@ -14,6 +15,7 @@ export interface PilotContext {
   readonly options: MemberOptions;
   readonly timing: Timing;
   readonly journal: Journal;
+  readonly orders: Orders;
   readonly lists: ListSource;
   readonly backup: BackupService | undefined;
 }
@@ -30,6 +32,3 @@ export interface RunningPart {
   onRound(answers: readonly Answer[]): Promise<boolean>;
   stop?(): void;
 }
-
-/** Ends the member's run for a reason that autopilot has found. */
-export type EndRun = (cause: Error) => void;

@@ -5,7 +5,9 @@
  * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.
  */
 import { memberIdText, type Member } from "../../storage/membership/member.js";
-import { AutopilotError } from "./errors.js";
+import type { LogPoint } from "../../storage/membership/forks.js";
+import type { History } from "../backup/index.js";
+import { count, flag, fork, id, list, object, optional, parse, text, type Reader } from "./json-readers.js";
 
 export interface Question {
   /** The member ID of who asks; without one, its `Report.process`. */
@@ -92,6 +94,15 @@ export type Standing =
   | { readonly kind: "empty"; readonly agreed: bigint }
   | Running;
 
+/** The history on the disk of one member. */
+export interface MemberHistory extends History {
+  /** In hexadecimal. */
+  readonly memberId: string;
+  readonly last: LogPoint;
+  /** 0 if `db` cannot be read. */
+  readonly revision: number;
+}
+
 export interface Report {
   /** Random, and new at each start. An empty member joins with it as its ID. */
   readonly process: bigint;
@@ -102,6 +113,10 @@ export interface Report {
   readonly list: string;
   readonly standing: Standing;
   readonly repair?: RepairReport | undefined;
+  /** Set once the member has read its files, unless it has found them to be of no use. Walnut 0.1.0 does not send it. */
+  readonly history?: MemberHistory | undefined;
+  /** The peer URLs that its list has ever had, of the present members. */
+  readonly listedUrls?: readonly string[] | undefined;
 }
 
 export function encode(message: Question | Report): string {
@@ -116,47 +131,6 @@ export function decodeQuestion(json: string): Question {
 /** @throws AutopilotError `AUTOPILOT_MALFORMED` */
 export function decodeReport(json: string): Report {
   return report(parse(json), "the report");
-}
-
-/** Checks and converts a JSON value. */
-type Reader<Value> = (value: unknown, where: string) => Value;
-
-function malformed(where: string, expected: string): never {
-  throw new AutopilotError("AUTOPILOT_MALFORMED", `${where} is not ${expected}`);
-}
-
-function parse(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    return malformed("the message", "JSON");
-  }
-}
-
-const text: Reader<string> = (value, where) => (typeof value === "string" ? value : malformed(where, "a string"));
-const flag: Reader<boolean> = (value, where) =>
-  typeof value === "boolean" ? value : malformed(where, "true or false");
-const count: Reader<number> = (value, where) =>
-  typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? value : malformed(where, "a whole number");
-const id: Reader<bigint> = (value, where) =>
-  typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value) ? BigInt(`0x${value}`) : malformed(where, "an ID");
-
-function optional<Value>(read: Reader<Value>): Reader<Value | undefined> {
-  return (value, where) => (value === undefined ? undefined : read(value, where));
-}
-
-function list<Value>(read: Reader<Value>): Reader<Value[]> {
-  return (value, where) => (Array.isArray(value) ? value.map((item) => read(item, where)) : malformed(where, "a list"));
-}
-
-function object<Value>(fields: { readonly [Name in keyof Value]-?: Reader<Value[Name]> }): Reader<Value> {
-  const readers = Object.entries<Reader<unknown>>(fields);
-  return (value, where) => {
-    if (typeof value !== "object" || value === null) return malformed(where, "an object");
-    const result: Record<string, unknown> = {};
-    for (const [name, read] of readers) result[name] = read(Reflect.get(value, name), name);
-    return result as Value;
-  };
 }
 
 const question = object<Question>({
@@ -207,6 +181,18 @@ const report = object<Report>({
   leaderPriority: count,
   list: text,
   standing,
+  history: optional(
+    object<MemberHistory>({
+      clusterId: text,
+      memberId: text,
+      index: count,
+      last: object<LogPoint>({ index: count, term: count }),
+      revision: count,
+      forks: optional(list(fork)),
+      replaced: optional(list(text)),
+    }),
+  ),
+  listedUrls: optional(list(text)),
   repair: optional(
     object<RepairReport>({
       files: optional(text),

@@ -8,6 +8,7 @@ import {
   encode,
   type Question,
   type RepairReport,
+  type Report,
   type Running,
   type SpaceReport,
   type Standing,
@@ -19,6 +20,8 @@ export class Responder {
   space: { report(): SpaceReport } | undefined;
   /** Set by the part `repair`. */
   repair: ((question: Question, read?: () => Promise<Uint8Array>) => Promise<RepairReport | undefined>) | undefined;
+  /** Set once the member has read its files. */
+  files: (() => Pick<Report, "history" | "listedUrls">) | undefined;
   readonly #context: PilotContext;
   #process: bigint;
   #expectedAt = Number.NEGATIVE_INFINITY;
@@ -82,6 +85,7 @@ export class Responder {
       leaderPriority,
       list: lists.list.text,
       standing,
+      ...this.files?.(),
       repair: await this.repair?.(question, readAttachment),
     });
   }

@@ -3,7 +3,7 @@ import { CodedError } from "../../base/errors.js";
 import type { Member } from "../member/index.js";
 import type { RunningPart } from "./part.js";
 import type { Run } from "./run.js";
-import type { Place } from "./survey.js";
+import { withUnlisted, type Place } from "./survey.js";
 import type { WantedList } from "./wanted-list.js";
 
 /** Ends with the run. A bug in a part ends the run. */
@@ -36,8 +36,8 @@ function onActionFailed(run: Run, error: unknown): true {
 
 /** The places of the list, and the members that have other URLs. */
 function otherPlaces(list: WantedList, member: Member): Place[] {
-  const isOnList = ({ peerUrls }: Place): boolean =>
-    list.places.some((place) => place.peerUrls.some((url) => peerUrls.includes(url)));
-  const unlisted = member.steering.members().filter((each) => each.id !== member.memberId && !isOnList(each));
-  return [...list.places.filter(({ name }) => name !== member.name), ...unlisted];
+  const members = member.steering.members().filter(({ id }) => id !== member.memberId);
+  return withUnlisted(list.places, members).filter(
+    (place) => place.name !== member.name || !list.places.includes(place),
+  );
 }

@@ -1,5 +1,9 @@
 /** One start of the member: its ports, the questions that it asks through them, and its end. */
+import type { Timer } from "../../base/platform/index.js";
 import type { AbortSignalLike, Member, MemberHooks, MemberOptions } from "../member/index.js";
+import type { Wait } from "./journal.js";
+import type { OrderKind } from "./orders/order.js";
+import type { AutopilotPart } from "./settings.js";
 import type { PilotContext } from "./part.js";
 import type { Question } from "./report.js";
 import { Responder } from "./responder.js";
@@ -13,7 +17,7 @@ export interface Ports {
   /** `Member.start` with these ports. */
   startMember(
     options: MemberOptions,
-    hooks: Pick<MemberHooks, "identify" | "onBooted" | "onFailure" | "signal">,
+    hooks: Pick<MemberHooks, "identify" | "forcesWholeLog" | "onBooted" | "onFailure" | "signal">,
   ): Promise<Member>;
   /** Lets clients in. */
   serve(member: Member): void;
@@ -85,6 +89,23 @@ export class Run implements AbortSignalLike {
     this.#listeners.delete(onEnd);
     this.throwIfAborted();
     return work;
+  }
+
+  /** The same, but resolves with undefined after a time. */
+  async within<Result>(ms: number, work: Promise<Result>): Promise<Result | undefined> {
+    let timer: Timer | undefined;
+    const timeout = new Promise<undefined>(
+      (resolve) => (timer = this.context.platform.clock.after(ms, () => resolve(undefined))),
+    );
+    return this.race(Promise.race([work, timeout])).finally(() => timer?.cancel());
+  }
+
+  /** Records a wait of a member with files, and pauses until the next round. @returns at once with a person's choice */
+  async waitOrChoice(part: AutopilotPart, wait: Wait): Promise<OrderKind | undefined> {
+    const { orders, timing } = this.context;
+    const choice = await orders.onWait(part, wait);
+    if (choice === undefined) await this.pause(wait.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+    return choice?.kind;
   }
 
   async pause(ms: number): Promise<void> {

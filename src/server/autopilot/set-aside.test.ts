@@ -5,7 +5,7 @@ import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { asideCauseOf, decideSetAside, type SetAsideFacts } from "./decide-set-aside.js";
 import { completeSetAside, foldersAside, nextSuffix, setAside, type AsideCause } from "./set-aside.js";
-import { CLUSTER, outcomeOf, running, silent } from "./testing/answers.js";
+import { CLUSTER, empty, historyOf, outcomeOf, running, silent } from "./testing/answers.js";
 
 const NOW = Date.UTC(2026, 2, 14, 9, 26, 53);
 const APART = layoutOf("/data/m1", "/log/wal");
@@ -69,10 +69,14 @@ for (const [code, ...causes] of ENDS) {
 }
 
 const earlier = (minutes: number) => ({ cause: "damaged" as const, at: NOW - minutes * 60_000, suffix: "" });
+const forcedAt = (index: number) => {
+  const history = historyOf(1, 99, { forks: [{ index, term: 2, removed: ["2", "3"] }] });
+  return { cause: "removed" as const, answers: [running(1, { hasQuorum: true }, { history })] };
+};
 const CASES: [title: string, facts: Partial<SetAsideFacts>, outcome: string][] = [
   ["the others have a quorum", {}, "set-aside"],
   ["they have a leader, but it is not confirmed", { answers: [running(1)] }, "wait no-quorum"],
-  ["nobody answers for long", { answers: [silent(1)], waitedMs: 60_000 }, "wait no-quorum!"],
+  ["nobody answers for long", { answers: [silent(1)], waitedMs: 60_000 }, "wait no-quorum! continue"],
   ["another cluster has a quorum", { clusterId: 5n }, "wait no-quorum"],
   [
     "no member could add it again",
@@ -81,7 +85,25 @@ const CASES: [title: string, facts: Partial<SetAsideFacts>, outcome: string][] =
   ],
   ["the third time in an hour", { before: [61, 59, 1].map(earlier) }, "set-aside"],
   ["the fourth time in an hour", { before: [59, 30, 1].map(earlier) }, "wait repeats!"],
-  ["a log without entries", { cause: "unused", answers: [] }, "set-aside"],
+  ["a forced member has all its entries", forcedAt(10), "set-aside"],
+  ["a forced member lacks an entry", forcedAt(9), "wait forked! set-aside"],
+  ["the same for damaged files", { ...forcedAt(9), cause: "damaged" }, "wait forked! set-aside"],
+  ["an older Walnut lacks an entry", { own: historyOf(3, 11) }, "wait forked! set-aside"],
+  [
+    "the forced member has given up its data",
+    { cause: "removed", answers: [empty(1)], rivals: new Set(["m1"]) },
+    "start",
+  ],
+  [
+    "the forced member is only silent",
+    { cause: "removed", answers: [silent(1)], rivals: new Set(["m1"]) },
+    "wait no-quorum",
+  ],
+  [
+    "only the backup is left",
+    { answers: [empty(1)], waitedMs: 60_000, backupUrl: "s3://b" },
+    "wait no-quorum! set-aside continue",
+  ],
 ];
 
 for (const [title, facts, outcome] of CASES) {
@@ -92,6 +114,9 @@ for (const [title, facts, outcome] of CASES) {
       dataDir: "/data",
       clusterId: CLUSTER,
       before: [],
+      own: historyOf(3),
+      backupUrl: undefined,
+      rivals: new Set<string>(),
     };
     const times = { wallNow: NOW, waitedMs: 0, patienceMs: 10_000 };
     assert.equal(

@@ -12,8 +12,8 @@ import { parentPath, type Disk } from "../../base/platform/index.js";
 import { utcText } from "../../base/utc-time.js";
 import { PART_NAMES, type Layout } from "../../storage/data-directory/index.js";
 
-/** `unused` is a log without entries, so it has no data. */
-export type AsideCause = "removed" | "outdated" | "damaged" | "unused";
+/** `unused` is a log without entries, so it has no data. `kept` files may be the only copy of a write, and are never deleted. */
+export type AsideCause = "removed" | "outdated" | "damaged" | "unused" | "kept";
 
 /** The number of folders with data that are kept. It is also the number of moves within an hour after which autopilot stops. */
 export const FOLDERS_KEPT = 3;
@@ -27,7 +27,7 @@ export interface FolderAside {
 }
 
 const NAME = new RegExp(
-  `^${PART_NAMES.member}(\\.(removed|outdated|damaged|unused)-(\\d{4})(\\d\\d)(\\d\\dT\\d\\d)(\\d\\d)(\\d\\d)Z)$`,
+  `^${PART_NAMES.member}(\\.(removed|outdated|damaged|unused|kept)-(\\d{4})(\\d\\d)(\\d\\dT\\d\\d)(\\d\\d)(\\d\\d)Z)$`,
 );
 
 /** The oldest first. */
@@ -68,7 +68,7 @@ export async function moveOneAside(disk: Disk, { memberDir }: Layout, suffix: st
 /** Deletes the oldest folders beyond the limit. */
 export async function deleteOldestAside(disk: Disk, layout: Layout): Promise<void> {
   const folders = await foldersAside(disk, layout);
-  const withData = folders.filter(({ cause }) => cause !== "unused");
+  const withData = folders.filter(({ cause }) => cause !== "unused" && cause !== "kept");
   const unused = folders.filter(({ cause }) => cause === "unused");
   for (const folder of [...withData.slice(0, -FOLDERS_KEPT), ...unused.slice(0, -1)]) {
     for (const path of [layout.walDir, layout.memberDir].map((each) => each + folder.suffix)) {

@@ -1,8 +1,9 @@
-/** Reads the small files that settings name. */
-import { DiskError, type Disk } from "../../base/platform/index.js";
-import { textFromUtf8 } from "../../base/text.js";
+/** Reads the small files that settings name, and reads and writes those that autopilot keeps. */
+import { DiskError, publishFile, type Disk } from "../../base/platform/index.js";
+import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { kibibytes } from "../../base/units.js";
 import { MemberError } from "../member/index.js";
+import { parse, type Reader } from "./json-readers.js";
 
 const FILE_BYTES_MAX = kibibytes(64);
 
@@ -27,4 +28,15 @@ export async function readSettingFile(disk: Disk, flag: string, path: string): P
     if (!(cause instanceof DiskError)) throw cause;
     throw new MemberError("OPTIONS_INVALID", `${flag}: ${cause.detail}`, { cause });
   }
+}
+
+/** Undefined if there is no such file. @throws CodedError */
+export async function maybeReadJson<Value>(disk: Disk, path: string, read: Reader<Value>): Promise<Value | undefined> {
+  if ((await disk.stat(path)) === undefined) return undefined;
+  return read(parse(await readSettingFile(disk, "a file of autopilot", path)), path);
+}
+
+/** @throws DiskError */
+export function writeJson(disk: Disk, path: string, value: object): Promise<void> {
+  return publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(`${JSON.stringify(value)}\n`)], 0));
 }

@@ -1,8 +1,8 @@
 /** Asks the other members who they are, all at once. */
 import { CodedError } from "../../base/errors.js";
-import type { Member } from "../../storage/membership/member.js";
+import { memberIdText, type Member } from "../../storage/membership/member.js";
 import type { AutopilotTransport, PeerTransport, RemoteCluster } from "../../storage/membership/peer-transport.js";
-import { decodeReport, encode, type Question, type Report, type Running } from "./report.js";
+import { decodeReport, encode, type MemberHistory, type Question, type Report, type Running } from "./report.js";
 
 /** What autopilot needs of a peer port. */
 export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fetchVersions" | "fetchHashKv"> {
@@ -18,6 +18,8 @@ export interface Answer extends Place {
   readonly report?: Report;
   /** From a running member, with or without autopilot. */
   readonly cluster?: RemoteCluster;
+  /** Set if a process is there, but a certificate is rejected. */
+  readonly tlsFailure?: string;
 }
 
 /** The standing of a member with autopilot that runs. */
@@ -29,6 +31,24 @@ export function runningOf({ report }: Answer): Running | undefined {
 export function hasAnswered({ report, cluster }: Answer): boolean {
   return cluster !== undefined || report?.standing.kind === "empty";
 }
+
+/** Whether the member has said that it has no data. */
+export const isEmpty = ({ report }: Answer): boolean => report?.standing.kind === "empty";
+
+/** The history of a member with autopilot. Of Walnut 0.1.0 only its end is known. */
+export function maybeHistoryOf(answer: Answer): MemberHistory | undefined {
+  const peer = runningOf(answer);
+  if (answer.report?.history !== undefined || peer === undefined) return answer.report?.history;
+  const [clusterId, memberId, index] = [memberIdText(peer.clusterId), memberIdText(peer.memberId), peer.storedIndex];
+  return { clusterId, memberId, index, last: { index, term: peer.term }, revision: 0 };
+}
+
+/** These places, and then the members that have other URLs. */
+export function withUnlisted(places: readonly Place[], members: readonly Place[]): Place[] {
+  return [...places, ...members.filter((member) => !places.some((place) => sharesUrl(place, member)))];
+}
+
+export const sharesUrl = (a: Place, b: Place): boolean => a.peerUrls.some((url) => b.peerUrls.includes(url));
 
 /** The names of places, for a sentence. */
 export function namesOf(places: readonly Place[]): string {
@@ -58,7 +78,10 @@ async function askOne(
 ): Promise<Omit<Answer, keyof Place> | undefined> {
   try {
     const answer = await transport.autopilot.ask(urls, encode(question), timeoutMs);
-    if (answer === undefined) return undefined;
+    if (answer === undefined) {
+      const tlsFailure = transport.autopilot.maybeTlsFailure?.(urls);
+      return tlsFailure === undefined ? undefined : { tlsFailure };
+    }
     if (answer === "absent") {
       const cluster = await transport.fetchCluster(urls, undefined, timeoutMs);
       return cluster && { cluster };

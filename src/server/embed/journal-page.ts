@@ -71,7 +71,10 @@ export class JournalPage {
       parts: settings.parts,
       isServing,
       actions: actions.map(shown),
-      waits: waits.map(shown),
+      waits: waits.map((wait) => ({
+        ...shown(wait),
+        choices: wait.choices?.map(({ kind, command, effect }) => (mayRead ? { kind, command, effect } : { kind })),
+      })),
     };
   }
 

@@ -22,7 +22,7 @@ export interface PilotControl extends StartControl {
   readonly onMember?: (member: Member | undefined) => void;
   /** Called at intervals while autopilot keeps the member from serving. */
   readonly onAutopilotWait?: (reason: string) => void;
-  /** Whether a learner counts as waiting until it is promoted. For a program that has no other member to turn to. */
+  /** Whether a learner counts as waiting until it is promoted, also without the part `members`. For a program that has no other member to turn to. */
   readonly awaitsPromotion?: boolean;
   /** Needed for the part `repair`. */
   readonly loadDoctor?: LoadDoctor;
@@ -43,6 +43,7 @@ export class PilotedServer {
   readonly #journal: Journal;
   readonly #page: JournalPage;
   readonly #autopilot: Autopilot;
+  readonly #managesMembers: boolean;
   #surroundings: Surroundings;
   #standIn: { readonly ports: readonly SharedPort[]; readonly reports: Timer } | undefined;
   #closing: Promise<unknown> | undefined;
@@ -52,6 +53,7 @@ export class PilotedServer {
     const options = surroundings.memberOptions();
     this.#d = dependencies;
     this.#options = options;
+    this.#managesMembers = settings.parts.includes("members");
     this.#surroundings = surroundings;
     this.#journal = new Journal(platform);
     this.#page = new JournalPage({ ...options, settings }, this.#journal);
@@ -144,7 +146,8 @@ export class PilotedServer {
         await hooks.onBooted?.(booted);
       },
     });
-    if (awaitsPromotion) await this.#untilVoter(member, hooks);
+    // Clients of etcd 3.5 give up at a learner, but go on to another member at the stand-in.
+    if (awaitsPromotion || this.#managesMembers) await this.#untilVoter(member, hooks);
     return member;
   }
 

@@ -77,7 +77,10 @@ export interface Journal {
   readonly isServing: boolean;
   /** The newest last. */
   readonly actions: readonly JournalRow[];
-  readonly waits: readonly (JournalRow & { readonly needsPerson: boolean })[];
+  readonly waits: readonly (JournalRow & {
+    readonly needsPerson: boolean;
+    readonly choices?: readonly PilotChoice[];
+  })[];
 }
 
 /** A journal, and where it was read. */
@@ -85,6 +88,14 @@ export interface PilotFacts extends Journal {
   readonly endpoint: string;
   /** The member that answers there, or else the one that has advertised this URL; null without one. */
   readonly memberId: string | null;
+}
+
+/** A command that a waiting member offers. Its texts are null for a client that may not read them. */
+export interface PilotChoice {
+  /** `continue` or `set-aside`. */
+  readonly kind: string;
+  readonly command: string | null;
+  readonly effect: string | null;
 }
 
 /** A member, whether it answers or not. */

@@ -71,7 +71,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Clust
     if (facts.skipped.includes(check)) return { check, result: "skipped", seen: "", notChecked: [] };
     const { seen, findings: found = [], gaps = [] } = outcomeOf(check, cluster);
     findings.push(...found.map((finding) => ({ check, ...finding })));
-    return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked: gaps };
+    return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked: gaps.map(withoutWaitReason) };
   });
   const hasGaps = checks.some(({ notChecked }) => notChecked.length > 0);
   return {
@@ -87,6 +87,9 @@ function outcomeOf(check: CheckName, cluster: ClusterView): Outcome {
   if (needsMember && cluster.answering.length === 0) return { seen: "", gaps: ["no member answers"] };
   return CHECKS[check](cluster);
 }
+
+/** A waiting member gives its reason with each rejection. The report has it once, among the findings. */
+const withoutWaitReason = (gap: string): string => gap.replace(/(the member waits \([a-z-]+\)): .*/, "$1");
 
 function verdictOf(findings: readonly Pick<Finding, "severity">[], hasGaps: boolean): ClusterVerdict {
   if (findings.some(({ severity }) => severity === "critical")) return "critical";

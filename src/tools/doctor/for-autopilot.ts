@@ -118,6 +118,7 @@ function diagnosisOf(facts: DirectoryFacts, verdict: Verdict, isMisplaced: boole
     isMixed: isDatabaseForeign(facts, refusal),
     log: facts.log.state === "missing" ? "missing" : hasWholeLog(facts) ? "whole" : "damaged",
     lastIndex: historyOf(facts)?.lastIndex ?? 0,
+    hasDatabase: facts.db.state === "ok",
     isOnlyVoter: isOnlyVoter(facts, verdict),
     way: isLossless ? (recovery.from === "without-db" ? "rebuild" : "fix") : undefined,
     clusterId: cluster === null ? undefined : parseMemberId(cluster),

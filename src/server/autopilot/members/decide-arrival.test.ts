@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { timingOf } from "../settings.js";
 import type { Answer } from "../survey.js";
 import {
   empty,
@@ -22,6 +23,10 @@ const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFa
   agreed: undefined,
   hasRootPassword: false,
   isExpected: false,
+  listenedMs: 3_000,
+  timing: timingOf({ electionMs: 1_000 }),
+  mayFound: true,
+  keptFolder: undefined,
   backup: { kind: "no-backup" },
   ...more,
 });
@@ -31,6 +36,22 @@ const withLearner = [memberOf(1), memberOf(2), memberOf(3, { id: 103n, isLearner
 const otherList = { list: listOf(1, 2, 3, 4, 5).text };
 
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
+  ["the cluster should exist", [empty(1), empty(2), empty(3)], "wait state-existing!", { mayFound: false }],
+  [
+    "the cluster should exist, and has a backup",
+    [empty(1), empty(2), empty(3)],
+    "restore",
+    { mayFound: false, backup: { kind: "restore" } },
+  ],
+  ["its last files are the only data", [empty(1), empty(2), empty(3)], "wait files-kept!", { keptFolder: "/kept" }],
+  ["alone on its list, just after its start", [empty(3)], "wait listening", { list: listOf(3), listenedMs: 1_000 }],
+  [
+    "alone on its list, and sought for long",
+    [empty(3)],
+    "wait expected!",
+    { list: listOf(3), isExpected: true, listenedMs: 60_000 },
+  ],
+  ["a certificate is rejected", [{ ...silent(1), tlsFailure: "expired" }, empty(2), empty(3)], "wait peer-tls!"],
   ["all are empty", [empty(1), empty(2), empty(3)], "agree"],
   ["all are empty, and a cluster asks for it", [empty(1), empty(2), empty(3)], "wait expected", { isExpected: true }],
   ["all are empty, and the backup is unknown", [empty(1), empty(2), empty(3)], "look", { backup: undefined }],

@@ -9,9 +9,10 @@ import { computeClusterId, initialMembers, memberIdText, type Member } from "../
 import type { RemoteCluster } from "../../../storage/membership/peer-transport.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { RestoreDecision } from "../restore/decide-restore.js";
+import type { Timing } from "../settings.js";
 import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
 import { isSamePlace, type WantedList } from "../wanted-list.js";
-import { duplicateWait, listsWait, managesMembers, quorumWait, twoClustersWait, type Self } from "./waits.js";
+import { duplicateWait, listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
 
 export interface ArrivalFacts {
   readonly self: Self;
@@ -23,6 +24,13 @@ export interface ArrivalFacts {
   readonly hasRootPassword: boolean;
   /** Whether a running member has recently asked this one. */
   readonly isExpected: boolean;
+  /** For how long its peer port has been open for that; infinite without one. */
+  readonly listenedMs: number;
+  readonly timing: Timing;
+  /** False with `--initial-cluster-state existing`. */
+  readonly mayFound: boolean;
+  /** Set if its last files were moved to a folder that is never deleted. */
+  readonly keptFolder: string | undefined;
   /** What the backup calls for if all are empty; undefined until it was looked at. */
   readonly backup: RestoreDecision | undefined;
 }
@@ -71,23 +79,34 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
 }
 
 function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival {
-  const { self, list, answers, agreed, isExpected, backup } = facts;
+  const { self, list, answers, agreed, isExpected, listenedMs, timing, backup } = facts;
   // Its own answer shows that the others reach this process, and not another one with its name.
   const silent = (others.length === 0 ? [] : answers).filter((answer) => !hasAnswered(answer));
   if (silent.length > 0) {
-    return waitFor(
-      "no-answer",
-      `no answer from ${namesOf(silent)}. A cluster is founded only when all listed members have answered that they are empty`,
+    const holding = silent.filter(({ report }) => report !== undefined);
+    if (holding.length === silent.length)
+      return waitFor(
+        "no-answer",
+        `there are files at ${namesOf(holding)}, but no member runs yet. The log there says why`,
+      );
+    return (
+      tlsWait(silent) ??
+      waitFor(
+        "no-answer",
+        `no answer from ${namesOf(silent)}. A cluster is founded only when all listed members have answered that they are empty`,
+      )
     );
   }
   if (isExpected) {
-    return waitFor(
+    return (listenedMs < timing.givenUpMs ? waitFor : askFor)(
       "expected",
-      "all listed members are empty, but a running cluster asks for this one. To join it, put one of its voters on the list",
+      "all listed members are empty, but a running cluster asks for this one. To join it, put all its members on the list",
     );
   }
   if (backup === undefined) return { kind: "look" };
   if (backup.kind !== "no-backup") return backup;
+  const objection = objectionToFounding(facts);
+  if (objection !== undefined) return objection;
   const processes = [self.process, ...others.map(({ report }) => report!.process)].map(memberIdText).sort();
   const urlsByName = new Map(list.places.map(({ name, peerUrls }) => [name, peerUrls]));
   const members = initialMembers(urlsByName, `${list.token} ${processes.join(" ")}`);
@@ -97,6 +116,30 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
     report!.standing.kind === "empty" && report!.standing.agreed === cluster.clusterId;
   if (others.every(agrees)) return found(self, cluster);
   return waitFor("agreement", "all listed members are empty; a cluster is founded when each of them has seen that");
+}
+
+function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }: ArrivalFacts): Wait | undefined {
+  if (!mayFound) {
+    return askFor(
+      "state-existing",
+      `--initial-cluster-state is existing, but no member of the list ${list.text} has data. To join a cluster, put all its members on ` +
+        "the list. If the data should be here, check --data-dir and its volume. To begin a new, empty cluster, remove that flag",
+    );
+  }
+  if (keptFolder !== undefined) {
+    return askFor(
+      "files-kept",
+      `no listed member has data and there is no backup, but this member's files were moved to ${keptFolder}. Check the list and ` +
+        "--backup-url. To use those files again, stop the member and remove the suffix from their name. To begin a new, empty cluster, " +
+        "move them out of the data directory",
+    );
+  }
+  // The list of a cluster's first member often has only that member. The others then find it within one of their rounds.
+  if (list.places.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs) return undefined;
+  return waitFor(
+    "listening",
+    "this member is empty and alone on its list; it founds a cluster unless a running one asks for it",
+  );
 }
 
 function found(self: Self, cluster: RemoteCluster): Arrival {
@@ -139,7 +182,7 @@ function admissionWait({ self, hasRootPassword }: ArrivalFacts, others: readonly
   if (pilots.every(({ leader }) => leader === 0n)) {
     const lost = [self, ...others.filter(({ report }) => report?.standing.kind === "empty")];
     const mayElect = 2 * (lost.length + silent.length) < others.length + 1;
-    return mayElect ? waitFor("election", "the cluster is electing a leader") : quorumWait(lost);
+    return mayElect ? waitFor("election", "the cluster is electing a leader") : (tlsWait(silent) ?? quorumWait(lost));
   }
   if (pilots.some(({ needsRoot }) => needsRoot) && !hasRootPassword) {
     return askFor(

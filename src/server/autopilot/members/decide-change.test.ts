@@ -36,11 +36,47 @@ const [swapped, withoutSelf] = [listOf(1, 2, 4), listOf(2, 3, 4)];
 const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = [
   ["all is well", {}, "nothing"],
   ["a member is down", { members: [up(1), up(2), down(3)], answers: [silent(3)] }, "wait no-answer"],
-  ["no leader for long", { leader: 0n, leaderlessMs: 60_000 }, "wait no-quorum!"],
   [
-    "no leader, and the others are another cluster",
-    { leader: 0n, leaderlessMs: 60_000, answers: [running(2, { clusterId: 5n })] },
-    "wait two-clusters!",
+    "only the leader is on its list",
+    { list: listOf(1), members: [up(1, listOf(1)), up(2), up(3)] },
+    "wait list-incomplete!",
+  ],
+  [
+    "the same, and another voter restarts",
+    { list: listOf(1), members: [up(1, listOf(1)), etcd(2), down(3)] },
+    "wait list-incomplete!",
+  ],
+  [
+    "the same for a follower of etcd",
+    { list: listOf(1), leader: 2n, members: [up(1, listOf(1)), etcd(2), etcd(3)] },
+    "wait list-incomplete!",
+  ],
+  [
+    "three shrink to one, and a majority knows",
+    { list: listOf(1), members: [...all(listOf(1), 1, 2), up(3)] },
+    "remove 2",
+  ],
+  [
+    "a majority has kept the list of its first start",
+    { members: all(THREE, 1, 2, 3, 4, 5), listedUrls: [] },
+    "wait list-incomplete!",
+  ],
+  [
+    "a learner that was added by hand runs",
+    { members: [...all(THREE, 1, 2, 3), learner(4, THREE)], listedUrls: [] },
+    "wait list-incomplete!",
+  ],
+  [
+    "a member that was added by hand never starts",
+    { members: [...all(THREE, 1, 2, 3), down(4, { clientUrls: [] })], listedUrls: [] },
+    "remove 4",
+  ],
+  ["a voter has moved", { moved: new Map([[2n, ["http://new:2380"]]]) }, "update 2"],
+  ["a voter has moved to the stored URL of another", { moved: new Map([[2n, ["http://m3:2380"]]]) }, "nothing"],
+  [
+    "a voter has moved by one member's list",
+    { moved: new Map([[1n, ["http://new:2380"]]]), members: [up(1), etcd(2), etcd(3)] },
+    "nothing",
   ],
   ["a silent member is back empty", { members: [up(1), up(2), down(3)], newcomers: [newcomer(3)] }, "remove 3"],
   [
@@ -158,7 +194,8 @@ for (const [title, facts, outcome] of CASES) {
       selfId: 1n,
       leaderPriority: 1,
       leader: 1n,
-      leaderlessMs: 0,
+      listedUrls: FIVE.places.flatMap(({ peerUrls }) => peerUrls),
+      moved: new Map(),
       members: all(THREE, 1, 2, 3),
       newcomers: [],
       answers: [],

@@ -3,14 +3,14 @@
  * the leadership if the leader has no autopilot and there is something to do.
  *
  * Invariants: a change needs a majority of working voters before and after it; a voter that the leader hears is removed only for not being on
- * the list; a new member is always a learner, with an ID that was never used.
+ * the list of a majority; a new member is always a learner, with an ID that was never used.
  */
 import { memberIdText, type Member } from "../../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
-import { hasAnswered, namesOf, type Answer, type Place } from "../survey.js";
+import { hasAnswered, namesOf, sharesUrl, type Answer, type Place } from "../survey.js";
 import { isListed, isSamePlace, type WantedList } from "../wanted-list.js";
-import { listsWait, managesMembers, quorumWait, twoClustersWait } from "./waits.js";
+import { listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
 
 /** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
 export interface MemberFacts extends Member {
@@ -37,10 +37,12 @@ export interface ClusterFacts {
   readonly clusterId: bigint;
   readonly selfId: bigint;
   readonly leaderPriority: number;
-  /** 0n without one. */
+  /** `decideLeaderless` is for a member without one. */
   readonly leader: bigint;
-  /** Time since this member last knew a leader. */
-  readonly leaderlessMs: number;
+  /** The peer URLs that the list of this member, or of another with the same list, has ever had. */
+  readonly listedUrls: readonly string[];
+  /** The members that run at other URLs than the cluster has stored, by their IDs. */
+  readonly moved: ReadonlyMap<bigint, readonly string[]>;
   readonly members: readonly MemberFacts[];
   /** Those whose number is not a member's ID and never was, the longest waiting first. */
   readonly newcomers: readonly Newcomer[];
@@ -54,22 +56,23 @@ export interface ClusterFacts {
 }
 
 export type Change =
-  | { readonly kind: "add"; readonly id: bigint; readonly peerUrls: readonly string[]; readonly reason: string }
+  | {
+      readonly kind: "add" | "update";
+      readonly id: bigint;
+      readonly peerUrls: readonly string[];
+      readonly reason: string;
+    }
   | { readonly kind: "promote" | "remove" | "give-up" | "transfer"; readonly id: bigint; readonly reason: string };
 
 /** @returns undefined when all is as wanted */
 export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
-  const { leader, selfId, timing } = facts;
-  if (leader === 0n) {
-    if (facts.leaderlessMs < timing.givenUpMs / 2) return waitFor("election", "the cluster is electing a leader");
-    return otherCluster(facts) ?? quorumWait(facts.newcomers);
-  }
+  const { leader, selfId } = facts;
   if (leader !== selfId) return decideAsFollower(facts);
   if (workingVoters(facts).length < quorumOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
   const next =
     foreignList(facts) ??
     differingLists(facts) ??
-    firstOf(facts, [makeWay, replace, promote, removeUnlisted, admit, explainRest]);
+    firstOf(facts, [update, makeWay, replace, promote, removeUnlisted, admit, explainRest]);
   if (next !== undefined && next.kind !== "wait") return next;
   return yieldToPriority(facts, next !== undefined) ?? next;
 }
@@ -156,18 +159,60 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
   );
 }
 
+function hasSameList({ list, selfId }: ClusterFacts, { id, answer }: MemberFacts): boolean {
+  return (
+    id === selfId || (answer?.cluster !== undefined && managesMembers(answer) && answer.report!.list === list.text)
+  );
+}
+
+/** One member's settings never decide for the cluster. */
+function isListOfMajority(facts: ClusterFacts): boolean {
+  const voters = votersOf(facts);
+  return voters.filter((voter) => hasSameList(facts, voter)).length >= quorumOf(voters.length);
+}
+
 /** The voters that remain and have not confirmed this member's list. */
 function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
-  const { list, selfId } = facts;
-  const hasList = ({ id, answer }: MemberFacts): boolean =>
-    id === selfId || (answer?.cluster !== undefined && managesMembers(answer) && answer.report!.list === list.text);
-  return votersOf(facts).filter((member) => isListed(list, member) && !hasList(member));
+  return votersOf(facts).filter((member) => isListed(facts.list, member) && !hasSameList(facts, member));
+}
+
+/** A list that has never had a member is no wish to remove it: the list may be a default, or date from the first start. */
+function isUnwanted(facts: ClusterFacts, member: MemberFacts): boolean {
+  if (isListed(facts.list, member) || !isListOfMajority(facts)) return false;
+  const hasNoVote = member.isLearner || member.clientUrls.length === 0;
+  const isAbandoned = hasNoVote && !isAlive(facts, member) && member.knownMs >= facts.timing.givenUpMs;
+  return isAbandoned || member.peerUrls.some((url) => facts.listedUrls.includes(url));
+}
+
+/** Set when members stay although they are not on the list. */
+function unlistedWait(facts: ClusterFacts): Wait | undefined {
+  const unlisted = facts.members.filter((member) => !isListed(facts.list, member));
+  if (unlisted.length === 0) return undefined;
+  const pairs = facts.members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name || "NAME"}=${url}`));
+  return askFor(
+    "list-incomplete",
+    `not on this member's list: ${unlisted.map(describe).join(", ")}. If they should stay, give all members the list ` +
+      `${pairs.sort().join(",")}. If they should go, use \`member remove\`: autopilot removes only a member that was taken off the ` +
+      "list, when a majority of the voters has the new list",
+  );
+}
+
+/** Stores the new URLs of a voter. The cluster rejects one that another member still has. */
+function update(facts: ClusterFacts): Change | undefined {
+  if (!isListOfMajority(facts)) return undefined;
+  for (const voter of votersOf(facts)) {
+    const peerUrls = facts.moved.get(voter.id);
+    if (peerUrls === undefined || facts.members.some((other) => sharesUrl(other, { ...voter, peerUrls }))) continue;
+    const reason = `${describe(voter)} runs with its data at ${peerUrls.join(",")}, as the list says, and no longer at ${voter.peerUrls.join(",")}`;
+    return { kind: "update", id: voter.id, peerUrls, reason };
+  }
+  return undefined;
 }
 
 function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
   const { list, members, selfId } = facts;
-  const unlisted = members.filter((member) => !isListed(list, member));
-  if (unlisted.length === 0) return undefined;
+  const unlisted = members.filter((member) => isUnwanted(facts, member));
+  if (unlisted.length === 0) return unlistedWait(facts);
   const names = namesOf(unlisted);
   const unconfirmed = unconfirmedVoters(facts);
   if (unconfirmed.length > 0) {
@@ -248,9 +293,12 @@ function explainRest(facts: ClusterFacts): Wait | undefined {
     !hasAnswered(answer) && rivalsOf(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);
   const missing = answers.filter(isMissing);
   if (missing.length === 0) return undefined;
-  return waitFor(
-    "no-answer",
-    `no answer from ${namesOf(missing)}. A member takes its place when it is started, with or without its data`,
+  return (
+    tlsWait(missing) ??
+    waitFor(
+      "no-answer",
+      `no answer from ${namesOf(missing)}. A member takes its place when it is started, with or without its data`,
+    )
   );
 }
 
@@ -283,6 +331,8 @@ function yieldToPriority(facts: ClusterFacts, isBusy: boolean): Change | undefin
 
 function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
   const { members, leader, selfId, list } = facts;
+  if (members.some(({ id, isLearner }) => id === selfId && isLearner))
+    return waitFor("learner", "this member is a learner, and serves clients once it is promoted");
   const leading = members.find(({ id }) => id === leader);
   if (leading?.answer?.cluster === undefined || managesMembers(leading.answer)) return undefined;
   const pilots = votersOf(facts).filter(
@@ -292,9 +342,9 @@ function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
   const hasWork =
     admissible(facts).length > 0 ||
     members.some((member) => member.isLearner && isListed(list, member) && member.answer?.cluster !== undefined) ||
-    (members.some((member) => !isListed(list, member)) && unconfirmedVoters(facts).length === 0);
+    (members.some((member) => isUnwanted(facts, member)) && unconfirmedVoters(facts).length === 0);
   const wait = differingLists(facts);
-  if (wait !== undefined || !hasWork) return wait ?? listsWait(list, facts.newcomers);
+  if (wait !== undefined || !hasWork) return wait ?? listsWait(list, facts.newcomers) ?? unlistedWait(facts);
   const reason = `the members must be changed, and the leader ${describe(leading)} has no autopilot for them`;
   return facts.sinceTransferMs < transferPauseMs(facts)
     ? waitFor("leadership", reason)

@@ -1,21 +1,25 @@
 /** Gathers the facts for `decideChange` at each round, and carries out its decision. */
 import type { Member as ClusterMember } from "../../../storage/membership/member.js";
-import { MemberError, type Member } from "../../member/index.js";
-import { AutopilotError } from "../errors.js";
-import { askFor } from "../journal.js";
-import type { EndRun, PilotContext, RunningPart } from "../part.js";
+import type { Member } from "../../member/index.js";
+import type { Notes } from "../history/notes.js";
+import { askFor, type Wait } from "../journal.js";
+import type { PilotContext, RunningPart } from "../part.js";
 import { RecentEvents } from "../recent-events.js";
+import type { Run } from "../run.js";
 import { runningOf, type Answer } from "../survey.js";
 import type { Admissions } from "./admissions.js";
 import { decideChange, type Change, type ClusterFacts, type Newcomer } from "./decide-change.js";
-import { removalAmong } from "./decide-return.js";
+import { Leaderless } from "./leaderless.js";
+import { movedMembers } from "./moved-members.js";
 import { FollowerTimes, NO_TIMES } from "./follower-times.js";
 
 export class MembersPart implements RunningPart {
+  readonly #run: Run;
   readonly #context: PilotContext;
   readonly #member: Member;
+  readonly #notes: Notes;
   readonly #admissions: Admissions;
-  readonly #endRun: EndRun;
+  readonly #leaderless: Leaderless;
   readonly #times: FollowerTimes;
   readonly #transfers = new RecentEvents();
   readonly #learnersGivenUp = new RecentEvents();
@@ -23,45 +27,81 @@ export class MembersPart implements RunningPart {
   #waiting: bigint[] = [];
   #ledAt: number;
 
-  constructor(context: PilotContext, member: Member, admissions: Admissions, endRun: EndRun) {
+  constructor(run: Run, member: Member, notes: Notes, admissions: Admissions) {
+    const { context } = run;
+    this.#run = run;
     this.#context = context;
     this.#member = member;
+    this.#notes = notes;
     this.#admissions = admissions;
-    this.#endRun = endRun;
+    this.#leaderless = new Leaderless(run, member, notes);
     this.#times = new FollowerTimes(context.timing);
     this.#ledAt = context.platform.clock.now();
   }
 
   async onRound(answers: readonly Answer[]): Promise<boolean> {
-    const { platform, journal, lists, timing } = this.#context;
-    const { term, appliedTerm, durableIndex, leader } = this.#member.observe();
+    const { platform, journal, orders, timing } = this.#context;
+    await this.#takeNotes(answers);
+    if (this.#member.leadership.hasLeader) await orders.withdraw();
+    this.#run.throwIfAborted();
+    const { term, appliedTerm, leader } = this.#member.observe();
     const facts = this.#gather(answers);
-    if (term === 0 && durableIndex === 0 && facts.leaderlessMs >= timing.givenUpMs) {
-      this.#endRun(new AutopilotError("AUTOPILOT_UNUSED", "no leader has sent anything to this new member"));
-      return false;
-    }
-    if (leader === 0n && facts.leaderlessMs < timing.silentMs) return true; // an ordinary election
-    // A member that is no voter by its own log sends no raft message, so it gets no refusal that would tell it.
-    const removal = leader === 0n ? removalAmong(answers, facts.clusterId) : undefined;
-    if (removal !== undefined) {
-      this.#endRun(new MemberError("MEMBER_REMOVED", removal.reason));
-      return false;
-    }
-    if (leader !== 0n && appliedTerm !== term) return true; // its list of members may be old
+    this.#member.steering.redirect(facts.moved);
+    if (leader === 0n) return this.#leaderless.onRound(answers, platform.clock.now() - this.#ledAt);
+    if (appliedTerm !== term) return true; // its list of members may be old
     const { leadership } = this.#member;
     if (leadership.isLeader && platform.clock.now() - leadership.since < timing.workingMs) return true; // it cannot tell yet who is silent
     const decision = decideChange(facts);
     if (decision === undefined || decision.kind === "wait") {
-      const fault =
-        lists.fault === undefined
-          ? undefined
-          : askFor("list-invalid", `${lists.fault}. The last valid list stays in use`);
-      journal.onWait("members", fault ?? decision);
+      journal.onWait(
+        "members",
+        this.#listFault() ?? (decision?.needsPerson === true ? decision : (this.#settingsFault() ?? decision)),
+      );
       return decision !== undefined && !decision.needsPerson;
     }
     journal.onAction("members", decision.kind, decision.reason);
     await this.#carryOut(decision);
     return true;
+  }
+
+  #listFault(): Wait | undefined {
+    const { fault } = this.#context.lists;
+    return fault === undefined ? undefined : askFor("list-invalid", `${fault}. The last valid list stays in use`);
+  }
+
+  /** What a person must correct, although the member serves. */
+  #settingsFault(): Wait | undefined {
+    const { backup, options, orders } = this.#context;
+    const rejection = backup?.state.problems.find(({ code }) => code === "BACKUP_OTHER_CLUSTER");
+    if (rejection !== undefined) return askFor("backup-rejected", rejection.reason);
+    if (!options.forceNewCluster || orders.hasForcedByFlag) return undefined;
+    return askFor(
+      "force-flag",
+      "--force-new-cluster was left in this member's settings, and is ignored. Remove it and restart the member: without autopilot, " +
+        "the flag would remove all other members",
+    );
+  }
+
+  async #takeNotes(answers: readonly Answer[]): Promise<void> {
+    const { lists, backup } = this.#context;
+    const { steering, clusterId } = this.#member;
+    const { leader, term } = this.#member.observe();
+    const listed = [...this.#notes.content.listedUrls, ...lists.list.places.flatMap(({ peerUrls }) => peerUrls)];
+    for (const answer of answers) {
+      const peer = runningOf(answer);
+      // Members with the same leader in the same term have the same history.
+      if (leader === 0n || peer?.clusterId !== clusterId || peer.leader !== leader || peer.term !== term) continue;
+      this.#notes.learn(answer.report!.history ?? {});
+      if (answer.report!.list === lists.list.text) listed.push(...(answer.report!.listedUrls ?? []));
+    }
+    // A URL is forgotten with its member, so that it says nothing about a later one. A member that is catching up does not know all.
+    const isCurrent = leader !== 0n && this.#member.observe().appliedTerm === term;
+    const places = [...steering.members(), ...lists.list.places];
+    const listedUrls = [...new Set(listed)].filter(
+      (url) => !isCurrent || places.some(({ peerUrls }) => peerUrls.includes(url)),
+    );
+    const isChecked = (backup?.state.timeline ?? 0) > 0;
+    await this.#notes.save({ listedUrls, ...(isChecked && { uncheckedAfter: undefined }) });
   }
 
   async #carryOut(change: Change): Promise<void> {
@@ -70,6 +110,8 @@ export class MembersPart implements RunningPart {
     switch (change.kind) {
       case "add":
         return steering.addLearner(change.id, change.peerUrls);
+      case "update":
+        return steering.update(change.id, change.peerUrls);
       case "promote":
         return steering.promote(change.id);
       case "give-up":
@@ -106,7 +148,8 @@ export class MembersPart implements RunningPart {
       selfId,
       leaderPriority: settings.leaderPriority,
       leader: observed.leader,
-      leaderlessMs: now - this.#ledAt,
+      listedUrls: this.#notes.content.listedUrls,
+      moved: movedMembers({ self: this.#run.self, selfId, clusterId, list, members, answers: all }),
       members,
       newcomers: this.#newcomersAmong(answers, members),
       answers,

@@ -1,6 +1,8 @@
 /** The reasons to wait that members with and without data have in common. */
+import { ownSide, peerSide } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
-import { namesOf, type Answer, type Place } from "../survey.js";
+import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
+import { namesOf, runningOf, type Answer, type Place } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
 
 /** Who asks. */
@@ -12,6 +14,22 @@ export interface Self extends Place {
 /** Whether the members part of autopilot answered. */
 export function managesMembers({ report }: Answer): boolean {
   return report?.parts.includes("members") === true;
+}
+
+/** Whether a member with autopilot has answered that it knows a leader. */
+export const hasLeader = (answer: Answer): boolean => (runningOf(answer)?.leader ?? 0n) !== 0n;
+
+/** Set when a member runs, but cannot be asked because of a certificate. */
+export function tlsWait(answers: readonly Answer[]): Wait | undefined {
+  const failed = answers.filter(({ tlsFailure }) => tlsFailure !== undefined);
+  if (failed.length === 0) return undefined;
+  // Go's wording of an expiry has the current time, which would be a new reason in each round.
+  const cause = failed[0]!.tlsFailure!.replace(/current time \S+/, "the current time");
+  return askFor(
+    "peer-tls",
+    `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost. Check the clocks, and renew or ` +
+      "correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides",
+  );
 }
 
 /** Set when the URL of this member leads to another process. */
@@ -40,8 +58,8 @@ export function listsWait(list: WantedList, answers: readonly Answer[]): Wait | 
 export function quorumWait(lost: readonly Place[]): Wait {
   return askFor(
     "no-quorum",
-    `the cluster has no leader${lost.length === 0 ? "" : `, and there is no data at ${namesOf(lost)}`}. ` +
-      "Start the members that are down, on their own disks. If a majority is gone for good, `walnut doctor --endpoints` with the " +
+    `the cluster has no leader${lost.length === 0 ? "" : `, and there is no data at ${namesOf(lost.toSorted((a, b) => (a.name < b.name ? -1 : 1)))}`}. ` +
+      "Nothing is lost if a majority runs again on its own disks. If a majority is gone for good, `walnut doctor --endpoints` with the " +
       "client URLs prints the command that continues from the best survivor",
   );
 }
@@ -51,4 +69,25 @@ export function twoClustersWait(answers: readonly Answer[]): Wait {
     "two-clusters",
     `the list leads to different clusters (${namesOf(answers)}). Correct the list, or stop the members of the wrong cluster and move their data away`,
   );
+}
+
+/** For a member whose data is not part of the history that another member runs with. */
+export function otherSideWait(
+  facts: Offerer & { readonly members?: readonly Place[] },
+  cause: "forked" | "replaced",
+  other: Answer,
+): Wait {
+  const name = namesOf([other]);
+  const situation = [
+    cause === "forked"
+      ? `this member has entries that ${name} lacks, because one of them was forced to go on alone`
+      : `${name} runs a new cluster that has replaced this one, as after a restore`,
+    "This member does not serve, and keeps its files",
+    ownSide(facts.own, facts.members),
+    peerSide(other),
+    "To keep this member's data, stop the members of the other side, run `walnut autopilot set-aside` on their data directories, and start them again",
+  ];
+  return offer(facts, cause, situation.join(". "), {
+    "set-aside": `keeps the other side instead. It ${setAsideEffect(`joins ${name}`)}`,
+  });
 }

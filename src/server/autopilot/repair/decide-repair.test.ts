@@ -27,6 +27,7 @@ const DAMAGED_DB: Diagnosis = {
   refusal: "a page is damaged",
   isBlocked: false,
   isMixed: false,
+  hasDatabase: false,
   log: "whole",
   lastIndex: 10,
   isOnlyVoter: false,

@@ -22,8 +22,8 @@ export interface RepairFacts extends SupportFacts {
 }
 
 export type Repair =
-  /** It ends as it would without autopilot. */
-  | { readonly kind: "exit"; readonly wait?: Wait }
+  /** It ends as it would without autopilot. With `mayRestore`, a backup of its data comes first. */
+  | { readonly kind: "exit"; readonly wait?: Wait; readonly mayRestore?: boolean }
   | { readonly kind: "restart" | "rebuild" | "fix"; readonly reason: string }
   | { readonly kind: "fetch"; readonly sources: readonly Supporter[]; readonly reason: string }
   | { readonly kind: "rejoin"; readonly clusterId: bigint }
@@ -33,7 +33,7 @@ export type Repair =
 /** @param facts with the answers of all places, also from other clusters */
 export function decideRepair(facts: RepairFacts): Repair {
   const { sign, diagnosis, finding, doctor } = facts;
-  const exit = (cause: string, why: string): Repair => ({
+  const exit = (cause: string, why: string): Repair & { readonly kind: "exit" } => ({
     kind: "exit",
     wait: askFor(cause, `${finding}. Nothing is changed, because ${why}; ${doctor} prints the ways out`),
   });
@@ -54,8 +54,11 @@ export function decideRepair(facts: RepairFacts): Repair {
     return askFor("other-cluster", reason);
   }
   const own = isWrong ? undefined : ownWay(facts);
-  if (own === undefined && !facts.hasOthers)
-    return exit("would-lose", "a repair may lose writes that no other member has");
+  if (own === undefined && !facts.hasOthers) {
+    // Beside a sound db, a missing log may only lie elsewhere.
+    const mayRestore = facts.mayRejoin && !(diagnosis.log === "missing" && diagnosis.hasDatabase);
+    return { ...exit("would-lose", "a repair may lose writes that no other member has"), mayRestore };
+  }
   const isLogSound = sign !== "borrowed" && diagnosis.log === "whole";
   const cannotRejoin = exit("cannot-rejoin", "only the part members of autopilot could give this member a new ID");
   if (own === undefined && !isLogSound && !facts.mayRejoin) return cannotRejoin;

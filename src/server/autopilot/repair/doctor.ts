@@ -16,6 +16,8 @@ export interface Diagnosis {
   /** `whole`: it is readable, and no file shows a later entry. So the member has all that it has promised. */
   readonly log: "whole" | "damaged" | "missing";
   readonly lastIndex: number;
+  /** Whether `db` can be read. */
+  readonly hasDatabase: boolean;
   /** Whether no other member has its writes. */
   readonly isOnlyVoter: boolean;
   /** What its own files allow without a loss: to make `db` again from the log, or another repair. */

@@ -6,6 +6,7 @@ import { makeFolderWithParents, type Member } from "../../member/index.js";
 import { repeatsWait } from "../decide-set-aside.js";
 import { AutopilotError } from "../errors.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
+import type { Unusable } from "../next-start.js";
 import type { PilotContext } from "../part.js";
 import { RecentEvents } from "../recent-events.js";
 import type { Run } from "../run.js";
@@ -14,16 +15,10 @@ import { runningOf } from "../survey.js";
 import { isListed, isSamePlace } from "../wanted-list.js";
 import { decideRepair, type Repair } from "./decide-repair.js";
 import type { Examination, LoadDoctor, MoveAside } from "./doctor.js";
+import { replaceByBackup } from "./from-backup.js";
 import { Inquiry } from "./inquiry.js";
 import type { Suspicion } from "./suspicion.js";
 import { receiveDatabase } from "./transfer.js";
-
-/** A member that needs a new ID. */
-export interface Rejoin {
-  readonly cause: "damaged";
-  readonly finding: string;
-  readonly clusterId: bigint;
-}
 
 export class Repairs {
   readonly loadDoctor: LoadDoctor;
@@ -80,7 +75,7 @@ export class Repairs {
    *
    * @throws the suspicion's error if it cannot be helped; the cause of the run's end; the error of a repair that failed
    */
-  async repair(run: Run, suspicion: Suspicion): Promise<Rejoin | undefined> {
+  async repair(run: Run, suspicion: Suspicion): Promise<Unusable | undefined> {
     const { journal, timing, platform } = this.#context;
     const { sign, finding } = suspicion;
     let examination = await this.#examine(suspicion);
@@ -105,11 +100,15 @@ export class Repairs {
         continue;
       }
       switch (decision.kind) {
-        case "exit":
+        case "exit": {
+          const unusable =
+            decision.mayRestore === true ? await replaceByBackup(run, finding, () => this.repeats(finding)) : undefined;
+          if (unusable !== undefined) return unusable;
           journal.onWait("repair", decision.wait);
           throw suspicion.error;
+        }
         case "rejoin":
-          return { cause: "damaged", finding, clusterId: decision.clusterId };
+          return { kind: "set-aside", cause: "damaged", finding, clusterId: decision.clusterId };
         case "restart":
           this.#restarts.add(platform.clock.now());
           journal.onAction("repair", "restart", decision.reason);

@@ -1,6 +1,6 @@
 /** Members and their answers, for tables of cases. The member `mN` has the ID N, and the process 100 + N. */
 import type { Member } from "../../../storage/membership/member.js";
-import type { Report, Running } from "../report.js";
+import type { MemberHistory, Report, Running } from "../report.js";
 import { AUTOPILOT_PARTS } from "../settings.js";
 import type { Answer, Place } from "../survey.js";
 import { wantedList, type WantedList } from "../wanted-list.js";
@@ -26,6 +26,8 @@ function reportOf(n: number, standing: Report["standing"], fields: Partial<Repor
     list: THREE.text,
     standing,
     repair: undefined,
+    history: undefined,
+    listedUrls: undefined,
     ...fields,
   };
 }
@@ -67,11 +69,35 @@ export function plain(n: number, members = [1, 2, 3].map((each) => memberOf(each
   return { ...placeOf(n), cluster: { clusterId: CLUSTER, members } };
 }
 
-/** The kind of a decision, or the cause of a wait, with `!` if it needs a person. */
+/** The history of a member whose log ends with a committed entry of term 2. */
+export function historyOf(n: number, index = 10, fields: Partial<MemberHistory> = {}): MemberHistory {
+  const ids = { clusterId: CLUSTER.toString(16), memberId: String(n) };
+  return { ...ids, index, last: { index, term: 2 }, revision: index, forks: [], replaced: [], ...fields };
+}
+
+/** A member that has read its files, and does not run yet. */
+export function returning(n: number, index = 10): Answer {
+  return { ...placeOf(n), report: reportOf(n, { kind: "starting" }, { history: historyOf(n, index) }) };
+}
+
+/** A member that runs without a leader. */
+export const leaderless = (n: number, index = 10): Answer =>
+  running(n, { leader: 0n }, { history: historyOf(n, index) });
+
+/** The kind of a decision, or the cause of a wait, with `!` if it needs a person, and its choices. */
 export function outcomeOf(
-  decision: { kind: string; cause?: string; needsPerson?: boolean; id?: bigint } | undefined,
+  decision:
+    | {
+        kind: string;
+        cause?: string;
+        needsPerson?: boolean;
+        id?: bigint;
+        choices?: readonly { kind: string }[] | undefined;
+      }
+    | undefined,
 ): string {
   if (decision === undefined) return "nothing";
-  if (decision.kind === "wait") return `wait ${decision.cause}${decision.needsPerson === true ? "!" : ""}`;
+  const choices = (decision.choices ?? []).map(({ kind }) => ` ${kind}`).join("");
+  if (decision.kind === "wait") return `wait ${decision.cause}${decision.needsPerson === true ? "!" : ""}${choices}`;
   return decision.id === undefined ? decision.kind : `${decision.kind} ${decision.id}`;
 }

@@ -1,7 +1,7 @@
 /** What autopilot cannot settle without a person. */
 import { type ClusterView, counted, pilotName } from "../cluster-view.js";
-import type { PilotFacts } from "../facts.js";
-import { type Outcome, type Problem, step } from "../finding.js";
+import type { PilotChoice, PilotFacts } from "../facts.js";
+import { type Outcome, type Problem, type Step, step } from "../finding.js";
 
 /** Members that wait for the same reason share a finding. */
 export function checkAutopilot(cluster: ClusterView): Outcome {
@@ -13,7 +13,13 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
     byReason.set(key, [...(byReason.get(key) ?? []), wait]);
   }
   const findings = [...byReason.values()].map((same): Problem => {
-    const { name, reason } = same[0]!;
+    const { name, choices = [] } = same[0]!;
+    // The commands are steps of their own. After a lost quorum, only the check of the quorum sees enough to advise one.
+    const reason = same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
+    const steps =
+      name === "no-quorum" && cluster.answering.length > 0
+        ? []
+        : choices.map((choice) => choiceStep(same[0]!.pilot, choice));
     const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
     const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
     return {
@@ -21,9 +27,30 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
       severity: "warning",
       members: waiting.flatMap(({ memberId }) => memberId ?? []),
       summary: reason === null ? `${start} (${name}).` : `${start}: ${reason}.`,
-      steps: reason === null ? [step('The reason and the way out are in the log there, at "autopilot waits"')] : [],
+      steps:
+        reason === null
+          ? [step('The reason and the way out are in the log there, at "autopilot waits"'), ...steps]
+          : steps,
     };
   });
   const state = waits.length === 0 ? "nothing to do" : counted(waits.length, "wait");
   return { seen: `on ${counted(pilots.length, "member")}, ${state}`, findings };
+}
+
+/** The step for a command that a member offers. */
+export function choiceStep(pilot: PilotFacts, { kind, command, effect }: PilotChoice): Step {
+  const isContinue = kind === "continue";
+  const aim = isContinue ? "To continue from the data of" : "To go on without the data of";
+  return {
+    title: `${aim} ${pilotName(pilot)}, run this once on its machine. It shows what would be lost, and asks${effect === null ? "" : `. It ${effect}`}`,
+    loses: isContinue
+      ? "writes that this member lacks and cannot take from a backup"
+      : "writes that only this member has; its files are kept",
+    template: [
+      "# In Kubernetes, put `kubectl exec -it POD --` before it.",
+      ...(command === null ? ["# Replace DIR with the member's --data-dir."] : []),
+      command ?? `walnut autopilot ${isContinue ? "continue" : "set-aside"} DIR`,
+    ],
+    commands: [],
+  };
 }

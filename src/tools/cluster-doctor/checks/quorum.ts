@@ -1,12 +1,26 @@
 /** Whether a majority of the voters works together, and the way back if it does not. */
 import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf, pilotName } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
-import { isKnown, type MemberFacts } from "../facts.js";
+import { isKnown, type MemberFacts, type PilotChoice, type PilotFacts } from "../facts.js";
 import { type Outcome, type Step, step } from "../finding.js";
 import { COPY_DIRECTORY, FORCE_WITH_KUBEADM, FORCE_WITH_SYSTEMD, UNFORCE_WITH_KUBEADM } from "../machine-lines.js";
+import { choiceStep } from "./autopilot.js";
 import { suspects } from "./hashes.js";
 
 const IF_NO_START = "If one does not start, run `walnut doctor` on its data directory";
+
+/** The waits of autopilot that show another cause for a missing leader than lost members. */
+const OTHER_CAUSES = [
+  "peer-tls",
+  "no-election",
+  "unreached",
+  "two-clusters",
+  "duplicate",
+  "forked",
+  "replaced",
+  "behind-backup",
+  "backup-unread",
+];
 
 /** A confirmed read proves the quorum. Members that do not answer disprove nothing: only this machine may be cut off from them. */
 export function checkQuorum(cluster: ClusterView): Outcome {
@@ -18,7 +32,11 @@ export function checkQuorum(cluster: ClusterView): Outcome {
     : counted(answering.length, "member answers", "members answer");
   if (cluster.serving.length > 0) return { seen };
   if (answering.some(({ state }) => state.hasLeader)) return { seen, ...unconfirmed(cluster) };
-  if (hasList && answeringVoters.length >= majority) return { seen, ...noElection(cluster) };
+  const waits = facts.autopilot.flatMap((pilot) => pilot.waits);
+  if (waits.some(({ name }) => OTHER_CAUSES.includes(name))) return { seen, ...explainedByAutopilot(cluster) };
+  // Of the members that reach each other, only one offers to continue.
+  if ((hasList && answeringVoters.length >= majority) || offersToContinue(cluster).length > 1)
+    return { seen, ...noElection(cluster) };
   return { seen, ...lost(cluster, seen) };
 }
 
@@ -57,10 +75,36 @@ function unconfirmed(cluster: ClusterView): Omit<Outcome, "seen"> {
   return { findings: [{ code: "reads-fail", severity: "critical", members: [], summary, steps }] };
 }
 
+function explainedByAutopilot(cluster: ClusterView): Omit<Outcome, "seen"> {
+  const isTls = cluster.facts.autopilot.some(({ waits }) => waits.some(({ name }) => name === "peer-tls"));
+  const cause = isTls
+    ? "The members run, but a peer certificate is rejected: it may have expired. No data is lost"
+    : "Autopilot has found the cause";
+  const summary = `There is no leader, so writes and linearizable reads fail. ${cause}.`;
+  const steps = [cluster.checkAgain("Follow the findings of autopilot in this report. Then check again")];
+  return {
+    findings: [{ code: "no-election", severity: "critical", members: idsOf(cluster.answering), summary, steps }],
+  };
+}
+
+/** The members that have compared their logs with those that they reach, and would go on alone. */
+function offersToContinue({ facts }: ClusterView): { readonly pilot: PilotFacts; readonly choice: PilotChoice }[] {
+  return facts.autopilot.flatMap((pilot) => {
+    const choice = pilot.waits
+      .find(({ name }) => name === "no-quorum")
+      ?.choices?.find(({ kind }) => kind === "continue");
+    return choice === undefined ? [] : [{ pilot, choice }];
+  });
+}
+
 function noElection(cluster: ClusterView): Omit<Outcome, "seen"> {
   const voters = cluster.answeringVoters;
-  const urls = voters.flatMap(({ peerUrls }) => peerUrls).join(", ");
-  const summary = "A majority of the voters is running, but has elected no leader. Writes and linearizable reads fail.";
+  const urls = voters.flatMap(({ peerUrls }) => peerUrls).join(", ") || "their peer URLs";
+  const isMajority = cluster.facts.listProblem === null && voters.length >= cluster.majority;
+  const who = isMajority
+    ? "A majority of the voters is running, but has"
+    : "Several members run with their data, but do not reach each other, and have";
+  const summary = `${who} elected no leader. Writes and linearizable reads fail.`;
   const steps = [
     cluster.checkAgain(
       `Make sure that the members reach each other at ${urls}, and accept each other's certificates: their logs say why not. Then check again`,
@@ -90,7 +134,7 @@ function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
     : "";
   const steps = [
     cluster.checkAgain(`${start}.${empty} ${IF_NO_START}. Then check again`),
-    ...newCluster(cluster, best),
+    ...(cluster.hasAutopilot(best, "members") ? continueAlone(cluster, best) : newCluster(cluster, best)),
   ];
   return { findings: [{ code: "quorum-lost", severity: "critical", members: [best.id], summary, steps }] };
 }
@@ -98,13 +142,27 @@ function lost(cluster: ClusterView, seen: string): Omit<Outcome, "seen"> {
 /** `--force-new-cluster` keeps the committed entries, so the commit index decides. Intact data counts more; a voter wins a tie. */
 function bestSurvivor(cluster: ClusterView): Answering {
   const corrupt = suspects(cluster);
+  const offering = offersToContinue(cluster)[0]?.pilot.memberId;
   return cluster.answering.toSorted(
     (a, b) =>
       Number(corrupt.includes(a)) - Number(corrupt.includes(b)) ||
+      Number(b.id === offering) - Number(a.id === offering) ||
       b.state.commitIndex - a.state.commitIndex ||
       Number(a.isLearner) - Number(b.isLearner) ||
       b.state.appliedIndex - a.state.appliedIndex,
   )[0]!;
+}
+
+function continueAlone(cluster: ClusterView, best: Answering): Step[] {
+  const pilot = cluster.pilotOf(best)!;
+  const offered = offersToContinue(cluster).find((each) => each.pilot === pilot)?.choice;
+  return [
+    step(
+      "Go on only if a majority is lost for good. A member that is merely cut off must be stopped first: there would be two clusters",
+    ),
+    choiceStep(pilot, offered ?? { kind: "continue", command: null, effect: null }),
+    cluster.checkAgain("Start the other members as always: they join by themselves. Then check again"),
+  ];
 }
 
 function newCluster(cluster: ClusterView, best: Answering): Step[] {
@@ -133,11 +191,6 @@ function newCluster(cluster: ClusterView, best: Answering): Step[] {
 }
 
 function addOthers(cluster: ClusterView, best: Answering, others: readonly MemberFacts[]): Step[] {
-  if (cluster.hasAutopilot(best, "members")) {
-    const title =
-      "Start the other members with --autopilot and empty data directories: they join by themselves. Then check again";
-    return [cluster.checkAgain(title)];
-  }
   const promote = step(
     "When it runs, promote it with the command that this prints",
     cluster.command(["doctor"], [best]),

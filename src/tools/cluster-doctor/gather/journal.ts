@@ -1,5 +1,5 @@
 /** Reads the page `/walnut/autopilot` (docs/autopilot.md). No I/O. */
-import type { Journal, JournalRow } from "../facts.js";
+import type { Journal, JournalRow, PilotChoice } from "../facts.js";
 
 /** Undefined for any other page, such as that of a proxy. */
 export function parseJournal(text: string): Journal | undefined {
@@ -10,7 +10,23 @@ export function parseJournal(text: string): Journal | undefined {
     parts: parts.flatMap((part) => textOf(part) ?? []),
     isServing: isServing === true,
     actions: actions.map(rowOf),
-    waits: waits.map((wait) => ({ ...rowOf(wait), needsPerson: fieldsOf(wait)["needsPerson"] === true })),
+    waits: waits.map((wait) => ({
+      ...rowOf(wait),
+      needsPerson: fieldsOf(wait)["needsPerson"] === true,
+      ...choicesOf(wait),
+    })),
+  };
+}
+
+function choicesOf(wait: unknown): { readonly choices?: readonly PilotChoice[] } {
+  const { choices } = fieldsOf(wait);
+  if (!Array.isArray(choices)) return {};
+  return {
+    choices: choices.map(fieldsOf).map(({ kind, command, effect }) => ({
+      kind: textOf(kind) ?? "",
+      command: textOf(command),
+      effect: textOf(effect),
+    })),
   };
 }
 

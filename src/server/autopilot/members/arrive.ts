@@ -1,24 +1,26 @@
-/** Asks the others until a member may start: carries out `decideArrival` for one without data, and `decideReturn` for one with data. */
+/** Asks the others until a member without data may start: carries out `decideArrival`. */
 import { isOlderVersion, NEWEST_VERSION, serverVersionOf } from "../../../base/versions/index.js";
+import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { RemoteCluster } from "../../../storage/membership/peer-transport.js";
-import { MemberError, type Identity, type Member } from "../../member/index.js";
-import { AutopilotError } from "../errors.js";
+import { MemberError, type Identity } from "../../member/index.js";
 import type { Question } from "../report.js";
 import { Restorer } from "../restore/restorer.js";
 import type { Run } from "../run.js";
+import { foldersAside } from "../set-aside.js";
 import { readSettingFile } from "../setting-files.js";
 import { runningOf, type Answer, type Place } from "../survey.js";
 import { decideArrival } from "./decide-arrival.js";
-import { decideReturn } from "./decide-return.js";
 
 const NO_BACKUP = { kind: "no-backup" } as const;
 
 /** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read; as `Restorer.restore` */
 export async function arrive(run: Run): Promise<Identity> {
-  const { journal, lists, timing, settings, backup: service } = run.context;
+  const { platform, options, journal, lists, timing, settings, backup: service } = run.context;
   const restorer = service && new Restorer(run, service);
   let agreed: RemoteCluster | undefined;
   let answers: Answer[] = [];
+  const began = platform.clock.now();
+  const { transport } = run.ports;
   run.responder.onEmpty(0n);
   for (;;) {
     await restorer?.look(areAllEmpty(run, answers));
@@ -35,7 +37,11 @@ export async function arrive(run: Run): Promise<Identity> {
       answers,
       agreed,
       hasRootPassword,
-      isExpected: run.responder.isExpected,
+      isExpected: run.responder.isExpected || transport?.autopilot.isSought?.() === true,
+      listenedMs: transport === undefined ? Infinity : platform.clock.now() - began,
+      timing,
+      mayFound: options.initialClusterState === "new",
+      keptFolder: await maybeKeptFolder(run),
       backup,
     });
     switch (arrival.kind) {
@@ -65,6 +71,12 @@ export async function arrive(run: Run): Promise<Identity> {
       }
     }
   }
+}
+
+async function maybeKeptFolder({ context: { platform, options } }: Run): Promise<string | undefined> {
+  const layout = layoutOf(options.dataDir, options.walDir);
+  const newest = (await foldersAside(platform.disk, layout)).findLast(({ cause }) => cause !== "unused");
+  return newest?.cause === "kept" ? layout.memberDir + newest.suffix : undefined;
 }
 
 /** As `decideArrival` sees it: a member that is alone on its list need not reach itself. */
@@ -111,32 +123,4 @@ async function clusterVersionOf(run: Run, answers: readonly Answer[]): Promise<I
     );
   }
   return serverVersionOf(emulate, oldest);
-}
-
-/** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
-export async function checkReturn(run: Run, member: Member): Promise<void> {
-  const { journal, lists, timing } = run.context;
-  const { clusterId, memberId } = member;
-  const { term, durableIndex, appliedIndex } = member.observe();
-  const lastIndex = Math.max(durableIndex, appliedIndex);
-  if (term === 0 && lastIndex === 0)
-    throw new AutopilotError("AUTOPILOT_UNUSED", "the first start ended before the log had an entry");
-  const { members, hasRemovedAny } = member.steering.logged();
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const isOnlyVoter = voters.length === 1 && voters[0]!.id === memberId;
-  for (;;) {
-    const answers = await run.ask((await lists.refresh()).places, () => ({ id: memberId }));
-    const verdict = decideReturn({ self: run.self, clusterId, lastIndex, isOnlyVoter, hasRemovedAny, answers });
-    switch (verdict.kind) {
-      case "start":
-        return;
-      case "removed":
-        throw new MemberError("MEMBER_REMOVED", verdict.reason);
-      case "outdated":
-        throw new AutopilotError("AUTOPILOT_OUTDATED", verdict.reason);
-      case "wait":
-        journal.onWait("members", verdict);
-        await run.pause(verdict.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
-    }
-  }
 }

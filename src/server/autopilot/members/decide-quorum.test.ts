@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Answer } from "../survey.js";
+import {
+  empty,
+  historyOf,
+  leaderless,
+  listOf,
+  memberOf,
+  outcomeOf,
+  placeOf,
+  running,
+  silent,
+  THREE,
+} from "../testing/answers.js";
+import { decideLeaderless } from "./decide-quorum.js";
+
+const CASES: [title: string, voters: number, answers: Answer[], outcome: string][] = [
+  ["the others are gone", 3, [silent(1), empty(2)], "wait no-quorum! continue"],
+  ["a majority runs", 3, [leaderless(1), silent(2)], "wait no-election!"],
+  ["a majority runs with two lists", 3, [running(1, { leader: 0n }, { list: listOf(1).text })], "wait lists-differ!"],
+  ["another member has a leader", 5, [running(2)], "wait unreached!"],
+  ["a certificate has expired", 3, [{ ...silent(1), tlsFailure: "expired" }, silent(2)], "wait peer-tls!"],
+  ["the others are another cluster", 3, [running(2, { clusterId: 5n })], "wait two-clusters! set-aside"],
+  ["another survivor has more entries", 5, [leaderless(4, 11)], "wait no-quorum!"],
+  ["another survivor has fewer entries", 5, [leaderless(1, 9)], "wait no-quorum! continue"],
+  ["an equal survivor has a lower ID", 5, [leaderless(1)], "wait no-quorum!"],
+  ["an equal survivor has a higher ID", 5, [leaderless(4)], "wait no-quorum! continue"],
+];
+
+for (const [title, voters, answers, outcome] of CASES) {
+  test(`no leader, and ${title}: ${outcome}`, () => {
+    const members = Array.from({ length: voters }, (_, at) => memberOf(at + 1));
+    const facts = {
+      self: { ...placeOf(3), process: 103n },
+      list: THREE,
+      dataDir: "/data",
+      own: historyOf(3),
+      members,
+      answers,
+    };
+    assert.equal(outcomeOf(decideLeaderless(facts, undefined)), outcome);
+  });
+}

@@ -217,6 +217,14 @@ export class Http2Connection<User> {
   queuedOf(group: string): Readonly<QueueSize> {
     return this.#sender.queuedOf(group);
   }
+  /** The same as `queued.bytes`. */
+  get queuedBytes(): number {
+    return this.queued.bytes;
+  }
+  /** The same as `queuedOf(group).bytes`. */
+  queuedBytesOf(group: string): number {
+    return this.queuedOf(group).bytes;
+  }
   /** Whether a stream has queued output. */
   get hasQueue(): boolean {
     return this.#sender.hasRing;

@@ -284,6 +284,9 @@ test("zero windows: waiting data is counted, but not written", () => {
     peer.connection.answer(peer.stream(i * 2 + 1), HEAD, NONE, new Uint8Array(1_000), TRAILERS);
   }
   assert.equal(peer.connection.queued.bytes, 100_000);
+  assert.equal(peer.connection.queuedBytes, 100_000);
+  assert.equal(peer.connection.queuedBytesOf(peer.stream(1).group), 100_000);
+  assert.equal(peer.connection.queuedBytesOf("another"), 0);
   assert.ok(peer.connection.outputBytes < 5_000);
   peer.send(...Array.from({ length: 100 }, (_, i) => rstStream(i * 2 + 1)));
   assert.equal(peer.connection.queued.bytes, 0);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import test from "node:test";
+import { until } from "../../src/base/testing/until.js";
 import { etcd, type ServerBinary, skipReason, walnut } from "../support/binaries.js";
 import { type MemberConfig, TestServers } from "../support/servers.js";
 import { ServiceManager } from "../support/service-manager.js";
@@ -115,6 +116,27 @@ for (const [name, binary] of SERVERS) {
     const server = await testServers.start(binary(), await testServers.memberConfig(), { wrap: WITHOUT_OFD_LOCKS });
     assert.equal(await server.client.put("a", "1"), 2);
   });
+}
+
+for (const flags of [[], ["--autopilot"]]) {
+  test(
+    `a member that waits keeps extending systemd's timeout, with the flags [${flags.join()}]`,
+    { skip },
+    async (t) => {
+      const testServers = TestServers.for(t);
+      const env = { NOTIFY_SOCKET: join(testServers.folder, "notify") };
+      const manager = await ServiceManager.listen(env.NOTIFY_SOCKET);
+      t.after(async () => manager.close());
+      const memberConfigs = [await testServers.memberConfig("m1"), await testServers.memberConfig("m2")] as const;
+      const founding = { memberConfigs, state: "new" } as const;
+      const first = testServers.start(walnut(), memberConfigs[0], { founding, flags, env });
+      await until(() => manager.extensions.length >= 2);
+      await Promise.all([first, testServers.start(walnut(), memberConfigs[1], { founding, flags })]);
+      await manager.notified();
+      assert.deepEqual(new Set(manager.extensions), new Set([90_000_000]));
+      assert.deepEqual(manager.messages, ["READY=1"]);
+    },
+  );
 }
 
 test("nohup is detected by standard input where Node is started directly", { skip }, async (t) => {

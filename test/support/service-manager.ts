@@ -15,7 +15,9 @@ while True:
 `;
 
 export class ServiceManager {
-  /** All messages received so far. */
+  /** The microseconds of each `EXTEND_TIMEOUT_USEC` so far. How many there are depends on the speed of the machine. */
+  readonly extensions: number[] = [];
+  /** All other messages received so far. */
   readonly messages: string[] = [];
   readonly #child: ChildProcess;
   #onMessage: (() => void) | undefined;
@@ -31,7 +33,9 @@ export class ServiceManager {
     await Promise.race([once(lines, "line"), once(lines, "close").then(() => Promise.reject(new Error("no socket")))]);
     const manager = new ServiceManager(child);
     lines.on("line", (line) => {
-      manager.messages.push(line);
+      const extension = /^EXTEND_TIMEOUT_USEC=(\d+)$/.exec(line);
+      if (extension === null) manager.messages.push(line);
+      else manager.extensions.push(Number(extension[1]));
       manager.#onMessage?.();
     });
     return manager;

@@ -4,7 +4,6 @@ import type { MemberServer } from "../../server/embed/index.js";
 import { SERVERS } from "../../base/versions/index.js";
 import type { Log } from "../../base/platform/log.js";
 import { nodeLog } from "../../base/platform/node/log.js";
-import { notifyServiceManager } from "../../base/platform/node/service-manager.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
@@ -18,6 +17,7 @@ import { readInitialRootPassword } from "./initial-root-password.js";
 import { memoryLimitOf } from "./memory/limit.js";
 import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
+import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 import { warningsOfVersion } from "./ignored-settings.js";
 
@@ -62,6 +62,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const log = openLog(settings.log);
   reporter.useLog(log, settings.log.outputs);
   logWarningsOfNode(log);
+  const serviceStart = new ServiceStart(log);
+  serviceStart.keepExtending();
   for (const { message, fields } of [...warnings, ...misnamed]) log.warn(message, fields);
   const { emulate } = settings.member;
   log.info("starting an etcd server", {
@@ -135,20 +137,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   memory?.onStarted();
   reporter.ready(walnut.clientUrls, settings.member.dataDir);
   stopOnSignals(walnut, log);
-  await notifyReady(log);
-}
-
-/** Notifies systemd that a unit of `Type=notify` has started. A failure is logged, as by etcd. */
-async function notifyReady(log: Log): Promise<void> {
-  const { NOTIFY_SOCKET: address = "" } = process.env;
-  if (address === "") return;
-  log.info("notifying init daemon");
-  try {
-    await notifyServiceManager(address, "READY=1");
-    log.info("successfully notified init daemon");
-  } catch (error) {
-    log.error("failed to notify systemd for readiness", { error: describeError(error) });
-  }
+  await serviceStart.ready();
 }
 
 /** @throws ArgumentError for a file that cannot be written */

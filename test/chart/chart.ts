@@ -93,6 +93,32 @@ test("wrong values are rejected by name", async () => {
   await Promise.all(cases.map(([values, error]) => assert.rejects(render(values), error)));
 });
 
+test("--force-new-cluster is rejected in each spelling, with the command for a lost quorum", async () => {
+  const name = "ETCD_FORCE_NEW_CLUSTER";
+  const args = [
+    "--force-new-cluster",
+    "-force-new-cluster",
+    "--force-new-cluster=1",
+    "--force-new-cluster true",
+    "--force-new-cluster=$(FORCE)",
+  ];
+  const variables = [
+    { name, value: "true" },
+    { name, value: true },
+    { name, valueFrom: { configMapKeyRef: { name: "settings", key: "force" } } },
+    { name: "WALNUT_FORCE_NEW_CLUSTER", value: "T" },
+  ];
+  const harmless = await render({ extraArgs: ["--force-new-cluster=false"], extraEnv: [{ name, value: "0" }] });
+  const [container] = mustFind(harmless, "StatefulSet").spec.template.spec.containers;
+  const dataDir = container!.args.find((arg) => arg.startsWith("--data-dir="))!.split("=")[1]!;
+  const advice = new RegExp(
+    `from extra.*kubectl exec -it POD --namespace shop -- walnut autopilot continue ${dataDir}$`,
+    "m",
+  );
+  for (const arg of args) await assert.rejects(render({ extraArgs: [arg] }), advice);
+  for (const variable of variables) await assert.rejects(render({ extraEnv: [variable] }), advice);
+});
+
 test("a change of replicas leaves the pod template as it is", async () => {
   const [three, five] = await Promise.all([render(MONITORED), render({ ...MONITORED, replicas: 5 })]);
   assert.deepEqual(mustFind(five, "StatefulSet").spec.template, mustFind(three, "StatefulSet").spec.template);

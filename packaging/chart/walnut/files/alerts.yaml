@@ -17,6 +17,10 @@
   labels: { severity: critical }
   annotations:
     summary: "{{ $labels.pod }} has no leader: it does not reach a majority of the members."
+    description: >-
+      Bring the other pods and their volumes back if you can: that loses nothing. If most volumes are lost for good, run
+      `kubectl exec -it POD -- walnut autopilot continue /var/lib/etcd/data` once, in a pod that still has its data.
+      It shows what would be lost, and asks first.
 - alert: WalnutNeedsPerson
   expr: walnut_autopilot_needs_person{JOB} == 1
   for: 5m

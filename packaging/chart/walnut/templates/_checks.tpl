@@ -99,3 +99,23 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* Values apply to every pod at every start, so each member would become a cluster of its own. Only a literal false is harmless. */}}
+{{- define "walnut.checkNotForced" -}}
+{{- $false := "(0|f|F|false|False|FALSE)" -}}
+{{- $found := list -}}
+{{- range .Values.extraArgs -}}
+{{- if and (regexMatch "^--?force-new-cluster($|[=\\s])" .) (not (regexMatch (printf "^[a-z-]+=%s$" $false) .)) -}}
+{{- $found = append $found "--force-new-cluster from extraArgs" -}}
+{{- end -}}
+{{- end -}}
+{{- range .Values.extraEnv -}}
+{{- $isOff := and (not .valueFrom) (regexMatch (printf "^%s?$" $false) (.value | default "" | toString)) -}}
+{{- if and (regexMatch "^(ETCD|WALNUT)_FORCE_NEW_CLUSTER$" (toString .name)) (not $isOff) -}}
+{{- $found = append $found (printf "%s from extraEnv" .name) -}}
+{{- end -}}
+{{- end -}}
+{{- if $found -}}
+{{- fail (printf "remove %s: every pod would force a new cluster at each start, which loses writes. If the quorum is lost for good, run this once, where POD is the pod that still has its data: kubectl exec -it POD --namespace %s -- walnut autopilot continue /var/lib/etcd/data" (join " and " $found) .Release.Namespace) -}}
+{{- end -}}
+{{- end -}}

@@ -8,6 +8,7 @@
 {{- $peerSecret := include "walnut.tlsSecret" (list . "peer") }}
 {{- $auth := .Values.auth }}
 {{- $backup := .Values.backup }}
+{{- include "walnut.checkNotForced" . }}
 {{- if and .Values.tls.client.clientCertAuth (not $clientSecret) }}
 {{- fail "tls.client.clientCertAuth needs tls.client.secretName or tls.client.issuerRef" }}
 {{- end }}

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  chownSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,6 +16,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after, type TestContext } from "node:test";
 import { until } from "../../../src/base/testing/until.js";
+import { Files } from "../../../src/tools/backup/node/folder/files.js";
 import { FolderStore } from "../../../src/tools/backup/node/folder/folder-store.js";
 import { create, fails, keysIn, operationsOf, testConformance, textOf } from "./conformance.js";
 
@@ -82,10 +84,12 @@ test("a file is synced before it gets its name, and each new name before the wri
 test("what a crash has left is not listed, and is removed when it is old", async (t) => {
   const store = open(t, "crashed");
   await create(store, "1");
-  for (const name of ["1000-old", "3000-new"]) writeFileSync(join(top, "crashed/.unfinished", name), "half");
+  const id = "3b241101-e2bb-4255-8caf-4136c566a962";
+  const kept = ["1999-notes.txt", `3000-${id}`];
+  for (const name of [`1000-${id}`, ...kept]) writeFileSync(join(top, "crashed/.unfinished", name), "half");
   assert.deepEqual(await keysIn(store, ""), ["1"]);
   await store.removeUnfinished(2000);
-  assert.deepEqual(readdirSync(join(top, "crashed/.unfinished")), ["3000-new"]);
+  assert.deepEqual(readdirSync(join(top, "crashed/.unfinished")), kept);
 });
 
 test("neither a key nor a link leads out of the folder", async (t) => {
@@ -148,4 +152,24 @@ test("a share that hangs gets one call, from all stores, and is used again when 
   stat.mock.restore();
   answer();
   await until(() => keysIn(stores[0]!, "a/").catch(() => false));
+});
+
+test("what root writes belongs to the owner of the backup, or of a folder without one", async (t) => {
+  // Only root can make a folder for another user. Any other user plays both parts, so the calls are counted, too.
+  const uid = process.getuid!() || 4242;
+  t.mock.method(process as { geteuid(): number }, "geteuid", () => 0);
+  const give = t.mock.method(Files.prototype, "give");
+  for (const [name, owned] of [
+    ["owned", ""],
+    ["shared", "timelines"],
+  ] as const) {
+    const store = open(t, name);
+    mkdirSync(join(top, name, owned), { recursive: true });
+    chownSync(join(top, name, owned), uid, process.getgid!());
+    await create(store, "log/000001/1");
+    await store.write("note", [Buffer.from("x")]);
+    for (const path of readdirSync(join(top, name), { recursive: true, encoding: "utf8" }))
+      assert.equal(statSync(join(top, name, path)).uid, uid, path);
+  }
+  assert.equal(give.mock.callCount(), 10);
 });

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after } from "node:test";
+import { mebibytes } from "../../../src/base/units.js";
 import { TestAuthority } from "../../../src/net/tls/testing/authority.js";
 import { create, fails } from "./conformance.js";
 import { mockStore, refusal, startMock, WRITTEN, xml, type Script } from "./mock-s3.js";
@@ -153,7 +154,7 @@ test("requests are signed with the store's time if this machine's is wrong", asy
   assert.equal(requests.length, 3);
 });
 
-test("a store's certificate is checked, with the authorities of AWS_CA_BUNDLE", async (t) => {
+test("a store's certificate is checked, with the authorities of AWS_CA_BUNDLE or of the profile", async (t) => {
   const authority = TestAuthority.for(t);
   const { certificate, key } = authority.issue();
   const server = createServer({ cert: readFileSync(certificate.path), key: readFileSync(key.path) }, (_, response) => {
@@ -167,4 +168,76 @@ test("a store's certificate is checked, with the authorities of AWS_CA_BUNDLE", 
     env: { ...env, AWS_CA_BUNDLE: authority.trustedAuthority.path },
   });
   assert.equal(await create(trusting.store, "1"), true);
+
+  const profile = (path: string): string => file("bundle", `[default]\nca_bundle = ${path}\n`);
+  const { store } = await mockStore(t, () => undefined, {
+    env: { ...env, AWS_CONFIG_FILE: profile(join(folder, "missing")) },
+  });
+  await fails(create(store, "1"), "BACKUP_SETTING_INVALID", /cannot read ca_bundle in the AWS profile "default"/);
+  profile(authority.trustedAuthority.path);
+  assert.equal(await create(store, "1"), true);
+});
+
+test("a profile's addressing_style decides where the bucket is named, unless the variable is set", async (t) => {
+  const cases = [
+    ["virtual", undefined, "BACKUP_UNREACHABLE", /looked up bucket\.store\.invalid/],
+    ["virtual", "true", "BACKUP_UNREACHABLE", /looked up store\.invalid/],
+    ["path", undefined, "BACKUP_UNREACHABLE", /looked up store\.invalid.*store in AWS_ENDPOINT_URL_S3/],
+    ["host", undefined, "BACKUP_SETTING_INVALID", /addressing_style in the AWS profile "default" is "host"/],
+  ] as const;
+  for (const [style, AWS_S3_FORCE_PATH_STYLE, code, detail] of cases) {
+    const AWS_CONFIG_FILE = file("style", `[default]\ns3 =\n  addressing_style = ${style}\n`);
+    const env = { AWS_CONFIG_FILE, AWS_S3_FORCE_PATH_STYLE, AWS_ENDPOINT_URL_S3: "http://store.invalid" };
+    await fails(create((await mockStore(t, () => WRITTEN, { env })).store, "1"), code, detail);
+  }
+});
+
+test("an error names the source whose credentials are rejected, or that gives none", async (t) => {
+  const agent = await startMock(t, () => ({ body: role("id") }));
+  const AWS_CONFIG_FILE = file(
+    "sources",
+    "[profile keys]\naws_access_key_id = a\naws_secret_access_key = b\n[profile half]\naws_access_key_id = a\n[profile tool]\ncredential_process = false\n",
+  );
+  const cases: [Record<string, string | undefined>, RegExp][] = [
+    [{}, /credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY$/],
+    [{ AWS_SECRET_ACCESS_KEY: undefined }, /set AWS_SECRET_ACCESS_KEY, which AWS_ACCESS_KEY_ID needs/],
+    [{ AWS_PROFILE: "keys" }, /credentials from the AWS profile "keys"/],
+    [{ AWS_PROFILE: "half" }, /profile "half" both aws_access_key_id and aws_secret_access_key/],
+    [{ AWS_PROFILE: "tool" }, /check credential_process in the AWS profile "tool"/],
+    [{ AWS_PROFILE: "typo" }, /check AWS_PROFILE.*"typo".*unset AWS_PROFILE/],
+    [{ ...NO_KEYS, AWS_SHARED_CREDENTIALS_FILE: join(folder, "missing") }, /AWS_SHARED_CREDENTIALS_FILE, .*missing/],
+    [{ ...NO_KEYS, AWS_ROLE_ARN: "role" }, /set AWS_WEB_IDENTITY_TOKEN_FILE/],
+    [
+      { ...NO_KEYS, AWS_ROLE_ARN: "role", AWS_WEB_IDENTITY_TOKEN_FILE: join(folder, "missing") },
+      /ENOENT.*check AWS_WEB_IDENTITY_TOKEN_FILE/,
+    ],
+    [{ ...NO_KEYS, AWS_CONTAINER_CREDENTIALS_FULL_URI: `${agent.endpoint}/role` }, /from the container's role/],
+  ];
+  for (const [env, detail] of cases) {
+    const { store } = await mockStore(t, () => refusal(403, "InvalidAccessKeyId"), {
+      env: { AWS_CONFIG_FILE, ...env },
+    });
+    await fails(create(store, "1"), "BACKUP_DENIED", detail);
+  }
+});
+
+test("a bucket that demands server-side encryption gets the headers with each new object, and not with its parts", async (t) => {
+  const HEADER = "x-amz-server-side-encryption";
+  const demanding: Script = ({ operation, headers, query }) => {
+    if (query.has("uploadId") === HEADER in headers) return refusal(403, "AccessDenied");
+    if (operation === "CreateMultipartUpload") return xml("InitiateMultipartUploadResult", "<UploadId>1</UploadId>");
+    return operation === "CompleteMultipartUpload" ? xml("CompleteMultipartUploadResult", "<ETag>1</ETag>") : WRITTEN;
+  };
+  await fails(create((await mockStore(t, demanding)).store, "1"), "BACKUP_DENIED", /AWS_S3_SSE/);
+  const cases = [
+    [{ AWS_S3_SSE: "AES256" }, ["AES256", undefined]],
+    [{ AWS_S3_SSE_KMS_KEY_ID: "alias/backup" }, ["aws:kms", "alias/backup"]],
+  ] as const;
+  for (const [env, expected] of cases) {
+    const { store, requests } = await mockStore(t, demanding, { env });
+    await create(store, "1");
+    await store.write("2", [Buffer.alloc(mebibytes(8))], 0);
+    for (const { headers } of requests.slice(0, 2))
+      assert.deepEqual([headers[HEADER], headers[`${HEADER}-aws-kms-key-id`]], expected);
+  }
 });

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { until } from "../../../src/base/testing/until.js";
 import { gibibytes, mebibytes } from "../../../src/base/units.js";
+import { mergedKey, snapshotKey } from "../../../src/tools/backup/format/keys.js";
 import { partBytesFor } from "../../../src/tools/backup/node/s3/multipart.js";
 import { freePort } from "../../support/ports.js";
 import { TEST_CREDENTIALS } from "../../support/s3-environment.js";
@@ -220,6 +221,9 @@ test("an error inside the 200 of a completion fails the upload, which is aborted
 test("old uploads of this prefix are aborted, on all pages", async (t) => {
   const upload = (key: string, id: string, year: number): string =>
     `<Upload><Key>${key}</Key><UploadId>${id}</UploadId><Initiated>${year}-01-01T00:00:00.000Z</Initiated></Upload>`;
+  const merged = mergedKey(1, { first: 1, last: 2, index: 3 });
+  const snapshot = snapshotKey(1, { index: 1, revision: 1, sequence: 1, at: 1, owner: "0123abcd" }, true);
+  const foreign = [`prod2/${merged}`, `prod/staging/${merged}`, "prod/film.mp4", "prod/snapshots/000001/disk.img"];
   const more =
     "<IsTruncated>true</IsTruncated><NextKeyMarker>k</NextKeyMarker><NextUploadIdMarker>m</NextUploadIdMarker>";
   const { store, requests } = await mockStore(t, ({ operation, query }) => {
@@ -228,8 +232,8 @@ test("old uploads of this prefix are aborted, on all pages", async (t) => {
     return xml(
       "ListMultipartUploadsResult",
       isSecond
-        ? upload("prod/3", "c", 2001) + upload("prod2/1", "d", 2001)
-        : more + upload("prod/1", "a", 2001) + upload("prod/2", "b", 2003),
+        ? upload(`prod/${snapshot}`, "c", 2001) + foreign.map((key) => upload(key, "d", 2001)).join("")
+        : more + upload(`prod/${merged}`, "a", 2001) + upload(`prod/${merged}`, "b", 2003),
     );
   });
   await store.removeUnfinished(Date.UTC(2002, 0));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import test, { after, before, type TestContext } from "node:test";
 import { mebibytes } from "../../../src/base/units.js";
+import { mergedKey } from "../../../src/tools/backup/format/keys.js";
 import { S3Store } from "../../../src/tools/backup/node/s3/s3-store.js";
 import { useS3Environment } from "../../support/s3-environment.js";
 import { S3Proxy } from "../../support/s3-proxy.js";
@@ -76,9 +77,13 @@ test("an upload whose part fails is aborted, at once or when it is old", { skip 
   proxy.set(({ query }) =>
     query.has("uploadId") ? { kind: "failing", status: 403, code: "AccessDenied" } : undefined,
   );
-  await fails(store.write("a/1", [Buffer.alloc(mebibytes(8))], 0), "BACKUP_DENIED", /s3:PutObject/);
+  await fails(
+    store.write(mergedKey(1, { first: 1, last: 2, index: 3 }), [Buffer.alloc(mebibytes(8))], 0),
+    "BACKUP_DENIED",
+    /s3:PutObject/,
+  );
   assert.equal(proxy.counts.AbortMultipartUpload, 1);
-  assert.deepEqual(await keysIn(store, "a/"), []);
+  assert.deepEqual(await keysIn(store, "merged/"), []);
 
   proxy.set(undefined);
   await store.removeUnfinished(Date.now() - 3_600_000);

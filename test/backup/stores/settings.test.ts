@@ -110,6 +110,8 @@ test("bad variables of S3 are rejected; with good ones no request is made", asyn
     ["AWS_REGION", "eu west"],
     ["AWS_S3_FORCE_PATH_STYLE", "yes"],
     ["AWS_CA_BUNDLE", join(folder, "missing")],
+    ["AWS_S3_SSE", "yes"],
+    ["AWS_S3_SSE_KMS_KEY_ID", "alias/backup\n"],
     ["AWS_CA_BUNDLE", key.file],
   ];
   for (const [name, value] of cases) {

@@ -6,6 +6,9 @@ import { CallQueue } from "./call-queue.js";
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
+/** A user and a group. */
+export type Owner = Pick<Stats, "uid" | "gid">;
+
 export function codeOf(error: unknown): string {
   return (error as NodeJS.ErrnoException | undefined)?.code ?? "";
 }
@@ -56,10 +59,21 @@ export class Files {
     return this.#open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL);
   }
 
-  async makeFolder(path: string): Promise<void> {
+  async makeFolder(path: string, owner: Owner | undefined): Promise<void> {
     await unless(
       ["EEXIST"],
       this.run(() => fs.mkdir(path, FOLDER_MODE)),
+    );
+    if (owner === undefined) return;
+    const folder = await this.#open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+    await this.give(folder, owner).finally(() => this.close(folder));
+  }
+
+  /** A share that maps root to another user, or that has no owners, decides by itself who owns a file. */
+  async give(file: FileHandle, { uid, gid }: Owner): Promise<void> {
+    await unless(
+      ["EPERM", "EINVAL", "ENOTSUP", "ENOSYS"],
+      this.run(() => file.chown(uid, gid)),
     );
   }
 

@@ -6,16 +6,19 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import fs, { type FileHandle } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { wallNow } from "../../../../base/platform/node/real-time.js";
 import { mebibytes } from "../../../../base/units.js";
 import { BackupError } from "../../../../server/backup/errors.js";
+import { TIMELINES_FOLDER } from "../../format/keys.js";
 import type { ObjectStore, StoredObject } from "../../object-store.js";
 import { blocksOf, compareKeys, printable, STALL_MS, stoppedError, type Parts } from "../stores.js";
 import { HungCallError } from "./call-queue.js";
-import { codeOf, Files, unless } from "./files.js";
+import { codeOf, Files, unless, type Owner } from "./files.js";
 
 const UNFINISHED = ".unfinished";
+/** The time at which a file in there was begun, and a UUID. */
+const UNFINISHED_NAME = /^(\d+)-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 const BLOCK_BYTES = mebibytes(1);
 /** One sync of a whole snapshot would look like a hang, and keep the uploads of the log waiting. */
 const BLOCKS_PER_SYNC = 4;
@@ -91,7 +94,7 @@ export class FolderStore implements ObjectStore {
       await this.#checkRoot();
       if (!(await this.#hasFolders(`${UNFINISHED}/`))) return;
       for (const { name } of (await this.#files.entries(join(this.#root, UNFINISHED))) ?? []) {
-        const began = Number(/^(\d+)-/.exec(name)?.[1]);
+        const began = Number(UNFINISHED_NAME.exec(name)?.[1]);
         if (began < before) await this.#files.remove(join(this.#root, UNFINISHED, name));
       }
     });
@@ -135,16 +138,16 @@ export class FolderStore implements ObjectStore {
   async #publish(key: string, parts: Parts, name: (from: string, to: string) => Promise<boolean>): Promise<boolean> {
     const path = this.#pathOf(key);
     const unfinished = join(this.#root, UNFINISHED, `${wallNow()}-${randomUUID()}`);
+    const owner = await this.#attempt("write", key, async () => this.#otherOwner(await this.#checkRoot()));
     const file = await this.#attempt("write", key, async () => {
-      await this.#checkRoot();
-      await this.#makeFolders(`${UNFINISHED}/`);
+      await this.#makeFolders(`${UNFINISHED}/`, owner);
       return this.#files.create(unfinished);
     });
     try {
-      await this.#fill(file, key, parts);
+      await this.#fill(file, key, parts, owner);
       return await this.#attempt("write", key, async () => {
         const place = async (): Promise<boolean> => {
-          await this.#makeFolders(key);
+          await this.#makeFolders(key, owner);
           return name(unfinished, path);
         };
         // A removal of the last file in a folder removes the folder, too.
@@ -158,10 +161,24 @@ export class FolderStore implements ObjectStore {
     }
   }
 
+  /**
+   * The user who gets what root writes, since the members could not read it otherwise: the owner of the backup, or of the folder if it has
+   * no backup yet. Undefined if files stay with this process.
+   */
+  async #otherOwner(ofFolder: Owner): Promise<Owner | undefined> {
+    if (process.geteuid?.() !== 0) return undefined;
+    const owner =
+      (await this.#files.stat(resolve(this.#root, TIMELINES_FOLDER))) ??
+      (await this.#files.stat(join(this.#root, UNFINISHED))) ??
+      ofFolder;
+    return owner.uid === 0 ? undefined : owner;
+  }
+
   /** An error of `parts` is passed on as it is. */
-  async #fill(file: FileHandle, key: string, parts: Parts): Promise<void> {
+  async #fill(file: FileHandle, key: string, parts: Parts, owner: Owner | undefined): Promise<void> {
     const call = (run: () => Promise<void>): Promise<void> => this.#attempt("write", key, () => this.#files.run(run));
     try {
+      if (owner !== undefined) await this.#attempt("write", key, () => this.#files.give(file, owner));
       let count = 0;
       for await (const block of blocksOf(parts, BLOCK_BYTES)) {
         await call(() => file.writeFile(block));
@@ -210,10 +227,10 @@ export class FolderStore implements ObjectStore {
   }
 
   /** Never makes the root: a share that is not mounted would be replaced by a local folder. */
-  async #makeFolders(key: string): Promise<void> {
+  async #makeFolders(key: string, owner: Owner | undefined): Promise<void> {
     for (const folder of this.#foldersOf(key)) {
       if (await this.#isFolder(folder)) continue;
-      await this.#files.makeFolder(join(this.#root, folder));
+      await this.#files.makeFolder(join(this.#root, folder), owner);
       await this.#files.syncFolder(dirname(join(this.#root, folder)));
     }
   }
@@ -236,7 +253,8 @@ export class FolderStore implements ObjectStore {
     await unless(["ENOENT"], this.#files.syncFolder(path));
   }
 
-  async #checkRoot(): Promise<void> {
+  /** Returns the folder's owner. */
+  async #checkRoot(): Promise<Owner> {
     const stats = await unless(
       ["ENOENT", "ENOTDIR"],
       this.#files.run(() => fs.stat(this.#root)),
@@ -252,6 +270,7 @@ export class FolderStore implements ObjectStore {
         `${this.url} is now an empty folder on another file system: mount its share again`,
       );
     this.#device = stats.dev;
+    return stats;
   }
 
   #foldersOf(key: string): string[] {
@@ -293,7 +312,10 @@ export class FolderStore implements ObjectStore {
     if (!(error instanceof HungCallError) && !("errno" in error)) return error;
     const what = `cannot ${verb} ${this.#urlOf(key)} (${printable(error.message.replace(/, \w+( '.*')?$/s, ""))})`;
     if (NOT_ALLOWED.includes(code))
-      return new BackupError("BACKUP_DENIED", `${what}: check the folder's owner and mode, and how it is mounted`);
+      return new BackupError(
+        "BACKUP_DENIED",
+        `${what}: check the folder's owner and mode, and how it is mounted; all files of the backup must belong to the user of the members`,
+      );
     const advice = code === "ENOSPC" || code === "EDQUOT" ? "make room there" : "check the disk or share";
     return new BackupError("BACKUP_UNREACHABLE", `${what}: ${advice}`);
   }

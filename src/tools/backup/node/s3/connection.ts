@@ -7,9 +7,11 @@ import { S3Client, type S3ClientConfig } from "./sdk.js";
 import { clearTimeout, setTimeout } from "../../../../base/platform/node/real-time.js";
 import { BackupError } from "../../../../server/backup/errors.js";
 import { stoppedError } from "../stores.js";
-import { checkEndpoint, ensureHome, readEnvironment, type S3Environment } from "./environment.js";
+import { checkEndpoint, ensureHome, readEnvironment, type Encryption, type S3Environment } from "./environment.js";
 import { failureOf, isPassing, isRejection, S3Error, type Failure, type Purpose } from "./failures.js";
-import { Transport, Watchdog } from "./transport.js";
+import { maybeAuthoritiesOf, readProfile, usesPathStyle, type Profile } from "./profile.js";
+import { credentialsAdvice, firstSet, sourceOf, type Sources } from "./sources.js";
+import { PROXY_ENV, Transport, Watchdog } from "./transport.js";
 
 /** Few, because the writer of a backup tries again by itself. */
 const ATTEMPTS = 3;
@@ -34,8 +36,10 @@ export class Connection {
   readonly #waiting = new Set<(error: Error) => void>();
   #client: Promise<S3Client> | undefined;
   #region: string | undefined;
-  /** For messages; undefined for AWS. */
-  #endpoint: string | undefined;
+  /** These three are for messages, and are set before the first request. The endpoint is undefined for AWS. */
+  #endpoint: Sources["endpoint"];
+  #profile: Profile = { title: "the AWS profile", values: undefined };
+  #credentialsSource = "";
   /** What the store's clock is ahead of ours, as the SDK has measured it. */
   #clockOffsetMs = 0;
   #secrets: readonly string[] = [];
@@ -48,7 +52,11 @@ export class Connection {
     this.#environment = readEnvironment(process.env);
     ensureHome(process.env);
     this.#region = this.#environment.region;
-    this.#transport = new Transport(stallMs, this.#environment.ca);
+    this.#transport = new Transport(stallMs);
+  }
+
+  get encryption(): Encryption {
+    return this.#environment.encryption;
   }
 
   /** @throws S3Error, or BackupError `BACKUP_STOPPED` */
@@ -77,7 +85,7 @@ export class Connection {
   }
 
   error(failure: Failure, purpose: Purpose): BackupError {
-    return this.#isClosed ? stoppedError(this.#url) : new S3Error(failure, purpose, this.#endpoint);
+    return this.#isClosed ? stoppedError(this.#url) : new S3Error(failure, purpose, this.#sources());
   }
 
   failureOf(error: unknown): Failure {
@@ -90,6 +98,19 @@ export class Connection {
     for (const reject of this.#waiting) reject(stoppedError(this.#url));
   }
 
+  #sources(): Sources {
+    const { title, values } = this.#profile;
+    const proxy = this.#endpoint?.origin.startsWith("http:") === true ? "HTTP_PROXY" : "HTTPS_PROXY";
+    return {
+      endpoint: this.#endpoint,
+      authorities:
+        this.#environment.ca === undefined ? values?.["ca_bundle"] && `ca_bundle in ${title}` : "AWS_CA_BUNDLE",
+      proxy: firstSet(PROXY_ENV ?? {}, [proxy.toLowerCase(), proxy]),
+      credentials: this.#credentialsSource,
+      credentialsAdvice: credentialsAdvice(process.env, this.#profile),
+    };
+  }
+
   async #attempt<Result>(
     opening: Promise<S3Client>,
     send: (client: S3Client) => Promise<Result>,
@@ -99,7 +120,10 @@ export class Connection {
       client = await this.#limited(this.#withCredentials(opening), this.#stallMs);
       return { result: await this.#limited(send(client)) };
     } catch (error) {
-      if (error instanceof BackupError) throw error;
+      if (error instanceof BackupError) {
+        this.#client = undefined; // a profile that is corrected needs no restart
+        throw error;
+      }
       return { failure: failureOf(error, this.#secrets, client === undefined) };
     } finally {
       this.#clockOffsetMs = client?.config.systemClockOffset ?? this.#clockOffsetMs;
@@ -109,22 +133,29 @@ export class Connection {
   /** Fetches them before the request does, to tell their failure from the store's. */
   async #withCredentials(opening: Promise<S3Client>): Promise<S3Client> {
     const client = await opening;
-    const { secretAccessKey, sessionToken = "" } = await client.config.credentials();
+    const credentials = await client.config.credentials();
+    const { secretAccessKey, sessionToken = "" } = credentials;
+    this.#credentialsSource = sourceOf(credentials, process.env, this.#profile);
     this.#secrets = [secretAccessKey, sessionToken].filter((secret) => secret.length >= 8);
     return client;
   }
 
   async #open(): Promise<S3Client> {
+    const profile = (this.#profile = await readProfile());
+    this.#transport.ca = this.#environment.ca ?? maybeAuthoritiesOf(profile);
     const { config: found } = newClient({ logger: SILENT });
     const endpoint = await found.serviceConfiguredEndpoint?.();
-    checkEndpoint(endpoint, "endpoint_url in the AWS profile");
-    this.#endpoint = endpoint === undefined ? undefined : new URL(endpoint).origin;
+    const setting =
+      firstSet(process.env, ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) ?? `endpoint_url in ${profile.title}`;
+    checkEndpoint(endpoint, setting);
+    this.#endpoint = endpoint === undefined ? undefined : { origin: new URL(endpoint).origin, setting };
     this.#region ??= await found.region().catch(() => DEFAULT_REGION);
     const client = newClient({
       region: this.#region,
       // Other stores seldom have a DNS name for each bucket.
       forcePathStyle:
         this.#environment.usesPathStyle ??
+        usesPathStyle(profile) ??
         (endpoint !== undefined && !/\.amazonaws\.com(?:\.cn)?$/.test(new URL(endpoint).hostname)),
       requestHandler: this.#transport,
       maxAttempts: 1,

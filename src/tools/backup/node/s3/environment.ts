@@ -10,6 +10,15 @@ export interface S3Environment {
   readonly usesPathStyle: boolean | undefined;
   /** Certificate authorities, as PEM. */
   readonly ca: string | undefined;
+  readonly encryption: Encryption;
+}
+
+const ALGORITHMS = ["AES256", "aws:kms", "aws:kms:dsse"] as const;
+
+/** The fields with which a request that begins an object asks the store to encrypt it. */
+export interface Encryption {
+  readonly ServerSideEncryption?: (typeof ALGORITHMS)[number];
+  readonly SSEKMSKeyId?: string | undefined;
 }
 
 /** @throws BackupError `BACKUP_SETTING_INVALID` */
@@ -18,7 +27,9 @@ export function readEnvironment(env: NodeJS.ProcessEnv): S3Environment {
   for (const name of ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) checkEndpoint(value(name), name);
   const region = value("AWS_REGION") ?? value("AWS_DEFAULT_REGION");
   if (region !== undefined && !/^[a-z\d][a-z\d-]*$/i.test(region))
-    throw invalid(`"${printable(region)}" is no region: set AWS_REGION to one such as eu-west-1`);
+    throw invalid(
+      `"${printable(region)}" is no region: set ${value("AWS_REGION") === undefined ? "AWS_DEFAULT_REGION" : "AWS_REGION"} to one such as eu-west-1`,
+    );
   const style = value("AWS_S3_FORCE_PATH_STYLE")?.toLowerCase();
   if (style !== undefined && style !== "true" && style !== "false")
     throw invalid(`AWS_S3_FORCE_PATH_STYLE is "${printable(style)}": set it to true or false`);
@@ -26,8 +37,23 @@ export function readEnvironment(env: NodeJS.ProcessEnv): S3Environment {
   return {
     region,
     usesPathStyle: style === undefined ? undefined : style === "true",
-    ca: bundle === undefined ? undefined : readBundle(bundle),
+    ca: bundle === undefined ? undefined : readBundle(bundle, "AWS_CA_BUNDLE"),
+    encryption: encryptionOf(value("AWS_S3_SSE"), value("AWS_S3_SSE_KMS_KEY_ID")),
   };
+}
+
+function encryptionOf(given: string | undefined, keyId: string | undefined): Encryption {
+  if (given === undefined && keyId === undefined) return {};
+  const algorithm = ALGORITHMS.find((each) => each === (given ?? "aws:kms"));
+  if (algorithm === undefined)
+    throw invalid(`AWS_S3_SSE is "${printable(given!)}": set it to one of ${ALGORITHMS.join(", ")}`);
+  if (keyId !== undefined && algorithm === "AES256")
+    throw invalid("AWS_S3_SSE is AES256, which uses no key of KMS: set it to aws:kms, or unset AWS_S3_SSE_KMS_KEY_ID");
+  if (/[^!-~]/.test(keyId ?? ""))
+    throw invalid(
+      "AWS_S3_SSE_KMS_KEY_ID has a space, a line end or a character outside ASCII: set it to the ID or ARN of a key",
+    );
+  return { ServerSideEncryption: algorithm, SSEKMSKeyId: keyId };
 }
 
 /**
@@ -49,20 +75,22 @@ export function checkEndpoint(text: string | undefined, name: string): void {
     throw invalid(`${name} is no address of a store: use the form https://host:port, without credentials or a query`);
 }
 
-function readBundle(path: string): string {
+/** Reads certificate authorities. @param setting names the source of the path in an error */
+export function readBundle(path: string, setting: string): string {
   let text: string;
   try {
     text = readFileSync(path, "utf8");
   } catch (error) {
     throw invalid(
-      `cannot read AWS_CA_BUNDLE, ${printable(path)} (${(error as NodeJS.ErrnoException).code}): check its path and mode`,
+      `cannot read ${setting}, ${printable(path)} (${(error as NodeJS.ErrnoException).code}): check its path and mode`,
     );
   }
   if (!text.includes("-----BEGIN CERTIFICATE-----"))
-    throw invalid(`AWS_CA_BUNDLE, ${printable(path)}, has no certificate: give a file in PEM format`);
+    throw invalid(`${setting}, ${printable(path)}, has no certificate: give a file in PEM format`);
   return text;
 }
 
-function invalid(detail: string): BackupError {
+/** The error for a wrong setting. */
+export function invalid(detail: string): BackupError {
   return new BackupError("BACKUP_SETTING_INVALID", detail);
 }

@@ -2,6 +2,7 @@
 import { MASK } from "../../../../base/mask.js";
 import { BackupError } from "../../../../server/backup/errors.js";
 import { printable } from "../stores.js";
+import type { Sources } from "./sources.js";
 
 /** What is known about a failure. All of it is untrusted. */
 export interface Failure {
@@ -34,8 +35,7 @@ const PASSING =
 const UNSUPPORTED = /^(?:NotImplemented|NotSupported|Unsupported|InvalidArgument|InvalidRequest|MethodNotAllowed)/;
 const BAD_CERTIFICATE = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 
-const SET_CREDENTIALS =
-  "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine or pod a role";
+const ENCRYPTION_SETTINGS = "AWS_S3_SSE and AWS_S3_SSE_KMS_KEY_ID";
 
 /** @param secrets are masked, in case the store repeats them */
 export function failureOf(error: unknown, secrets: readonly string[], lacksCredentials = false): Failure {
@@ -48,9 +48,10 @@ export function failureOf(error: unknown, secrets: readonly string[], lacksCrede
   return {
     status,
     code: /^(?:Error|Unknown|UnknownError|\d+)$/.test(code) ? "" : code,
-    // The SDK adds advice for programmers, and repeats the command line and the output of a `credential_process`.
+    // The SDK adds advice for programmers, and repeats the command line and the output of a `credential_process`. Node repeats the URL of a proxy.
     message: masked(thrown.message)
       .replace(/\s*Deserialization error: .*|^Unknown(?:Error)?$/s, "")
+      .replace(/(?<=:\/\/)[^\s/]*@/g, `${MASK}@`)
       .replace(/Command failed: .*/s, "the credential_process of the profile failed"),
     region: typeof region === "string" && /^[a-z\d][a-z\d-]{0,62}$/i.test(region) ? region : undefined,
     lacksCredentials,
@@ -91,16 +92,15 @@ export interface Purpose {
 export class S3Error extends BackupError {
   readonly #failure: Failure;
 
-  /** @param endpoint undefined for AWS */
-  constructor(failure: Failure, { action, permission }: Purpose, endpoint: string | undefined) {
-    const [code, advice] = verdictOf(failure, permission, endpoint);
+  constructor(failure: Failure, { action, permission }: Purpose, sources: Sources) {
+    const [code, advice] = verdictOf(failure, permission, sources);
     const { status, message } = failure;
     const name =
       message.includes(failure.code) || /^(?:Stall|CredentialsProvider)Error$/.test(failure.code) ? "" : failure.code;
     const head = `${status === undefined || status === 200 ? "" : `HTTP ${status}`} ${name}`.trim();
     const cause = printable([head, message.replace(/\.$/, "")].filter((text) => text !== "").join(": "));
     const lack = failure.lacksCredentials ? "no credentials: " : "";
-    super(code, `cannot ${action} at ${endpoint ?? "AWS"} (${lack}${cause}): ${advice}`);
+    super(code, `cannot ${action} at ${sources.endpoint?.origin ?? "AWS"} (${lack}${cause}): ${advice}`);
     this.#failure = failure;
   }
 
@@ -112,34 +112,56 @@ export class S3Error extends BackupError {
 function verdictOf(
   failure: Failure,
   permission: string,
-  endpoint: string | undefined,
+  { endpoint, authorities, proxy, credentials, credentialsAdvice }: Sources,
 ): readonly ["BACKUP_DENIED" | "BACKUP_UNREACHABLE", string] {
-  const { status, code, lacksCredentials } = failure;
+  const { status, code, message, lacksCredentials } = failure;
+  const endpointSetting = endpoint?.setting ?? "AWS_ENDPOINT_URL";
   const orEndpoint = endpoint === undefined ? "; for another store than AWS, set AWS_ENDPOINT_URL" : "";
   if (lacksCredentials) {
-    if (code === "CredentialsProviderError") return ["BACKUP_DENIED", SET_CREDENTIALS];
+    if (code === "CredentialsProviderError") return ["BACKUP_DENIED", credentialsAdvice];
     const isRefused =
       code === "ENOENT" || code === "EACCES" || (status !== undefined && status < 500 && !PASSING.test(code));
-    return [
-      isRefused ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE",
-      "check the role or profile, and the service that gives its credentials",
-    ];
+    return [isRefused ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE", credentialsAdvice];
   }
   if (BAD_CERTIFICATE.test(code))
-    return ["BACKUP_UNREACHABLE", "check the store's certificate; AWS_CA_BUNDLE names a file with its authority"];
-  if (status === undefined) return ["BACKUP_UNREACHABLE", `check the network and the store${orEndpoint}`];
+    return [
+      "BACKUP_UNREACHABLE",
+      `check the store's certificate, and that ${authorities ?? "AWS_CA_BUNDLE"} names a file with its authority`,
+    ];
+  if (proxy !== undefined && (code === "ERR_PROXY_TUNNEL" || status === 407))
+    return ["BACKUP_UNREACHABLE", `check the proxy in ${proxy}, or add the store to NO_PROXY`];
+  if (status === undefined) {
+    const address = endpoint === undefined ? "" : ` in ${endpoint.setting}`;
+    const andProxy = proxy === undefined ? "" : `, and the proxy in ${proxy}`;
+    const hasBucketInHost =
+      code === "ENOTFOUND" && endpoint !== undefined && message.endsWith(`.${new URL(endpoint.origin).hostname}`);
+    const orStyle = hasBucketInHost ? "; if its buckets have no host names, set AWS_S3_FORCE_PATH_STYLE=true" : "";
+    return ["BACKUP_UNREACHABLE", `check the network and the store${address}${andProxy}${orEndpoint}${orStyle}`];
+  }
   if (code === "RequestTimeTooSkewed") return ["BACKUP_UNREACHABLE", "set the clock of this machine"];
   if (status === 429 || code === "SlowDown")
     return ["BACKUP_UNREACHABLE", "the store limits the rate of requests; try again later"];
   if (isPassing(failure) || code === "NoSuchUpload") return ["BACKUP_UNREACHABLE", "try again later"];
   if (code === "NoSuchBucket") return ["BACKUP_DENIED", `create the bucket, or correct its name${orEndpoint}`];
-  if (BAD_CREDENTIALS.test(code)) return ["BACKUP_DENIED", `renew or correct the credentials${orEndpoint}`];
-  if (isRejection(failure))
-    return ["BACKUP_DENIED", `check the credentials, and that they have the permission ${permission}`];
+  if (BAD_CREDENTIALS.test(code))
+    return ["BACKUP_DENIED", `renew or correct the credentials from ${credentials}${orEndpoint}`];
+  if (/\bkms[.: ]|server.side.encryption/i.test(`${code} ${message}`))
+    return [
+      "BACKUP_DENIED",
+      `check ${ENCRYPTION_SETTINGS}, and that the credentials from ${credentials} may use the key`,
+    ];
+  if (isRejection(failure)) {
+    // A policy that demands the header rejects a write without saying why.
+    const orHeader = permission === "s3:PutObject" ? "; the bucket may also demand AWS_S3_SSE" : "";
+    return [
+      "BACKUP_DENIED",
+      `check that the credentials from ${credentials} have the permission ${permission}${orHeader}`,
+    ];
+  }
   if ((status >= 300 && status < 400) || code === "AuthorizationHeaderMalformed")
-    return ["BACKUP_DENIED", "check AWS_REGION and AWS_ENDPOINT_URL"];
+    return ["BACKUP_DENIED", `check AWS_REGION and ${endpointSetting}`];
   return [
     status === 404 ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE",
-    "check that the endpoint is that of an S3 API, and the settings of the bucket",
+    `check that the endpoint in ${endpointSetting} is that of an S3 API, and the settings of the bucket`,
   ];
 }

@@ -10,6 +10,7 @@ import {
 } from "./sdk.js";
 import { wallNow } from "../../../../base/platform/node/real-time.js";
 import { mebibytes } from "../../../../base/units.js";
+import { maybeMergedName, maybeSnapshotName } from "../../format/keys.js";
 import type { Connection } from "./connection.js";
 import { isUnsupported, oddResponse, S3Error, type Purpose } from "./failures.js";
 
@@ -39,7 +40,7 @@ export async function uploadInParts(
 ): Promise<void> {
   const odd = (message: string): Error => connection.error(oddResponse(message), purpose);
   const { UploadId } = await connection.request(purpose, (client) =>
-    client.send(new CreateMultipartUploadCommand(target)),
+    client.send(new CreateMultipartUploadCommand({ ...target, ...connection.encryption })),
   );
   if (UploadId === undefined) throw odd("the response has no ID for the upload");
   const upload = { ...target, UploadId };
@@ -80,7 +81,12 @@ export async function uploadInParts(
   }
 }
 
-/** The unfinished uploads below a prefix. */
+/** Whether a key is that of a snapshot or of a merged log: the other objects of a backup take one request. */
+function mayHaveParts(key: string): boolean {
+  return (maybeSnapshotName(key) ?? maybeMergedName(key)) !== undefined;
+}
+
+/** The unfinished uploads of a backup. Other programs, and backups with a longer prefix, may have some below its prefix, too. */
 export class Uploads {
   readonly #connection: Connection;
   readonly #action: string;
@@ -100,6 +106,7 @@ export class Uploads {
     try {
       for await (const { Key, UploadId, Initiated } of this.#list()) {
         if (UploadId === undefined || Key?.startsWith(this.#place.Prefix) !== true) continue;
+        if (!mayHaveParts(Key.slice(this.#place.Prefix.length))) continue;
         const began = Initiated?.getTime() ?? this.#firstSeen.get(UploadId) ?? wallNow();
         if (began < before) await this.#abort(Key, UploadId);
         else seen.set(UploadId, began);

@@ -195,7 +195,7 @@ export class S3Store implements ObjectStore {
   async #put(key: string, Body: Uint8Array, condition = {}): Promise<void> {
     const purpose = this.#purpose("write", key, "s3:PutObject");
     const { ETag } = await this.#connection.request(purpose, (client) =>
-      client.send(new PutObjectCommand({ ...this.#target(key), Body, ...condition })),
+      client.send(new PutObjectCommand({ ...this.#target(key), ...this.#connection.encryption, Body, ...condition })),
     );
     if (ETag === undefined) throw this.#odd("the response has no ETag", purpose);
   }

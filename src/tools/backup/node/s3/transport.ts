@@ -7,7 +7,7 @@ import { lookup, type LookupAddress } from "node:dns";
 import * as http from "node:http";
 import * as https from "node:https";
 import type { LookupFunction } from "node:net";
-import { Readable } from "node:stream";
+import { Readable, type Duplex } from "node:stream";
 import { clearTimeout, setImmediate, setTimeout } from "../../../../base/platform/node/real-time.js";
 import { kibibytes, mebibytes, seconds } from "../../../../base/units.js";
 
@@ -47,23 +47,38 @@ export class StallError extends Error {
   override readonly name = "StallError";
 }
 
+/** Node 24 sets this if NODE_USE_ENV_PROXY is set. */
+export const PROXY_ENV = (https.globalAgent.options as { readonly proxyEnv?: NodeJS.ProcessEnv }).proxyEnv;
+
+/** Until a proxy's tunnel has finished its TLS handshake, Node gives its socket to neither the request nor the agent, so they cannot close it. */
+class SecureAgent extends https.Agent {
+  /** The socket of the last connection that was begun. */
+  newest: Duplex | null | undefined;
+
+  override createConnection(...args: Parameters<https.Agent["createConnection"]>): Duplex | null | undefined {
+    return (this.newest = super.createConnection(...args));
+  }
+}
+
 export class Transport {
+  /** Replaces Node's certificate authorities for later requests. */
+  ca: string | undefined;
   readonly #stallMs: number;
-  readonly #agents: { readonly http: http.Agent; readonly https: https.Agent };
+  readonly #agents: { readonly http: http.Agent; readonly https: SecureAgent };
+  /** Each ends a request that waits for its response. */
+  readonly #pending = new Set<(error: Error) => void>();
   #isClosed = false;
 
-  /** @param ca replaces Node's certificate authorities */
-  constructor(stallMs: number, ca: string | undefined) {
+  constructor(stallMs: number) {
     this.#stallMs = stallMs;
     const options = {
       keepAlive: true,
       timeout: IDLE_MS,
       lookup: lookUpOnce,
       autoSelectFamilyAttemptTimeout: ADDRESS_MS,
-      // Node 24 sets this if NODE_USE_ENV_PROXY is set.
-      proxyEnv: (https.globalAgent.options as { readonly proxyEnv?: object }).proxyEnv,
+      proxyEnv: PROXY_ENV,
     };
-    this.#agents = { http: new http.Agent(options), https: new https.Agent({ ...options, ca }) };
+    this.#agents = { http: new http.Agent(options), https: new SecureAgent(options) };
   }
 
   async handle(request: Request): Promise<{ response: Response }> {
@@ -91,12 +106,14 @@ export class Transport {
 
   close(): void {
     this.#isClosed = true;
+    for (const abort of this.#pending) abort(new Error("closed"));
     this.#agents.http.destroy();
     this.#agents.https.destroy();
   }
 
   #exchange(request: Request, body: Uint8Array, sendingMs: number): Promise<http.IncomingMessage> {
     const isSecure = request.protocol === "https:";
+    const earlier = this.#agents.https.newest;
     const outgoing = (isSecure ? https : http).request({
       agent: isSecure ? this.#agents.https : this.#agents.http,
       host: request.hostname.replace(/^\[(.*)\]$/, "$1"),
@@ -104,8 +121,14 @@ export class Transport {
       method: request.method,
       path: request.path + queryOf(request),
       headers: request.headers,
+      ca: this.ca,
     });
-    const watchdog = new Watchdog((error) => outgoing.destroy(error));
+    const opened = this.#agents.https.newest === earlier ? undefined : this.#agents.https.newest;
+    outgoing.once("error", () => opened?.destroy());
+    // A request without a socket would report the error only when it gets one.
+    const abort = (error: Error): void => void outgoing.destroy(error).emit("error", error);
+    this.#pending.add(abort);
+    const watchdog = new Watchdog(abort);
     watchdog.expect(this.#stallMs);
     const send = (at: number): void => {
       const sent = (error?: Error | null): void => {
@@ -123,7 +146,10 @@ export class Transport {
         resolve(message);
       });
       send(0);
-    }).finally(() => watchdog.end());
+    }).finally(() => {
+      watchdog.end();
+      this.#pending.delete(abort);
+    });
   }
 }
 

@@ -166,4 +166,19 @@ export interface MemberService {
   alarms(): readonly AlarmMember[];
   /** Runs a read as a client would, without permission checks; for health checks. */
   probe(read: "linearizable" | "serializable"): Promise<void>;
+  /** Resolves when this member has applied all that was committed at the time of the call. */
+  linearizableRead(context?: CallContext): Promise<void>;
+
+  /** @deprecated Use `getWithCallback`. */
+  getFor: MemberService["getWithCallback"];
+  /** @deprecated Use `rangeWithCallback`. */
+  spanFor: MemberService["rangeWithCallback"];
+  /** @deprecated Use `putWithCallback`. */
+  putFor: MemberService["putWithCallback"];
+  /** @deprecated Use `txnWithCallback`. */
+  txnFor: MemberService["txnWithCallback"];
+  /** @deprecated Use `leaseKeepAliveWithCallback`. */
+  leaseKeepAliveFor: MemberService["leaseKeepAliveWithCallback"];
+  /** @deprecated Use `registerStream`. */
+  endsStream: MemberService["registerStream"];
 }

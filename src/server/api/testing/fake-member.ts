@@ -81,6 +81,7 @@ export class FakeMember implements MemberServices {
     requireLeaseWrite: () => Promise.resolve(),
     requireLeaseRead: () => Promise.resolve(),
     usesCommonNames: () => false,
+    takesCommonNames: () => false,
   };
   readonly auth: AuthCalls = {
     authenticate: () => Promise.reject(new AuthError("AUTH_NOT_ENABLED", "authentication is off")),

@@ -87,6 +87,11 @@ export class Access implements AccessChecks, WatchPermissions {
     return this.#d.tokens.peek(token.startsWith(BEARER_PREFIX) ? token.slice(BEARER_PREFIX.length) : token);
   }
 
+  /** @deprecated Use `usesCommonNames`. */
+  takesCommonNames(): boolean {
+    return this.usesCommonNames();
+  }
+
   usesCommonNames(): boolean {
     return this.#options.clientCertAuth && this.#d.current.tables.auth.isEnabled;
   }

@@ -1,4 +1,4 @@
-// Lists what the package exports, from the sources: names, kinds and documentation. Used by generate-reference.mjs and list-interface.mjs.
+// Lists what the package exports, from the sources: names, kinds and documentation. Used by generate-reference.mjs.
 // It relies on the sources' format (oxfmt), so it needs no compiler.
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";

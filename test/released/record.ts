@@ -1,0 +1,35 @@
+/** `npm run record-release -- COMMIT` builds that commit in a temporary folder, and writes its record (CONTRIBUTING.md). */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PROJECT } from "../support/binaries.js";
+import { TestServers } from "../support/servers.js";
+import { run } from "../support/tools.js";
+import { Build, mustRun } from "./build.js";
+import { examine } from "./examine.js";
+import { Interface, recordedReleases, RECORDS } from "./interface.js";
+
+const [given = "", ...more] = process.argv.slice(2);
+const { code, stdout } = await run("git", ["rev-parse", "--verify", `${given}^{commit}`], { cwd: PROJECT });
+if (code !== 0 || more.length > 0) {
+  console.error("Name one commit or tag of this repository: npm run record-release -- COMMIT");
+  process.exit(2);
+}
+const commit = stdout.slice(0, 8);
+
+await TestServers.with(async (testServers) => {
+  const { folder } = testServers;
+  const checkout = join(folder, "checkout");
+  console.log(`Building ${commit} in ${checkout}`);
+  mkdirSync(checkout);
+  await mustRun(PROJECT, "git", "archive", "--output", `${checkout}.tar`, stdout.trim());
+  await mustRun(checkout, "tar", "-xf", `${checkout}.tar`);
+  await mustRun(checkout, "npm", "ci", "--no-audit", "--no-fund");
+
+  console.log("Listing its interface, and storing a sample");
+  const found = await examine(new Build(checkout), testServers, commit);
+  const lines = found.missingIn(Interface.recorded(recordedReleases().filter((other) => other !== commit)));
+  const record = join(RECORDS, commit);
+  await mustRun(folder, "tar", "-cJf", `${record}.tar.xz`, "--sparse", "--owner=0", "--group=0", commit);
+  writeFileSync(`${record}.txt`, lines.map((line) => `${line}\n`).join(""));
+  console.log(`Wrote ${record}.tar.xz, and ${record}.txt with ${lines.length} lines that no other record has`);
+});

@@ -86,6 +86,11 @@ function advice({ outlook, members, sound, unknown, majority, voterCount, copies
     }
     case "after-repair":
       return ["No majority starts. Repair these members as above before you start the cluster."];
+    case "elsewhere":
+      return [
+        "No majority starts from these paths, but more files were found near them. Use those files, and run this command again.",
+        "If they are of no use, add --no-search for the other ways out.",
+      ];
     case "check-others":
       return [
         `Check the other members first: if ${majority} of all ${voterCount} start, keep them, and repair or replace the rest as above.`,

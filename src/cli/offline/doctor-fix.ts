@@ -19,6 +19,7 @@ function reasonOf({ facts, verdict }: Examined): string | null {
   const { refusal, recovery, kind, memberCount, conditions } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return "a server uses the directory. Stop it first";
   if (kind === "healthy") return null;
+  if (conditionOf(conditions, "elsewhere")) return "only you can know whether the files nearby belong to this member";
   if (conditionOf(conditions, "disk-full")) return "it cannot make room on the disk";
   if (conditionOf(conditions, "owner"))
     return "only root can change the owner of files, and --fix does so only for those of root";

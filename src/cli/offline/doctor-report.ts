@@ -66,6 +66,10 @@ export function verdictParts(
   if (facts.log.state !== "missing" && historyOf(facts) === undefined)
     others.push("The log belongs to another member.");
   if (contentOf(facts) !== ownContentOf(facts)) others.push("db belongs to another cluster.");
+  if (facts.log.state === "missing" && facts.elsewhere === undefined && facts.db.state !== "locked")
+    others.push(
+      "If the server has --wal-dir, mount that volume and give this command the same path first: the rest applies only if the log is gone.",
+    );
   return { owner: describeOwner(facts), facts: factLines(facts), summary: [...summary(facts, verdict), ...others] };
 }
 
@@ -174,6 +178,7 @@ function summary(facts: DirectoryFacts, verdict: Verdict): string[] {
       "There is no verdict on the next start. Stop the server and run this command again to get one.",
     ];
   }
+  if (facts.elsewhere !== undefined) return verdict.conditions.map(describeCondition);
   const quorum = describeQuorum(facts, verdict);
   if (kind === "healthy")
     return [`${quorum.length === 0 ? "Healthy" : "The files are sound"}: no repair is needed.`, ...quorum];
@@ -229,6 +234,8 @@ function describeCondition(condition: Condition): string {
         : "no inode left";
       return `The disk is full: the file system of ${folder} has ${left}. The server fails with "no space left on device".`;
     }
+    case "elsewhere":
+      return "Files that this directory lacks lie elsewhere. If those below are of no use, add --no-search for the other ways out.";
     case "owner": {
       const [first, ...more] = condition.paths;
       const others = more.length === 0 ? "" : ` and ${counted(more.length, "other path")}`;

@@ -34,6 +34,7 @@ const FIX_ROUNDS = 2;
 
 interface DoctorOptions {
   readonly walDir?: string;
+  readonly search: boolean;
   readonly json: boolean;
   readonly fix: boolean;
   readonly acceptLoss: boolean;
@@ -45,6 +46,7 @@ export function registerDoctor(program: Command, { platform, exit }: OfflineCont
   const command = addCommand(program, "doctor")
     .argument("[dir...]", "data directories of stopped members, of etcd or Walnut, or parts of them")
     .option("--wal-dir <dir>", "the separate directory of the write-ahead log, if the server has one")
+    .option("--no-search", "do not look for missing files near the directory")
     .option("--json", "print a JSON object for each directory", false)
     .option("--fix", "repair the directory if nothing is lost by it; the old files are kept", false)
     .option("--accept-loss", "with --fix: also repair a directory that has lost data", false);
@@ -69,6 +71,7 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
   }
   const walDir = options.walDir === undefined ? undefined : resolve(options.walDir);
   const sources = await sourceDatabases(platform.disk, options.from);
+  const examine = (dir: string): Promise<Examined> => read(platform, dir, walDir, sources, options.search);
   const salvaged: Salvaged = new Map();
   const examined: Examined[] = [];
   const unreadable: Unreadable[] = [];
@@ -77,7 +80,7 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
   let hasFailed = false;
   const fixOrKeep = async (each: Examined): Promise<Examined> => {
     try {
-      const after = await fix(platform, each, options.acceptLoss, done, sources);
+      const after = await fix(platform, each, options.acceptLoss, done, examine);
       const { facts, verdict } = each;
       if (verdict.recovery?.from === "salvage" && after.facts.db.state === "ok")
         salvaged.set(facts.directory, facts.salvage!);
@@ -85,17 +88,22 @@ async function doctor(platform: NodePlatform, dirs: readonly string[], options: 
     } catch (error) {
       noteFailure(error);
       hasFailed = true;
-      return read(platform, each.facts.directory, walDir, sources);
+      return examine(each.facts.directory);
     }
   };
   try {
     for (const dir of dirs) {
       try {
-        const found = await read(platform, directoryPathOf(await sourceAt(platform.disk, dir)), walDir, sources);
+        const found = await examine(directoryPathOf(await sourceAt(platform.disk, dir)));
         if (examined.every(({ facts }) => facts.directory !== found.facts.directory)) examined.push(found);
       } catch (error) {
         const code = noteFailure(error);
-        unreadable.push({ path: resolve(dir), isGone: code.endsWith("_NOT_FOUND") });
+        const { MisplacedError } = await import("../../tools/doctor/elsewhere/find.js");
+        unreadable.push({
+          path: resolve(dir),
+          isGone: code.endsWith("_NOT_FOUND"),
+          isMisplaced: error instanceof MisplacedError,
+        });
       }
     }
     for (let round = 0; ; round++) {
@@ -188,12 +196,14 @@ async function read(
   dir: string,
   walDir: string | undefined,
   sources: readonly string[],
+  searches: boolean,
 ): Promise<Examined> {
+  const { readWithSurroundings } = await import("../../tools/doctor/elsewhere/find.js");
   const { judge } = await import("../../tools/doctor/judge.js");
   const { readDirectory } = await import("../../tools/doctor/read-directory.js");
   const { withSalvageFacts } = await import("../../tools/doctor/salvage/read-salvage.js");
   const found = await withBar("Reading", (show) =>
-    readDirectory(platform, dir, {
+    (searches ? readWithSurroundings : readDirectory)(platform, dir, {
       walDir,
       onProgress: (_, done, total) => {
         if (total > 0) show(done, total);
@@ -201,7 +211,7 @@ async function read(
     }),
   );
   const facts = await withSalvageBars((onProgress) => withSalvageFacts(platform, found, { sources, onProgress }));
-  return { facts, verdict: judge(facts) };
+  return { facts: searches ? facts : { ...facts, skipsSearch: true }, verdict: judge(facts) };
 }
 
 /** Returns the same object if nothing was changed. */
@@ -210,18 +220,18 @@ async function fix(
   before: Examined,
   acceptLoss: boolean,
   done: Done,
-  sources: readonly string[],
+  examine: (dir: string) => Promise<Examined>,
 ): Promise<Examined> {
   const { fixDirectory } = await import("../../tools/doctor/fix.js");
   const { keepOwner } = await import("./keep-owner.js");
-  const { directory, walDir } = before.facts;
+  const { directory } = before.facts;
   return withSalvageBars((onSalvageProgress, closeBar) =>
     fixDirectory(platform, before, {
       acceptLoss,
       onSalvageProgress,
       examine: () => {
         closeBar();
-        return read(platform, directory, walDir, sources);
+        return examine(directory);
       },
       keepOwner: ({ layout, fileSystem }) => keepOwner(layout, fileSystem.owner),
       onDone: (sentence) => done.set(directory, [...(done.get(directory) ?? []), sentence]),

@@ -1,9 +1,11 @@
 /** Runs a server in this process, until a signal or a failure ends it. */
+import { existsSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import type { MemberServer } from "../../server/embed/index.js";
 import { SERVERS } from "../../base/versions/index.js";
 import type { Log } from "../../base/platform/log.js";
 import { nodeLog } from "../../base/platform/node/log.js";
+import { layoutOf } from "../../storage/data-directory/layout.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
@@ -84,6 +86,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   // Loaded after the flags are checked, so that an invalid one is reported at once.
   const { MemberServer } = await import("../../server/embed/index.js");
   const memory = memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, log);
+  if (!existsSync(layoutOf(directories.dataDir).dbPath))
+    await (await import("./nearby-files.js")).warnOfNearbyFiles(directories.dataDir, log);
   const bar = new BootProgressBar(reporter.textStream("stderr"));
   log.beforeEachLine(() => bar.close());
   let walnut: MemberServer;

@@ -1,7 +1,7 @@
 /**
  * The owner of a data directory: the server and every command ask here where its files are and what its `db` says about itself.
  *
- * - `layout.ts`: the paths of the parts. `locate.ts`: the directory around a path that a user names.
+ * - `layout.ts`: the paths of the parts. `locate.ts`: the directory around a path that a user names. `nearby.ts`: misplaced parts.
  * - `database-file.ts`, `database-facts.ts`, `progress.ts`: reading a `db`.
  * - `copy.ts`: copying a `db`, also while its server runs.
  *
@@ -13,4 +13,5 @@ export * from "./database-facts.js";
 export * from "./database-file.js";
 export * from "./layout.js";
 export * from "./locate.js";
+export * from "./nearby.js";
 export * from "./progress.js";

@@ -84,6 +84,10 @@ export const IS_INTACT = /^(DATA_DIR_LOCKED|DATA_DIR_UNUSABLE|DATA_DIR_NEWER|CLU
 
 export function judge(facts: DirectoryFacts): Verdict {
   const verdict = judgeFiles(facts);
+  if (facts.elsewhere !== undefined) {
+    const conditions = [{ kind: "elsewhere", places: facts.elsewhere } as const];
+    return { ...verdict, kind: "blocked", conditions, lost: null, recovery: undefined };
+  }
   const isUsable = !IS_INTACT.test(verdict.refusal?.code ?? "");
   return withConditions(verdict, isUsable ? findConditions(facts) : []);
 }
@@ -120,7 +124,8 @@ function judgeFiles(facts: DirectoryFacts): Verdict {
   }
   if (refusal === undefined) {
     const reason =
-      "there is neither a log nor a db: a start creates a new member without data. If it was part of a cluster, replace it there " +
+      `${facts.db.state === "ok" ? "there is no log, and db has no entries" : "there is neither a log nor a db"}: ` +
+      "a start creates a new member without data. If it was part of a cluster, replace it there " +
       "(member remove, member add)";
     return { ...common, kind: "lossy", lost: { entries: null, reason } };
   }

@@ -13,6 +13,7 @@ import { gatherStartFacts } from "../../server/member/start/start-facts.js";
 import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/member/start/start-plan.js";
 import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
 import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { Place } from "./elsewhere/place.js";
 import { readAlarms } from "./read-alarms.js";
 import { withHeldLog } from "../replay/held-log.js";
 import type { SalvageReport } from "../salvage/index.js";
@@ -75,6 +76,10 @@ export interface DirectoryFacts {
   readonly start: StartFacts | undefined;
   /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
   readonly salvage?: { readonly report: SalvageReport; readonly sources: readonly string[] };
+  /** The places near the directory that have what it lacks; never empty. Added by `readWithSurroundings`. */
+  readonly elsewhere?: readonly Place[];
+  /** Whether the user has turned the search for them off. The printed commands then do so, too. */
+  readonly skipsSearch?: true;
   /** An unreadable file `damaged-end`. */
   readonly marker: Refusal | undefined;
 }
@@ -99,13 +104,21 @@ export class DirectoryError extends CodedError<"DIRECTORY_NOT_FOUND"> {
  * @throws DirectoryError; DiskError when a file cannot be read
  */
 export async function readDirectory(
-  { disk, clock }: Pick<Platform, "disk" | "clock">,
+  platform: Pick<Platform, "disk" | "clock">,
   path: string,
+  options: ReadDirectoryOptions = {},
+): Promise<DirectoryFacts> {
+  const directory = await findDirectory(platform.disk, path, options.walDir);
+  return readLayout(platform, layoutOf(directory, options.walDir), options);
+}
+
+/** The same for parts at any paths. */
+export async function readLayout(
+  { disk, clock }: Pick<Platform, "disk" | "clock">,
+  layout: Layout,
   { walDir, onProgress, segmentBytes }: ReadDirectoryOptions = {},
 ): Promise<DirectoryFacts> {
   const platform = { disk, clock, log: silentLog };
-  const directory = await findDirectory(disk, path, walDir);
-  const layout = layoutOf(directory, walDir);
   const db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
   const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
   const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
@@ -122,7 +135,7 @@ export async function readDirectory(
       ? await readLoggedMembers(platform, layout.walDir, whole, { onProgress: report })
       : [];
   return {
-    directory,
+    directory: layout.dataDir,
     walDir,
     layout,
     log,

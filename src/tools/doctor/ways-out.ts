@@ -7,11 +7,12 @@
 import { shellPath } from "../../base/shell-word.js";
 import type { Member } from "../../storage/membership/member.js";
 import { conditionOf } from "./conditions.js";
+import { adviceFor } from "./elsewhere/place.js";
 import type { Recovery, Verdict } from "./judge.js";
 import type { DirectoryFacts } from "./read-directory.js";
 import { fromFlags, newClusterWays, salvageLoss } from "./salvage/ways.js";
 import { restoreWays } from "./ways/alone.js";
-import { alarmWays, checkCommand, ownerWay, spaceWays } from "./ways/conditions.js";
+import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";
 import { changeLeaderWay, mayRunWithout, replaceWay } from "./ways/membership.js";
 import { byLoss, LOSES_NOTHING, stateLoss, type WayOut } from "./ways/way-out.js";
 
@@ -27,6 +28,12 @@ export { describeLoss, type WayOut } from "./ways/way-out.js";
 export function waysOut(facts: DirectoryFacts, verdict: Verdict, inferred?: Member): WayOut[] {
   const { refusal, conditions } = verdict;
   if (refusal?.code === "DATA_DIR_LOCKED") return [];
+  if (facts.elsewhere !== undefined)
+    return facts.elsewhere.map((place) => ({
+      action: "use-found-files",
+      ...adviceFor(facts.layout, place),
+      ...LOSES_NOTHING,
+    }));
   if (refusal?.code === "DATA_DIR_NEWER" || refusal?.code === "CLUSTER_DOWNGRADING") {
     const title = refusal.detail.charAt(0).toUpperCase() + refusal.detail.slice(1);
     return [{ action: "change-version", title, ...LOSES_NOTHING, commands: [] }];
@@ -63,7 +70,9 @@ function repairWays(facts: DirectoryFacts, { recovery, plan, lost }: Verdict, ma
   if (recovery === undefined) return isBehind && mayHaveLeader ? [changeLeaderWay(facts, [])] : [];
   const { source } = recovery;
   const check =
-    source === undefined ? checkCommand(facts) : `walnut doctor ${source.compared.map(shellPath).join(" ")}`;
+    source === undefined
+      ? checkCommand(facts)
+      : `walnut doctor ${source.compared.map(shellPath).join(" ")}${searchFlag(facts)}`;
   const isSalvage = recovery.from === "salvage";
   const keys = isSalvage ? facts.salvage!.report.loss : null;
   const commands = [`${check}${isSalvage ? fromFlags(facts) : ""} --fix${lost === null ? "" : " --accept-loss"}`];

@@ -1,6 +1,7 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
 import { judge, quorumOf, type Verdict } from "../doctor/judge.js";
-import { readDirectory, type DirectoryFacts } from "../doctor/read-directory.js";
+import { readWithSurroundings } from "../doctor/elsewhere/find.js";
+import type { DirectoryFacts } from "../doctor/read-directory.js";
 import { withSalvageFacts } from "../doctor/salvage/read-salvage.js";
 import { waysOut } from "../doctor/ways-out.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
@@ -19,7 +20,7 @@ export async function examine(
   walDir: string | undefined,
   onProgress: OnProgress,
 ): Promise<Examined> {
-  const found = await readDirectory(d, path, {
+  const found = await readWithSurroundings(d, path, {
     walDir,
     onProgress: (what, done, total) => onProgress(what === "db" ? "Reading the keys" : "Reading the log", done, total),
   });

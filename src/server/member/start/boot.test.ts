@@ -87,7 +87,7 @@ test("the message of a refused start ends with the command that says how to repa
   await refuses(
     disk,
     "LOG_BEHIND_DB",
-    /nor a db\. Run `walnut doctor \/data\/member-1` for the commands that repair this member\.$/,
+    /is mounted\. Run `walnut doctor \/data\/member-1` for the commands that repair this member\.$/,
   );
 });
 
@@ -102,7 +102,11 @@ test("a log that ends before db is rejected", async () => {
 test("a db without a log is rejected", async () => {
   const disk = await usedDirectory();
   await disk.removeTree(`${DATA_DIR}/member/wal`);
-  await refuses(disk, "LOG_BEHIND_DB", /has a snapshot of the entries up to \d+, but there is neither a log/);
+  await refuses(
+    disk,
+    "LOG_BEHIND_DB",
+    /has a snapshot of the entries up to \d+, but there is no log in \S+: check --wal-dir/,
+  );
 });
 
 test("a db of a newer etcd is rejected", async () => {

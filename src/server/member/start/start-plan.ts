@@ -299,11 +299,14 @@ function judgeEnd(
  * @throws MemberError `LOG_BEHIND_DB` when the directory was in use before
  */
 export function checkUnused(layout: Layout, consistentIndex: number, snapshots: readonly number[]): void {
-  if (consistentIndex > 0) throw lostLog(layout.dbPath, consistentIndex, `there is no log in ${layout.walDir}`);
-  if (snapshots.length === 0) return;
+  if (consistentIndex === 0 && snapshots.length === 0) return;
+  const found =
+    consistentIndex > 0
+      ? `${layout.dbPath} has entries up to ${consistentIndex}`
+      : `${layout.snapDir} has a snapshot of the entries up to ${Math.max(...snapshots)}`;
   throw new MemberError(
     "LOG_BEHIND_DB",
-    `${layout.snapDir} has a snapshot of the entries up to ${Math.max(...snapshots)}, but there is neither a log in ${layout.walDir} nor a db`,
+    `${found}, but there is no log in ${layout.walDir}: check --wal-dir, and that the log's volume is mounted`,
   );
 }
 

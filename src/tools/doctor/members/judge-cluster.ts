@@ -22,16 +22,26 @@ import { usableContentOf, type Comparison } from "./read-comparison.js";
  * - `undecided` the members differ, and it cannot be told which are right
  * - `majority` enough voters run or start
  * - `after-repair` enough start when they are repaired
+ * - `elsewhere` too few start, but the files of a member lie elsewhere than its path says
  * - `check-others` enough only with members that were not examined
  * - `no-majority` not even with those
  */
-export type Outlook = "copies" | "undecided" | "majority" | "after-repair" | "check-others" | "no-majority";
+export type Outlook =
+  | "copies"
+  | "undecided"
+  | "majority"
+  | "after-repair"
+  | "elsewhere"
+  | "check-others"
+  | "no-majority";
 
 /** Paths that were named, but show no cluster. */
 export interface Unplaced {
   readonly unknown: readonly string[];
   /** Number of them that do not exist or are empty: members that are gone. */
   readonly gone: number;
+  /** Whether the files of any named path were found elsewhere. */
+  readonly hasMisplaced: boolean;
 }
 
 /** All lists have the revised verdicts. */
@@ -67,7 +77,11 @@ export const isRunning = ({ verdict }: Examined): boolean => verdict.refusal?.co
 export const directoriesOf = (members: readonly Examined[]): string[] => members.map(({ facts }) => facts.directory);
 
 const isSound = (member: Examined): boolean =>
-  isRunning(member) || (member.verdict.starts && member.verdict.kind !== "lossy" && member.verdict.kind !== "diverged");
+  isRunning(member) ||
+  (member.facts.elsewhere === undefined &&
+    member.verdict.starts &&
+    member.verdict.kind !== "lossy" &&
+    member.verdict.kind !== "diverged");
 
 /** Last term and last index that a member has: raft's order of how up to date a log is. */
 export function progressOf({ facts }: Examined): { readonly term: number; readonly index: number } {
@@ -85,7 +99,7 @@ function byProgress(a: Examined, b: Examined): number {
 export function judgeCluster(
   { id, directories }: ClusterDirectories,
   comparison: Comparison | undefined,
-  { unknown, gone }: Unplaced,
+  { unknown, gone, hasMisplaced }: Unplaced,
 ): ClusterVerdict {
   const agreement = comparison && agreementOf(comparison);
   const copies = copiesIn(directories);
@@ -111,6 +125,7 @@ export function judgeCluster(
     ["undecided", agreement?.outcome === "undecided"],
     ["majority", voters.filter(isSound).length >= majority],
     ["after-repair", repairable >= majority],
+    ["elsewhere", hasMisplaced],
     ["check-others", left >= majority],
   ];
   const outlook = outlooks.find(([, applies]) => applies)?.[0] ?? "no-majority";
@@ -174,7 +189,7 @@ function bestSource(members: readonly Examined[], agreement: Agreement | undefin
 
 /** Whether its own files give no right state, but its log says whose directory it is. */
 function needsDatabase(member: Examined, verdict: Verdict): boolean {
-  if (identityOf(member.facts).cluster === null) return false;
+  if (identityOf(member.facts).cluster === null || member.facts.elsewhere !== undefined) return false;
   return verdict.kind === "diverged" || (!verdict.starts && !isRepairable({ ...member, verdict }));
 }
 

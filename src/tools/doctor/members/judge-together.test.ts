@@ -219,3 +219,15 @@ test("the leader is changed after a salvage only if the log has lost entries, to
   disk.writeAll(last, disk.readAll(last).slice(0, 300));
   assert.equal(await firstWay(), "change-leader");
 });
+
+test("no new cluster is offered while the logs of a majority only lie elsewhere", async () => {
+  const disk = await cluster("aged");
+  for (const directory of [M1, M2]) await disk.rename(layoutOf(directory).walDir, `${directory}/log`);
+  const verdict = await together(disk);
+  assert.deepEqual([verdict.outlook, kindsOf(verdict)], ["elsewhere", ["blocked", "blocked", "healthy"]]);
+  const ways = [...clusterWays(verdict), ...verdict.members.flatMap((each) => waysOut(each.facts, each.verdict))];
+  assert.deepEqual(
+    ways.map(({ commands }) => commands),
+    [M1, M2].map((directory) => [`walnut doctor ${directory} --wal-dir ${directory}/log`]),
+  );
+});

@@ -6,8 +6,8 @@ import { judgeCluster, type ClusterVerdict } from "./judge-cluster.js";
 import { readComparison, type ComparisonOptions } from "./read-comparison.js";
 
 export interface TogetherOptions extends ComparisonOptions {
-  /** The paths that were named, but have no verdict. `isGone`: it does not exist, or is no data directory. */
-  readonly unreadable: readonly { readonly path: string; readonly isGone: boolean }[];
+  /** The paths that were named, but have no verdict. `isGone`: it does not exist, or is no data directory. `isMisplaced`: a member's files lie near it. */
+  readonly unreadable: readonly { readonly path: string; readonly isGone: boolean; readonly isMisplaced?: boolean }[];
 }
 
 export interface JudgedTogether {
@@ -34,12 +34,15 @@ export async function judgeTogether(
   });
   const empty = unplaced.filter(({ facts }) => membersOf(facts).length === 0);
   const gone = several.length > 1 ? 0 : empty.length + options.unreadable.filter(({ isGone }) => isGone).length;
+  const hasMisplaced =
+    examined.some(({ facts }) => facts.elsewhere !== undefined) ||
+    options.unreadable.some(({ isMisplaced }) => isMisplaced);
   const clusters: ClusterVerdict[] = [];
   for (const group of several) {
     // Directories of a cluster of one are copies, which may have gone different ways.
     const isCluster = group.directories.some(({ verdict }) => verdict.memberCount > 1);
     const comparison = isCluster ? await readComparison(d, group.directories, options) : undefined;
-    clusters.push(judgeCluster(group, comparison, { unknown, gone }));
+    clusters.push(judgeCluster(group, comparison, { unknown, gone, hasMisplaced }));
   }
   const revised = clusters.flatMap(({ members }) => members);
   return { examined: examined.map((each) => revised.find(({ facts }) => facts === each.facts) ?? each), clusters };

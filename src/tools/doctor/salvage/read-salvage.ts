@@ -14,7 +14,7 @@ export async function withSalvageFacts(
   facts: DirectoryFacts,
   { sources = [], onProgress }: Pick<SalvageOptions, "sources" | "onProgress"> = {},
 ): Promise<DirectoryFacts> {
-  if (!needsSalvage(facts)) return facts;
+  if (facts.elsewhere !== undefined || !needsSalvage(facts)) return facts;
   const others = sources.filter((path) => path !== facts.layout.dbPath);
   try {
     const { report, membership } = await withSalvage(

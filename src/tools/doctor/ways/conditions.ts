@@ -14,8 +14,11 @@ import { commandsOf, LOSES_NOTHING, losing, type WayOut } from "./way-out.js";
 const QUOTA_BYTES_DEFAULT = gibibytes(2);
 
 /** The command that checks the directory again. */
-export const checkCommand = ({ directory, walDir }: DirectoryFacts): string =>
-  doctorCommand({ dataDir: directory, walDir });
+export const checkCommand = (facts: DirectoryFacts): string =>
+  doctorCommand({ dataDir: facts.directory, walDir: facts.walDir }) + searchFlag(facts);
+
+/** Empty, or with a space before it. */
+export const searchFlag = ({ skipsSearch }: DirectoryFacts): string => (skipsSearch ? " --no-search" : "");
 
 export function ownerWay(facts: DirectoryFacts): WayOut {
   const { directory, layout, walDir, hasLogFolder, fileSystem } = facts;

@@ -24,6 +24,7 @@ export interface WayLoss {
 export type WayAction =
   | "start"
   | "fix"
+  | "use-found-files"
   | "change-leader"
   | "replace-member"
   | "restore-db"

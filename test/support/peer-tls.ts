@@ -11,13 +11,18 @@ export interface PeerTls {
   readonly authority: string;
   readonly certificate: string;
   readonly key: string;
+  /** Issues the certificate again, valid until a time in milliseconds since 1970. */
+  readonly issueUntil?: (notAfter: number) => Pick<PeerTls, "certificate" | "key">;
 }
 
 /** Creates an authority, and one certificate for all members. @param hosts their addresses besides 127.0.0.1 */
 export function makePeerTls(teardown: { after(fn: () => unknown): void }, hosts: readonly string[]): PeerTls {
   const authority = TestAuthority.for(teardown);
-  const { certificate, key } = authority.issue({ hosts: ["127.0.0.1", ...hosts] });
-  return { authority: authority.trustedAuthority.path, certificate: certificate.path, key: key.path };
+  const issue = (validity = {}): Pick<PeerTls, "certificate" | "key"> => {
+    const { certificate, key } = authority.issue({ hosts: ["127.0.0.1", ...hosts], ...validity });
+    return { certificate: certificate.path, key: key.path };
+  };
+  return { authority: authority.trustedAuthority.path, ...issue(), issueUntil: (notAfter) => issue({ notAfter }) };
 }
 
 export function peerTlsFlags({ authority, certificate, key }: PeerTls): string[] {

@@ -95,6 +95,12 @@ export class Machine {
     );
   }
 
+  /** Runs `walnut autopilot` on its data directory. */
+  order(kind: "continue" | "set-aside", ...flags: readonly string[]): Promise<Output> {
+    const [command, ...first] = walnut().command;
+    return run(command!, [...first, "autopilot", kind, this.config.dataDir, ...flags]);
+  }
+
   describe(): string {
     const telling = this.log.filter((line) => /autopilot|backup|"level":"(error|fatal|panic)"|^[^{]/.test(line));
     return [`${this.name}${this.isRunning ? "" : ", not running"}:`, ...telling.slice(-12)].join("\n");

@@ -2,9 +2,12 @@
  * Autopilot's part `members` with real processes: `npm run test:autopilot`.
  *
  *   node dist/test/cluster/autopilot/main.js [SCENARIO...] [--rounds 50] [--megabytes 100] [--rate 100] [--election-timeout 1000] [--seed S]
+ *     [--kubernetes BIN_DIR]
  */
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../../support/random.js";
+import { MISTAKES } from "./mistakes.js";
 import { besideEtcd, resize, wipe } from "./replacing.js";
 import type { Scenario } from "./scenario.js";
 import { lostQuorum, password, priorities, wrongLists } from "./waiting.js";
@@ -17,6 +20,7 @@ const SCENARIOS = new Map<string, Scenario>([
   ["wrong-lists", wrongLists],
   ["password", password],
   ["priorities", priorities],
+  ...MISTAKES,
 ]);
 
 const { values, positionals } = parseArgs({
@@ -26,6 +30,7 @@ const { values, positionals } = parseArgs({
     megabytes: { type: "string", default: "100" },
     rate: { type: "string", default: "100" },
     "election-timeout": { type: "string", default: "1000" },
+    kubernetes: { type: "string" },
     seed: { type: "string" },
   },
 });
@@ -41,6 +46,7 @@ for (const name of positionals.length > 0 ? positionals : SCENARIOS.keys()) {
       perSecond: Number(values.rate),
       electionMs: Number(values["election-timeout"]),
       seed,
+      kubernetes: values.kubernetes && resolve(values.kubernetes),
       print: (text) => console.log(text),
     });
     console.log(`${name}: passed\n`);

@@ -2,6 +2,7 @@
 import test, { describe, type TestContext } from "node:test";
 import { skipReason } from "../../support/binaries.js";
 import { chooseSeed } from "../../support/random.js";
+import { MISTAKES } from "./mistakes.js";
 import { besideEtcd } from "./replacing.js";
 import type { ScenarioOptions } from "./scenario.js";
 import { lostQuorum } from "./waiting.js";
@@ -16,4 +17,8 @@ function optionsFor(t: TestContext): ScenarioOptions {
 describe("autopilot with peer TLS and authentication", { concurrency: true, skip: skipReason() }, () => {
   test("wiped members rejoin beside a real etcd, and the history is linearizable", (t) => besideEtcd(optionsFor(t)));
   test("two of three wiped found nothing, and the way out that doctor prints works", (t) => lostQuorum(optionsFor(t)));
+});
+
+describe("an operator's mistake loses no acknowledged write", { concurrency: 3, skip: skipReason() }, () => {
+  for (const [name, scenario] of MISTAKES) test(name, (t) => scenario(optionsFor(t)));
 });

@@ -13,6 +13,8 @@ export interface ScenarioOptions {
   /** Requests of the load. */
   readonly perSecond: number;
   readonly seed: number;
+  /** The folder of the programs of Kubernetes, if the scenarios of mistakes write through a real API server. */
+  readonly kubernetes?: string | undefined;
   readonly print: (text: string) => void;
 }
 

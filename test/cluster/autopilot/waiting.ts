@@ -36,21 +36,22 @@ export const lostQuorum: Scenario = (options) =>
     await fleet.enableAuthentication(survivor);
     await Promise.all(wiped.map((machine) => machine.wipe()));
     for (const machine of wiped) machine.start();
-    for (const machine of machines) assert.match(await machine.waits("no-quorum"), /walnut doctor --endpoints/);
+    for (const machine of wiped) assert.match(await machine.waits("no-quorum"), /walnut doctor --endpoints/);
+    await until(
+      () => survivor.log.some((line) => line.includes("walnut autopilot continue")),
+      () => survivor.describe(),
+      { withinMs: 120_000 },
+    );
     const { code, stdout } = await fleet.doctor(machines, "--command-timeout=2s");
     options.print(stdout);
     assert.equal(code, 4);
     assert.match(
       stdout,
-      new RegExp(`The best survivor is ${survivor.url}.*--force-new-cluster.*they join by themselves`, "s"),
+      new RegExp(`The best survivor is ${survivor.url}.*walnut autopilot continue.*they join by themselves`, "s"),
     );
-    assert.doesNotMatch(stdout, /member add/);
+    assert.doesNotMatch(stdout, /member add|force-new-cluster/);
     assert.deepEqual(wiped.map(hasData), [false, false], "nobody has founded a cluster");
-    // The printed steps.
-    for (const machine of [...wiped, survivor]) assert.equal((await machine.end("SIGTERM"))?.signal, "SIGTERM");
-    survivor.start("--force-new-cluster");
-    await fleet.untilVoters([survivor]);
-    for (const machine of wiped) machine.start();
+    options.print((await survivor.order("continue", "--yes")).stdout);
     await assertKept(fleet, machines);
     const after = await fleet.doctor(machines);
     options.print(after.stdout);

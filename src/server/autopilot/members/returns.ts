@@ -5,6 +5,7 @@ import { AutopilotError } from "../errors.js";
 import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
+import { backupSide } from "../history/sides.js";
 import { waitFor } from "../journal.js";
 import { GIVEN_UP, StartAgain } from "../next-start.js";
 import type { Run } from "../run.js";
@@ -48,7 +49,10 @@ export class Returns {
           journal.onAction(
             "members",
             "catch-up",
-            `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${seen!.url}`,
+            `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${seen!.url}. ${backupSide(seen!.end!)}` +
+              (isOnlyVoter
+                ? ". This disk was an old copy. Any later writes are lost and their revisions are used again, so restart the clients"
+                : ""),
           );
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
           await orders.onCaughtUp(own, result);

@@ -45,8 +45,8 @@ function listDeclaredMetrics(build: Build, found: Interface): void {
 export async function listMetrics(address: string, found: Interface): Promise<void> {
   const text = await (await fetch(`http://${address}/metrics`)).text();
   const page = parseMetrics(text.replace(/^\n/gm, "").replace(/^(\w.*) \S+$/gm, "$1 0")); // the first release has empty lines, and other forms of numbers
-  // That one exists only at moments when Node has a request in flight.
-  for (const key of [...page.series.keys()].filter((each) => !each.startsWith("nodejs_active_requests{")))
+  // These two exist only while Node has a request in flight, and after its first garbage collection.
+  for (const key of [...page.series.keys()].filter((each) => !/^nodejs_(?:active_requests\{|gc_)/.test(each)))
     found.add(`metric ${familyOf(page, key)}`, key.match(/(?<=[{,])\w+=(?=")/g) ?? []);
 }
 

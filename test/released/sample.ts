@@ -68,7 +68,7 @@ export async function storeSample(
     `--endpoints=${server.address}`,
     `--listen-metrics-url=http://${archiverAddress}`,
   ];
-  const archiver = found.has("command archive") ? spawn(node!, args, { stdio: "ignore" }) : undefined;
+  const archiver = found.has("command archive") ? spawn(node, args, { stdio: "ignore" }) : undefined;
   const archiverEnd = archiver && once(archiver, "close");
   try {
     // The writes follow the first snapshots, so that a restore needs the log.

@@ -81,6 +81,7 @@ export class FakeMember implements MemberServices {
     requireLeaseWrite: () => Promise.resolve(),
     requireLeaseRead: () => Promise.resolve(),
     usesCommonNames: () => false,
+    // oxlint-disable-next-line typescript/no-deprecated -- the interface requires it
     takesCommonNames: () => false,
   };
   readonly auth: AuthCalls = {

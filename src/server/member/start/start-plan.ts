@@ -314,6 +314,6 @@ export function checkUnused(layout: Layout, consistentIndex: number, snapshots: 
 function lostLog(where: string, index: number, found: string): MemberError {
   return new MemberError(
     "LOG_BEHIND_DB",
-    `${where} has entries up to ${index}, but ${found}: a part of the log is lost`,
+    `${where} has entries up to ${index}, but ${found}: a part of the log is lost, unless --wal-dir is wrong or missing`,
   );
 }

@@ -66,7 +66,11 @@ export class Files {
     );
     if (owner === undefined) return;
     const folder = await this.#open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
-    await this.give(folder, owner).finally(() => this.close(folder));
+    try {
+      await this.give(folder, owner);
+    } finally {
+      await this.close(folder);
+    }
   }
 
   /** A share that maps root to another user, or that has no owners, decides by itself who owns a file. */

@@ -74,9 +74,10 @@ export class RivalCluster {
     return this.#stage.world.until("the second cluster waits for a person", waits);
   }
 
-  /** The owner may have no leader when the clone asks. Then it is down altogether, and the clone restarts. */
+  /** The owner may have no leader, or wait for a quorum after a restart, when the clone asks. Then it is down altogether, and the clone restarts. */
   async #outliveOwner(first: Site): Promise<void> {
     if (this.#random.oneIn(2)) for (const host of first.listed.slice(1)) host.end();
+    if (this.#random.oneIn(2)) first.crash(first.listed[0]!, 0);
     await this.#untilWaiting();
     for (const host of first.listed) if (host.isRunning) host.end();
     this.#site.crash(this.#site.listed[0]!, 0);

@@ -231,6 +231,7 @@ export class Autopilot {
         identify: managesMembers ? identify : undefined,
         forcesWholeLog: managesMembers,
         onBooted: async (member) => {
+          if (!isNew) this.#d.backup?.answerFor(member.clusterId.toString(16));
           this.#clusterId = member.clusterId;
           run.throwIfAborted();
           if (!isNew && !forceNewCluster) await this.#repairs?.checkOwnLog(run, member);

@@ -179,6 +179,8 @@ export interface BackupService {
   /** Without credentials. */
   readonly url: string;
   readonly state: BackupState;
+  /** For a member that has data and may have to wait for a quorum: tells those who ask that its cluster lives, until `follow` or `unfollow`. */
+  answerFor(clusterId: string): void;
   /** Backs up this member until `unfollow`. It never fails: see `state.problems`. */
   follow(source: BackupSource): void;
   /** Uploads the last entries, if the member was on duty and the store answers within a few seconds. Call it when the member has stopped. */

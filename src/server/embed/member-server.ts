@@ -88,7 +88,10 @@ async function start(options: ServerOptions, control: PilotControl): Promise<Sta
 async function startOnce(options: ServerOptions, { platform, control, backup }: StartDependencies): Promise<Started> {
   const surroundings = await Surroundings.open(options, platform);
   try {
-    const member = await surroundings.startMember(platform, {}, undefined, control);
+    const member = await surroundings.startMember(platform, {}, undefined, {
+      ...control,
+      onBooted: ({ clusterId }) => Promise.resolve(backup?.answerFor(clusterId.toString(16))),
+    });
     showBackup(backup, surroundings.metrics, platform.clock);
     const ports = surroundings.serve(member, undefined, backupEndpoints(backup, member, platform.clock));
     backup?.follow(sourceOfMember(member, surroundings.memberOptions()));

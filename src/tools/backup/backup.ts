@@ -19,7 +19,7 @@ import { layoutOf } from "../../storage/data-directory/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
 import { handOver } from "./hand-over.js";
-import { askOwner } from "./owner-check.js";
+import { askOwner, OwnerResponder } from "./owner-check.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
 import { Catalog } from "./reading/catalog.js";
 import { restoreBackup } from "./restore.js";
@@ -56,6 +56,9 @@ export class Backup implements BackupService {
   readonly #scratch: Scratch;
   readonly #work: Work;
   readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
+  readonly #responder: OwnerResponder;
+  /** The cluster of a member that has data and does not serve yet. */
+  #waitingClusterId: string | undefined;
   #writer: Writer | undefined;
   #prepared: { readonly previous: Newest | undefined; readonly record: TimelineRecord } | undefined;
 
@@ -68,6 +71,7 @@ export class Backup implements BackupService {
     this.#tasks = new Tasks(d, options.uploadMs);
     this.#scratch = new Scratch(d.disk, options.scratch);
     this.#work = new Work(d.clock, Infinity);
+    this.#responder = new OwnerResponder(d, () => this.#waitingClusterId ?? this.#writer?.maybeOwnerId());
     if (!d.codec.encrypts) {
       d.log.warn(
         "the backup is not encrypted, so whoever can read the store can read all keys and values: add --backup-identity-file or --backup-recipient",
@@ -98,8 +102,13 @@ export class Backup implements BackupService {
     };
   }
 
+  answerFor(clusterId: string): void {
+    this.#waitingClusterId = clusterId;
+  }
+
   follow(source: BackupSource): void {
     invariant(this.#writer === undefined, "a backup follows one member at a time");
+    this.#waitingClusterId = undefined;
     const parts = { options: this.#options, tasks: this.#tasks, scratch: this.#scratch, totals: this.#totals };
     this.#writer = new Writer({
       ...this.#d,
@@ -112,6 +121,7 @@ export class Backup implements BackupService {
   async unfollow(): Promise<void> {
     const writer = this.#writer;
     this.#writer = undefined;
+    this.#waitingClusterId = undefined;
     await writer?.stop();
   }
 
@@ -181,6 +191,7 @@ export class Backup implements BackupService {
 
   async close(): Promise<void> {
     this.#work.cancel();
+    this.#responder.stop();
     await this.unfollow();
     this.#store.close();
   }

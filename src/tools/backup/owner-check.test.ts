@@ -23,6 +23,10 @@ test("an idle owner answers all who ask, and an old answer does not count once i
   await f.pass(30);
   f.store.fault = () => undefined;
   assert.deepEqual(await answers(own), [true, true], "right after an outage");
+  await f.until(f.backup.unfollow());
+  assert.deepEqual(await answers(own), [false, false]);
+  f.backup.answerFor(own);
+  assert.deepEqual(await answers(own), [true, true], "while it waits for a quorum");
   await f.stop();
   assert.deepEqual(await answers(own), [false, false]);
 });

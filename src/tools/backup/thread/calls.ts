@@ -20,6 +20,7 @@ export interface BackupCalls extends Pick<
   | "unfollow"
   | "find"
   | "askOwner"
+  | "answerFor"
   | "compare"
   | "entriesAfter"
   | "handOver"

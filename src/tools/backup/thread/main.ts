@@ -61,6 +61,10 @@ class Service implements BackupCalls {
     return (this.#created ??= this.#create!());
   }
 
+  answerFor(clusterId: string): void {
+    this.#backup.answerFor(clusterId);
+  }
+
   follow(source: number, paths: SourcePaths): void {
     this.#backup.follow({
       ...paths,

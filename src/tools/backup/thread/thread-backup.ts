@@ -51,6 +51,8 @@ export class ThreadBackup implements BackupService {
   #silentChecks = 0;
   #checks: Timer | undefined;
   #source: BackupSource | undefined;
+  /** That of `answerFor`, for the next thread. */
+  #waitingClusterId: string | undefined;
   /** The thread that has prepared a restore. */
   #restoring: BackupThread | undefined;
 
@@ -79,15 +81,22 @@ export class ThreadBackup implements BackupService {
     return this.#shown.state;
   }
 
+  answerFor(clusterId: string): void {
+    this.#waitingClusterId = clusterId;
+    if (this.#phase === "running") this.#thread.link.tell("answerFor", clusterId);
+  }
+
   follow(source: BackupSource): void {
+    this.#waitingClusterId = undefined;
     this.#source = source;
     if (this.#phase === "running") this.#thread.follow(source);
   }
 
   async unfollow(): Promise<void> {
     const thread = this.#thread;
-    const isFollowed = this.#source !== undefined && this.#phase === "running";
+    const isFollowed = (this.#source ?? this.#waitingClusterId) !== undefined && this.#phase === "running";
     this.#source = undefined;
+    this.#waitingClusterId = undefined;
     if (isFollowed) await this.#within(UNFOLLOW_MS_MAX, thread.unfollow());
     thread.takeSourcesBack();
     this.#shown.onDuty("none", 0);
@@ -214,6 +223,7 @@ export class ThreadBackup implements BackupService {
     }
     if (this.#phase !== "opening") return;
     this.#phase = "running";
+    if (this.#waitingClusterId !== undefined) this.answerFor(this.#waitingClusterId);
     if (this.#source !== undefined) thread.follow(this.#source);
   }
 

@@ -13,7 +13,6 @@ import {
 } from "../../../server/backup/index.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
-import { OwnerResponder } from "../owner-check.js";
 import { Arrivals } from "./log/arrivals.js";
 import { Attacher, type Attached } from "./attach/attacher.js";
 import type { Chain } from "./log/chain.js";
@@ -53,7 +52,6 @@ export class Writer implements ChainHolder {
   readonly #d: WriterDependencies;
   readonly #work: Work;
   readonly #attacher: Attacher;
-  readonly #responder: OwnerResponder;
   readonly #arrivals = new Arrivals();
   /** Paces attempts that end with waiting for another member. */
   readonly #waits: Retry;
@@ -78,7 +76,6 @@ export class Writer implements ChainHolder {
     this.#d = d;
     this.#work = new Work(d.clock, bytesPerSecondMax);
     this.#attacher = new Attacher({ ...d, work: this.#work });
-    this.#responder = new OwnerResponder(d, () => this.#maybeOwnerId());
     this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
     this.#running = this.#run();
   }
@@ -132,7 +129,6 @@ export class Writer implements ChainHolder {
   async stop(): Promise<void> {
     const { clock, options, log } = this.#d;
     this.#isStopping = true;
-    this.#responder.stop();
     this.#work.cancel();
     this.#endKeeper();
     const patience = new Work(clock, Infinity);
@@ -142,8 +138,8 @@ export class Writer implements ChainHolder {
       log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
   }
 
-  /** A member without a leader answers, too: its cluster has not lost all its data. */
-  #maybeOwnerId(): string | undefined {
+  /** The cluster for which this member answers questions to the backup's owner. Followers leave that to their leader. */
+  maybeOwnerId(): string | undefined {
     const isRejected = this.#d.tasks.problems.some(({ code }) => code === "BACKUP_OTHER_CLUSTER");
     return isRejected || this.#status?.duty === "none" ? undefined : this.#status?.clusterId;
   }

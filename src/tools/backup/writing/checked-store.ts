@@ -74,7 +74,10 @@ export class CheckedStore implements ObjectStore {
     // The object may just have been removed. Only a name that nobody else uses gives certainty.
     const unique = `${PROBE_KEY}-${hexOfBytes(this.#random.bytes(8))}`;
     this.#acceptsCondition = (await this.#store.create(unique, PROBE)) || (await this.#exists(unique));
-    if (!this.#acceptsCondition) return void this.#onUnconditional();
+    if (!this.#acceptsCondition) {
+      this.#onUnconditional();
+      return undefined;
+    }
     await this.#store.remove([unique]);
     return false;
   }

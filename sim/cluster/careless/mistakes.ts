@@ -158,7 +158,8 @@ async function unmountVolumes(operator: Operator): Promise<void> {
     await operator.wait(pauseMs);
   }
   await operator.wait(ACT_MS, () => site.isWhole || site.needsPerson);
-  operator.followsAdvice = isAll;
+  operator.advice.isFollowed = isAll;
+operator.advice.prefersOldSide = random.oneIn(4);
 }
 
 /** Volumes are put back from copies that were made some writes ago. */
@@ -172,7 +173,7 @@ async function mountOldCopies(operator: Operator): Promise<void> {
   operator.mount(hosts, copies);
   site.start(hosts);
   await operator.wait(ACT_MS, () => site.isWhole || site.needsPerson);
-  operator.followsAdvice = hosts.length > 1;
+  operator.advice.isFollowed = hosts.length > 1;
 }
 
 /** A majority is lost while a survivor is behind the backup. After the recovery, the flag may stay, or the lost volumes may turn up. */
@@ -192,15 +193,16 @@ async function loseQuorum(operator: Operator): Promise<void> {
     stage.note(`command: --force-new-cluster on ${forced.name}`);
     site.stop(survivors);
     forced.flags = { forceNewCluster: true };
-    operator.oracle.onContinueOrder(forced, false);
+    operator.oracle.onContinueOrder(forced);
   }
   site.start(forced ? [forced] : survivors);
   await operator.wait(3_000);
   operator.troubles.endAll();
-  operator.followsAdvice = true;
+  operator.advice.isFollowed = true;
   await operator.attend("a survivor leads", () => site.leader !== undefined);
   await operator.write();
   if (random.oneIn(2)) operator.mount(lost, volumes);
+operator.advice.prefersOldSide = random.oneIn(3);
   site.start();
   if (forced === undefined) return;
   await operator.settle();

@@ -1,8 +1,8 @@
 /** The person who runs production: changes its volumes, follows the advice that its members print, and waits until all is well again. */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { handOver } from "../../../src/tools/backup/index.js";
 import type { SimDisk } from "../../disk.js";
 import type { Host } from "../autopilot/host.js";
+import { Advice } from "./advice.js";
 import { BackupChecks } from "./backup-checks.js";
 import { Clients } from "./clients.js";
 import { Oracle } from "./oracle.js";
@@ -21,8 +21,7 @@ export class Operator {
   readonly clients: Clients;
   readonly troubles: Troubles;
   readonly backup: BackupChecks;
-  /** Set by a mistake that may leave a choice to a person. After any other, the cluster must recover without a command. */
-  followsAdvice = false;
+  readonly advice: Advice;
 
   constructor(stage: Stage, random: SeededRandom) {
     this.stage = stage;
@@ -32,6 +31,7 @@ export class Operator {
     this.clients = new Clients(stage.world, this.oracle);
     this.troubles = new Troubles(stage, this.site, random.stream("troubles"));
     this.backup = new BackupChecks(stage, this.site, random.stream("backup"));
+this.advice = new Advice(stage, this.site, this.oracle, this.backup);
     this.site.observer = {
       onConnected: (host) => this.oracle.onConnected(host),
       onServing: (host) => void this.clients.call(host, false),
@@ -75,7 +75,7 @@ export class Operator {
     const { world } = this.stage;
     for (const end = world.scheduler.now + PATIENCE_MS; !holds(); await world.pass(LOOK_MS)) {
       if (world.scheduler.now > end) world.violated("liveness", `not in time: ${what}. ${this.#describeWaits()}`);
-      if (this.followsAdvice) await this.#followAdvice();
+      await this.advice.follow();
     }
   }
 
@@ -93,25 +93,13 @@ export class Operator {
     if (answers.includes(false)) world.violated("liveness", "a member of a whole cluster rejects a read");
     oracle.onSettled();
     await this.backup.checkNewest(oracle.keys);
-    this.followsAdvice = false;
+    this.advice.onSettled();
   }
 
   /** Whether the leader says that the backup has all its entries. */
   get isBackedUp(): boolean {
     const { leader, backups } = this.site;
     return leader !== undefined && backups.get(leader)!.state.durableIndex >= leader.member!.observe().durableIndex;
-  }
-
-  async #followAdvice(): Promise<void> {
-    const { leader, backups } = this.site;
-    const { world } = this.stage;
-    if (leader && backups.get(leader)!.state.problems.some(({ reason }) => reason.includes("archive hand-over"))) {
-      await world.ends(
-        "the hand-over ends",
-        handOver(this.backup.workstation(), leader.member!.clusterId.toString(16)),
-      );
-      await this.wait(30_000, () => this.isBackedUp);
-    }
   }
 
   #describeWaits(): string {

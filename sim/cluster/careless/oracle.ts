@@ -3,9 +3,7 @@
  * what the members have decided.
  */
 import type { DiskOperation } from "../../disk-state.js";
-import { databaseOf } from "../autopilot/damage-files.js";
 import type { Host } from "../autopilot/host.js";
-import { timelinesOf } from "../backup/objects.js";
 import { Excused } from "../backup/world.js";
 import type { Site, Stage } from "./site.js";
 import { foldersOf, writesInFiles, writesInBackup, writesOn } from "./traces.js";
@@ -72,13 +70,19 @@ export class Oracle {
     this.#releaseUnreachable();
   }
 
-  /** A person continues from this host alone. That keeps what it has applied, and what a backup of the same history has. */
-  onContinueOrder(host: Host, takesBackup: boolean): void {
-    const { store } = this.#stage;
-    const [applied, saved] = [writesInFiles(host.machine.disk, databaseOf(host)), writesInBackup(store)];
-    const isOwn = timelinesOf(store.objects).at(-1)?.record.clusterId === host.member?.clusterId.toString(16);
-    const isBehind = takesBackup && isOwn && [...applied].every((key) => saved.has(key));
-    this.#releaseAllBut([isBehind ? saved : applied]);
+  /** A person continues from this host alone. That gives up only what neither a running host nor the backup has. */
+  onContinueOrder(host: Host): void {
+    const hosts = this.#site.hosts.filter((other) => other === host || (other.isRunning && !this.#abandoned.has(other)));
+    this.#goOnFrom([...hosts.map(writesOn), writesInBackup(this.#stage.store)]);
+  }
+
+  /** A person prefers this host's files to the history that has replaced them. */
+  onOldSideKept(host: Host): void {
+    this.#goOnFrom([writesOn(host)]);
+  }
+
+  #goOnFrom(places: readonly ReadonlySet<string>[]): void {
+    this.#releaseAllBut(places);
     this.#voters.clear();
     this.#highest = { revision: 0, at: 0 };
   }

@@ -1,0 +1,103 @@
+/** Reads the waits of the members as a person would, and gives the commands that they name. */
+import { giveOrder, planOrder, type JournalContent, type Order } from "../../../src/server/autopilot/index.js";
+import { handOver } from "../../../src/tools/backup/index.js";
+import type { Host } from "../autopilot/host.js";
+import type { BackupChecks } from "./backup-checks.js";
+import type { Oracle } from "./oracle.js";
+import type { Site, Stage } from "./site.js";
+
+/** A person acts on a wait that has lasted this long, and then gives the command this long to work. */
+const READ_MS = 2_500;
+const EFFECT_MS = 5_000;
+
+type Wait = JournalContent["waits"][number];
+
+export class Advice {
+  /** Set by a mistake that may leave a choice to a person. After any other, the cluster must recover without a command. */
+  isFollowed = false;
+  /** Where a member's files were replaced by another history, the person keeps those files, once. */
+  prefersOldSide = false;
+  readonly #stage: Stage;
+  readonly #site: Site;
+  readonly #oracle: Oracle;
+  readonly #backup: BackupChecks;
+  readonly #dueAt = new WeakMap<Wait, number>();
+  #mayHandOver = false;
+
+  constructor(stage: Stage, site: Site, oracle: Oracle, backup: BackupChecks) {
+    this.#stage = stage;
+    this.#site = site;
+    this.#oracle = oracle;
+    this.#backup = backup;
+  }
+
+  onSettled(): void {
+    this.isFollowed = this.prefersOldSide = this.#mayHandOver = false;
+  }
+
+  /** Looks at all members once. */
+  async follow(): Promise<void> {
+    const { scheduler } = this.#stage.world;
+    for (const host of this.#site.hosts) {
+      for (const wait of host.journal?.content().waits ?? []) {
+        if (!this.#dueAt.has(wait)) this.#dueAt.set(wait, scheduler.now + READ_MS);
+        if (!wait.needsPerson || scheduler.now < this.#dueAt.get(wait)!) continue;
+        this.#dueAt.set(wait, scheduler.now + EFFECT_MS);
+        await this.#answer(host, wait);
+      }
+    }
+  }
+
+  async #answer(host: Host, { name, choices = [] }: Wait): Promise<void> {
+    if (name === "repeats") return this.#deleteFoldersAside(host);
+    if (name === "backup-rejected" && this.#mayHandOver) return this.#handOver(host);
+    if (!this.isFollowed || choices.length === 0) return;
+    if (this.prefersOldSide && ["replaced", "forked", "behind-backup"].includes(name))
+      return this.#keepOldSide(host, choices.find(({ kind }) => kind === "continue"));
+    if (choices[0]!.kind === "continue") this.#oracle.onContinueOrder(host);
+    else this.#oracle.onSetAsideOrder(host);
+    await this.#give(host, choices[0]!);
+  }
+
+  async #keepOldSide(host: Host, order: Order | undefined): Promise<void> {
+    const others = this.#site.hosts.filter((other) => other !== host && other.isConnected);
+    this.#mayHandOver = true;
+    this.#site.stop(others);
+    this.#oracle.onOldSideKept(host);
+    for (const other of others) {
+      this.#oracle.onSetAsideOrder(other);
+      const { dataDir, walDir } = other.options;
+      const planned = planOrder(other.machine.spawn(other.options).platform, "set-aside", dataDir, walDir);
+      await this.#run("set-aside of a stopped member", other, planned.then((plan) => plan.carryOut()));
+    }
+    this.#site.restart(others);
+    if (order !== undefined) {
+      this.prefersOldSide = false;
+      await this.#give(host, order);
+    }
+    await this.#stage.world.pass(EFFECT_MS);
+  }
+
+  #give(host: Host, order: Order): Promise<void> {
+    return this.#run(order.kind, host, giveOrder(host.machine.disk, host.machine.dataDir, order));
+  }
+
+  #handOver(host: Host): Promise<void> {
+    this.#mayHandOver = false;
+    return this.#run("hand-over", host, handOver(this.#backup.workstation(), host.member!.clusterId.toString(16)));
+  }
+
+  /** The mistakes of a run come within minutes, so a member can reach its limit of three moves in an hour. */
+  #deleteFoldersAside(host: Host): Promise<void> {
+    const { disk } = host.machine;
+    const folders = [...disk.sizes().keys()].filter((path) => /\.[a-z]+-\d{8}T\d{6}Z$/.test(path));
+    return this.#run("delete the folders aside", host, Promise.all(folders.map((path) => disk.removeTree(path))));
+  }
+
+  async #run(command: string, { name }: Host, work: Promise<unknown>): Promise<void> {
+    const { world, note } = this.#stage;
+    world.counts.add(`commands: ${command}`);
+    note(`command on ${name}: ${command}`);
+    await world.ends(`the command ${command} ends`, work);
+  }
+}

@@ -7,13 +7,11 @@ import { memberIdText } from "../../../storage/membership/member.js";
 import { BackupError, type BackupComparison, type BackupService } from "../../backup/index.js";
 import type { Member } from "../../member/index.js";
 import type { Run } from "../run.js";
-import { decideCatchUp } from "./decide-catch-up.js";
+import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
 import type { Notes } from "./notes.js";
 
 /** The longest time by which a store that does not answer delays a start. */
 export const STORE_TIMEOUT_MS = 5000;
-/** So many committed entries are compared: the last ones may be without a request, and then look the same in any history. */
-const OVERLAP_ENTRIES = 16;
 /** The next start holds the entries in memory. A member that lacks more is better restored. */
 const CATCH_UP_BYTES_MAX = mebibytes(256);
 
@@ -54,7 +52,7 @@ export class BackupCheck {
    */
   async catchUp(facts: BackupFacts, final: LogPoint): Promise<number | BackupFacts> {
     const { log, clusterId } = this.#member;
-    let [after, appended, bytes] = [Math.max(0, final.index - OVERLAP_ENTRIES), 0, 0];
+    let [after, appended, bytes] = [firstCompared(log, final.index) - 1, 0, 0];
     try {
       while (after < facts.end!.index) {
         if (bytes > CATCH_UP_BYTES_MAX) break;
@@ -75,9 +73,21 @@ export class BackupCheck {
       }
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
-      if (appended === 0) return { ...facts, failure: error };
+      if (appended === 0) return { ...facts, failure: await this.#explain(error, facts) };
     }
     return appended === 0 ? { ...facts, relation: "same" } : appended;
+  }
+
+  /** If only earlier entries have another key, the key in the settings is right, and a restore is still a way out. */
+  async #explain(error: BackupError, { end }: BackupFacts): Promise<BackupFacts["failure"]> {
+    if (error.code !== "BACKUP_WRONG_KEY") return error;
+    try {
+      await this.#run.race(this.#service.entriesAfter(end!.clusterId, end!.index - 1));
+      return { code: "BACKUP_NOT_FOUND", detail: `${error.detail}; add the earlier key to --backup-identity-file` };
+    } catch (other) {
+      if (other instanceof BackupError) return error;
+      throw other;
+    }
   }
 
   async #compare(final: LogPoint): Promise<BackupFacts> {

@@ -1,7 +1,9 @@
 /** Decides which entries of the backup a member appends to its log. They are committed, so they count like those of a leader. */
 import { equalBytes } from "../../../base/bytes.js";
-import type { Entry } from "../../../base/proto/raft.js";
+import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import type { Member } from "../../member/index.js";
+
+const COMPARED_ENTRIES_MAX = 16;
 
 export type CatchUp =
   /** The entries may be none. */
@@ -10,6 +12,19 @@ export type CatchUp =
   | { readonly kind: "forked" }
   /** The entries do not reach back to the log. */
   | { readonly kind: "gap" };
+
+/**
+ * The first entry of the log that is compared with the backup: the last one with a request, since those without one look the same in any history.
+ * Earlier entries prove nothing more, and the backup may have lost them, or have them under a key that was replaced.
+ */
+export function firstCompared(log: Pick<Member["log"], "maybeEntry">, finalIndex: number): number {
+  const lowest = Math.max(1, finalIndex - COMPARED_ENTRIES_MAX + 1);
+  for (let index = finalIndex; index > lowest; index--) {
+    const entry = log.maybeEntry(index);
+    if (entry?.data === undefined || (entry.type === EntryType.normal && entry.data.length > 0)) return index;
+  }
+  return lowest;
+}
 
 /** @param finalIndex no entry of the log up to here may be replaced */
 export function decideCatchUp(

@@ -4,7 +4,7 @@ import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import { BackupError, relate, type History, type Relation } from "../../backup/index.js";
 import { decideLastResort, type LastResortFacts } from "../repair/from-backup.js";
 import { historyOf, outcomeOf } from "../testing/answers.js";
-import { decideCatchUp } from "./decide-catch-up.js";
+import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
 
 const forced = (index: number, removed = "1") => historyOf(2, 99, { forks: [{ index, term: 2, removed: [removed] }] });
 
@@ -68,6 +68,22 @@ for (const [title, backup, outcome] of CATCH_UPS) {
     assert.equal(decided.kind === "append" ? decided.entries.map(({ index }) => index).join() : decided.kind, outcome);
   });
 }
+
+test("the comparison with the backup begins at the last request, or where the log begins", () => {
+  const firstWith = (requestIndex: number, finalIndex: number): number => {
+    const dataOf = (index: number): Uint8Array => new Uint8Array(index <= requestIndex ? 1 : 0);
+    const maybeEntry = (index: number) => ({
+      index,
+      term: 2,
+      ...(index > 3 && { type: EntryType.normal, data: dataOf(index) }),
+    });
+    return firstCompared({ maybeEntry }, finalIndex);
+  };
+  assert.deepEqual(
+    [firstWith(9, 9), firstWith(7, 9), firstWith(0, 9), firstWith(7, 40), firstWith(0, 0)],
+    [9, 7, 3, 25, 1],
+  );
+});
 
 const LAST_RESORTS: [title: string, facts: Partial<LastResortFacts>, outcome: string][] = [
   ["the backup has all their entries", {}, "restore"],

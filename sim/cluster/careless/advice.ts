@@ -1,4 +1,5 @@
 /** Reads the waits of the members as a person would, and gives the commands that they name. */
+import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { giveOrder, planOrder, type JournalContent, type Order } from "../../../src/server/autopilot/index.js";
 import { handOver } from "../../../src/tools/backup/index.js";
 import type { Host } from "../autopilot/host.js";
@@ -21,10 +22,12 @@ export class Advice {
   readonly #site: Site;
   readonly #oracle: Oracle;
   readonly #backup: BackupChecks;
+  readonly #random: SeededRandom;
   readonly #dueAt = new WeakMap<Wait, number>();
   #mayHandOver = false;
 
-  constructor(stage: Stage, site: Site, oracle: Oracle, backup: BackupChecks) {
+  constructor(stage: Stage, site: Site, oracle: Oracle, backup: BackupChecks, random: SeededRandom) {
+    this.#random = random;
     this.#stage = stage;
     this.#site = site;
     this.#oracle = oracle;
@@ -50,10 +53,14 @@ export class Advice {
 
   async #answer(host: Host, { name, choices = [] }: Wait): Promise<void> {
     if (name === "repeats") return this.#deleteFoldersAside(host);
+    if (name === "force-flag") return this.#removeFlags(host);
     if (name === "backup-rejected" && this.#mayHandOver) return this.#handOver(host);
     if (!this.isFollowed || choices.length === 0) return;
     if (this.prefersOldSide && ["replaced", "forked", "behind-backup"].includes(name))
-      return this.#keepOldSide(host, choices.find(({ kind }) => kind === "continue"));
+      return this.#keepOldSide(
+        host,
+        choices.find(({ kind }) => kind === "continue"),
+      );
     if (choices[0]!.kind === "continue") this.#oracle.onContinueOrder(host);
     else this.#oracle.onSetAsideOrder(host);
     await this.#give(host, choices[0]!);
@@ -68,7 +75,11 @@ export class Advice {
       this.#oracle.onSetAsideOrder(other);
       const { dataDir, walDir } = other.options;
       const planned = planOrder(other.machine.spawn(other.options).platform, "set-aside", dataDir, walDir);
-      await this.#run("set-aside of a stopped member", other, planned.then((plan) => plan.carryOut()));
+      await this.#run(
+        "set-aside of a stopped member",
+        other,
+        planned.then((plan) => plan.carryOut()),
+      );
     }
     this.#site.restart(others);
     if (order !== undefined) {
@@ -78,8 +89,18 @@ export class Advice {
     await this.#stage.world.pass(EFFECT_MS);
   }
 
-  #give(host: Host, order: Order): Promise<void> {
-    return this.#run(order.kind, host, giveOrder(host.machine.disk, host.machine.dataDir, order));
+  /** Sometimes the machine crashes while it carries the order out. */
+  async #give(host: Host, order: Order): Promise<void> {
+    await this.#run(order.kind, host, giveOrder(host.machine.disk, host.machine.dataDir, order));
+    if (!this.#random.oneIn(4)) return;
+    host.machine.crashAfter(1 + this.#random.below(this.#random.pick([40, 300])));
+    await this.#stage.world.pass(EFFECT_MS);
+    host.machine.heal();
+  }
+
+  #removeFlags(host: Host): void {
+    host.flags = {};
+    this.#site.restart([host]);
   }
 
   #handOver(host: Host): Promise<void> {

@@ -113,7 +113,7 @@ async function cloneSettings(operator: Operator): Promise<void> {
   const { site, random, stage } = operator;
   const { world, store } = stage;
   const staging = new Site(stage, "staging", random.stream(`staging ${stage.sites.length}`));
-  const isOwnerAway = random.oneIn(16);
+  const isOwnerAway = random.oneIn(40);
   if (isOwnerAway && random.oneIn(2)) site.stop();
   else if (isOwnerAway) for (const host of site.hosts) store.outages.set(host, "refuses");
   store.onChange.add(({ request: { host }, key }) => {
@@ -159,21 +159,25 @@ async function unmountVolumes(operator: Operator): Promise<void> {
   }
   await operator.wait(ACT_MS, () => site.isWhole || site.needsPerson);
   operator.advice.isFollowed = isAll;
-operator.advice.prefersOldSide = random.oneIn(4);
+  operator.advice.prefersOldSide = random.oneIn(4);
 }
 
-/** Volumes are put back from copies that were made some writes ago. */
+/** Volumes are put back from copies that were made some writes ago, or before an earlier mistake. */
 async function mountOldCopies(operator: Operator): Promise<void> {
   const { site, random } = operator;
   const hosts = drawVictims(operator);
-  const copies = hosts.map(({ machine }) => machine.disk.copy());
+  const copies = random.pick(operator.copies);
   for (let count = random.pick([1, 3, 15]); count > 0; count--) await operator.write();
   await operator.wait(2_500);
-  if (!random.oneIn(8)) await operator.wait(3_000, () => operator.isBackedUp);
-  operator.mount(hosts, copies);
+  if (!random.oneIn(16)) await operator.wait(3_000, () => operator.isBackedUp);
+  operator.mount(
+    hosts,
+    hosts.map((host) => copies.get(host)!.copy()),
+  );
   site.start(hosts);
   await operator.wait(ACT_MS, () => site.isWhole || site.needsPerson);
-  operator.advice.isFollowed = hosts.length > 1;
+  // After an earlier mistake, the copy may have another history, or the backup may not reach back to it.
+  operator.advice.isFollowed = hosts.length > 1 || operator.copies.length > 1;
 }
 
 /** A majority is lost while a survivor is behind the backup. After the recovery, the flag may stay, or the lost volumes may turn up. */
@@ -202,7 +206,7 @@ async function loseQuorum(operator: Operator): Promise<void> {
   await operator.attend("a survivor leads", () => site.leader !== undefined);
   await operator.write();
   if (random.oneIn(2)) operator.mount(lost, volumes);
-operator.advice.prefersOldSide = random.oneIn(3);
+  operator.advice.prefersOldSide = random.oneIn(3);
   site.start();
   if (forced === undefined) return;
   await operator.settle();

@@ -22,6 +22,8 @@ export class Operator {
   readonly troubles: Troubles;
   readonly backup: BackupChecks;
   readonly advice: Advice;
+  /** Copies of all volumes, one set for each time that the cluster was whole. */
+  readonly copies: ReadonlyMap<Host, SimDisk>[] = [];
 
   constructor(stage: Stage, random: SeededRandom) {
     this.stage = stage;
@@ -31,7 +33,7 @@ export class Operator {
     this.clients = new Clients(stage.world, this.oracle);
     this.troubles = new Troubles(stage, this.site, random.stream("troubles"));
     this.backup = new BackupChecks(stage, this.site, random.stream("backup"));
-this.advice = new Advice(stage, this.site, this.oracle, this.backup);
+    this.advice = new Advice(stage, this.site, this.oracle, this.backup, random.stream("advice"));
     this.site.observer = {
       onConnected: (host) => this.oracle.onConnected(host),
       onServing: (host) => void this.clients.call(host, false),
@@ -94,6 +96,7 @@ this.advice = new Advice(stage, this.site, this.oracle, this.backup);
     oracle.onSettled();
     await this.backup.checkNewest(oracle.keys);
     this.advice.onSettled();
+    this.copies.push(new Map(site.hosts.map((host) => [host, host.machine.disk.copy()])));
   }
 
   /** Whether the leader says that the backup has all its entries. */

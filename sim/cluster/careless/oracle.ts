@@ -72,7 +72,9 @@ export class Oracle {
 
   /** A person continues from this host alone. That gives up only what neither a running host nor the backup has. */
   onContinueOrder(host: Host): void {
-    const hosts = this.#site.hosts.filter((other) => other === host || (other.isRunning && !this.#abandoned.has(other)));
+    const hosts = this.#site.hosts.filter(
+      (other) => other === host || (other.isRunning && !this.#abandoned.has(other)),
+    );
     this.#goOnFrom([...hosts.map(writesOn), writesInBackup(this.#stage.store)]);
   }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { askFor } from "../journal.js";
 import type { Answer } from "../survey.js";
 import { CLUSTER, memberOf, outcomeOf, placeOf, plain, running, silent, starting } from "../testing/answers.js";
-import { decideRepair, type RepairFacts } from "./decide-repair.js";
+import { decideRepair, membersToAsk, type RepairFacts } from "./decide-repair.js";
 import { decideStop, type StopFacts } from "./decide-stop.js";
 import type { Diagnosis } from "./doctor.js";
 
@@ -123,3 +123,9 @@ for (const [title, change, outcome] of RUNNING) {
     assert.equal(outcomeOf(decideStop({ ...SUPPORT, ...usual, ...change })), outcome);
   });
 }
+
+test("the nameless only member of a restore's snapshot is not asked, but all others are", () => {
+  const asked = (...names: string[]): number =>
+    membersToAsk(names.map((name) => ({ name, peerUrls: ["http://old:2380"] }))).length;
+  assert.deepEqual([asked(""), asked("m2"), asked("", "")], [0, 1, 2]);
+});

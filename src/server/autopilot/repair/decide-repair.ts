@@ -5,7 +5,7 @@
  * only with the support of a majority.
  */
 import { askFor, type Wait } from "../journal.js";
-import { namesOf, runningOf, type Answer } from "../survey.js";
+import { namesOf, runningOf, type Answer, type Place } from "../survey.js";
 import { decideSupport, type Compare, type Supporter, type SupportFacts } from "./decide-support.js";
 import type { Diagnosis } from "./doctor.js";
 import type { Sign } from "./suspicion.js";
@@ -29,6 +29,14 @@ export type Repair =
   | { readonly kind: "rejoin"; readonly clusterId: bigint }
   | Compare
   | Wait;
+
+/**
+ * The members that the files name. The snapshot of a restore has its only member without a name, and at a URL that may have changed since. That is
+ * no sign of another member.
+ */
+export function membersToAsk(members: readonly Place[]): readonly Place[] {
+  return members.length === 1 && members[0]!.name === "" ? [] : members;
+}
 
 /** @param facts with the answers of all places, also from other clusters */
 export function decideRepair(facts: RepairFacts): Repair {

@@ -13,7 +13,7 @@ import type { Run } from "../run.js";
 import { deleteOldestAside, FOLDERS_KEPT, foldersAside, moveOneAside, nextSuffix } from "../set-aside.js";
 import { runningOf } from "../survey.js";
 import { isListed, isSamePlace } from "../wanted-list.js";
-import { decideRepair, type Repair } from "./decide-repair.js";
+import { decideRepair, membersToAsk, type Repair } from "./decide-repair.js";
 import type { Examination, LoadDoctor, MoveAside } from "./doctor.js";
 import { replaceByBackup } from "./from-backup.js";
 import { Inquiry } from "./inquiry.js";
@@ -79,7 +79,7 @@ export class Repairs {
     const { journal, timing, platform } = this.#context;
     const { sign, finding } = suspicion;
     let examination = await this.#examine(suspicion);
-    const inquiry = new Inquiry(run, examination.diagnosis.memberId, examination.diagnosis.members);
+    const inquiry = new Inquiry(run, examination.diagnosis.memberId, membersToAsk(examination.diagnosis.members));
     let hasAsked = false;
     for (let failures = 0; ;) {
       const { diagnosis } = examination;

@@ -10,6 +10,7 @@ import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
 import type { PilotPlan } from "./autopilot/plan.js";
 import { BACKUP_CANARIES } from "./backup/canaries.js";
 import { patched, type Patch } from "./canary-hooks.js";
+import { CARELESS_CANARIES } from "./careless/canaries.js";
 
 export interface Canary {
   readonly name: string;
@@ -741,6 +742,7 @@ export const CANARIES: readonly Canary[] = [
   },
   ...AUTOPILOT_CANARIES,
   ...BACKUP_CANARIES,
+  ...CARELESS_CANARIES,
 ];
 
 /** @throws Error when there is no canary with this name */

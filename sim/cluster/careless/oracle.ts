@@ -151,7 +151,7 @@ export class Oracle {
   // ---- what the machines do ----------------------------------------------------------------------------------------
 
   onConnected(host: Host): void {
-    if (this.#outdated.has(host) && this.#stage.store.isDownFor(host)) this.#hasStartedBlind = true;
+    if (this.#outdated.has(host) && this.#stage.store.hasFailed(host)) this.#hasStartedBlind = true;
   }
 
   /** Without a person's command, files are moved aside only if all their acknowledged writes are still in another place. */

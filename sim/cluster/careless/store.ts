@@ -10,16 +10,25 @@ export class Store extends Bucket {
   /** While it is set, it shuffles each listing. */
   disorder: SeededRandom | undefined;
 
+  /** The hosts whose last listing was sent during an outage. */
+  readonly #failed = new Set<Host | undefined>();
+
   /** @param host undefined for a person's command */
   clientFor(host?: Host): ObjectStore {
     const client = new BucketClient(this, host);
     const list = client.list.bind(client);
-    client.list = (...request) => (this.disorder ? shuffled(list(...request), this.disorder) : list(...request));
+    this.#failed.delete(host);
+    client.list = (...request) => {
+      if (this.outages.has(undefined) || this.outages.has(host)) this.#failed.add(host);
+      else this.#failed.delete(host);
+      return this.disorder ? shuffled(list(...request), this.disorder) : list(...request);
+    };
     return client;
   }
 
-  isDownFor(host: Host): boolean {
-    return this.outages.has(undefined) || this.outages.has(host);
+  /** Whether the host's process has tried to look at the backup, and the store was down at its last attempt. */
+  hasFailed(host: Host): boolean {
+    return this.#failed.has(host);
   }
 }
 

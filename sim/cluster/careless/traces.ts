@@ -33,8 +33,10 @@ export const foldersOf = ({ machine: { dataDir } }: Host): string[] => [`${dataD
 
 export const writesOn = (host: Host): Set<string> => writesInFiles(host.machine.disk, ...foldersOf(host));
 
-/** The writes in the newest timeline. */
+/** The writes in the newest timeline. A snapshot without a manifest is not part of it. */
 export function writesInBackup({ objects }: Bucket): Set<string> {
   const newest = timelinesOf(objects).at(-1)?.record.number;
-  return writesIn([...objects].flatMap(([key, bytes]) => (timelineNumberOf(key) === newest ? [bytes] : [])));
+  const counts = (key: string): boolean =>
+    timelineNumberOf(key) === newest && objects.has(key.replace(/db\.gz\.age$/, "json"));
+  return writesIn([...objects].flatMap(([key, bytes]) => (counts(key) ? [bytes] : [])));
 }

@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Counts } from "../counts.js";
+import { runCarelessSeed } from "./run-seed.js";
+
+const SEEDS = Number(process.env["WALNUT_SIM_SEEDS"] ?? 6);
+
+test("seeds with a careless operator have no violation, and the same trace when repeated", async () => {
+  const counts = new Counts();
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const report = await runCarelessSeed(seed);
+    assert.equal(report.violation, undefined, `npm run sim -- --careless --seed ${seed}: ${report.violation?.text}`);
+    counts.addAll(report.counts);
+    if (seed === 1) assert.deepEqual(await runCarelessSeed(seed), report);
+  }
+  for (const name of ["actions: catch-up", "restores to a time"]) assert.ok(counts.get(name) > 0, name);
+});

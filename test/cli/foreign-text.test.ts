@@ -123,6 +123,8 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["export", DIR, "--format=yaml"],
     ["wal", "verify", DIR],
     ["wal", "repair", DIR],
+    ["autopilot", "continue", DIR],
+    ["autopilot", "set-aside", DIR],
     ["db", "check", DIR],
     ["db", "stats", DIR],
     [...salvage, "--json"],

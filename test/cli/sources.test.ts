@@ -100,6 +100,20 @@ function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp):
   return { ...readsDatabase(words, newest, archived), server: prints(newest), backup: prints(newest) };
 }
 
+const UNCONFIRMED = prints(/data ends at entry \d+/, /Nothing was changed/, 2);
+const NO_MEMBER = fails(/has no member's data. Name the --data-dir/);
+const ORDER: Row = {
+  words: "SOURCE",
+  directory: UNCONFIRMED,
+  db: UNCONFIRMED,
+  snapshot: NO_MEMBER,
+  archive: NO_MEMBER,
+  server: NO_MEMBER,
+  backup: NO_MEMBER,
+  empty: NO_MEMBER,
+  missing: NO_MEMBER,
+};
+
 function readsMember(words: string, result: Cell, unknown: Cell): Row {
   return {
     words,
@@ -199,6 +213,8 @@ const TABLE: Readonly<Record<string, Row>> = {
     empty: fails(/ARCHIVE_NOT_FOUND/),
     missing: fails(/ARCHIVE_NOT_FOUND/),
   },
+  "autopilot continue": ORDER,
+  "autopilot set-aside": ORDER,
   "wal repair": readsLog("SOURCE", prints(/ends correctly at byte \d+: nothing was changed/)),
   migrate: readsMember("--data-dir SOURCE --target-version 3.5", prints(/^$/, /\/data is 3\.5 already/), NOT_THERE),
   defrag: {

@@ -19,7 +19,7 @@ export const registerAutopilot: RegisterCommands = (program, context) => {
       .argument("<dir>", "the member's --data-dir; the member may be waiting or stopped")
       .option("--wal-dir <dir>", "the member's --wal-dir, if it has one and is stopped")
       .option("-y, --yes", "do not ask for confirmation", false)
-      .action((path: string, flags: OrderFlags) => runOrder(context, kind, resolve(path), flags));
+      .action((path: string, flags: OrderFlags) => runOrder(context, kind, path, flags));
   }
 };
 
@@ -29,8 +29,12 @@ async function runOrder(
   path: string,
   flags: OrderFlags,
 ): Promise<void> {
-  const { planOrder } = await import("../../server/autopilot/index.js");
-  const dataDir = (await maybeDataDirAround(platform.disk, path)) ?? path;
+  const { AutopilotError, planOrder } = await import("../../server/autopilot/index.js");
+  const dataDir = await maybeDataDirAround(platform.disk, resolve(path));
+  if (dataDir === undefined) {
+    const advice = "Name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";
+    throw new AutopilotError("AUTOPILOT_NO_CHOICE", `${path} has no member's data. ${advice}`);
+  }
   const order = await planOrder(platform, kind, dataDir, flags.walDir && resolve(flags.walDir));
   print(...linesOf(order.situation), "", ...linesOf(order.effect), "");
   if (flags.yes || (await isConfirmed())) return print(...linesOf(await order.carryOut()));

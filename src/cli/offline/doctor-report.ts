@@ -104,6 +104,7 @@ function quorumAdvice(facts: DirectoryFacts, verdict: Verdict): string[] {
     "",
     "This directory does not show whether the others still exist. Give walnut doctor the directories of all members, or",
     "--endpoints while they run. Only if a majority is lost for good, start the best survivor once with --force-new-cluster.",
+    "If it has --autopilot, run walnut autopilot continue on its directory instead.",
   ];
 }
 

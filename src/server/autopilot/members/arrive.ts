@@ -1,6 +1,8 @@
 /** Asks the others until a member without data may start: carries out `decideArrival`. */
+import { baseName } from "../../../base/platform/disk.js";
 import { isOlderVersion, NEWEST_VERSION, serverVersionOf } from "../../../base/versions/index.js";
-import { layoutOf } from "../../../storage/data-directory/index.js";
+import { layoutOf, PART_NAMES } from "../../../storage/data-directory/index.js";
+import { memberFoldersNear } from "../../../storage/data-directory/nearby.js";
 import type { RemoteCluster } from "../../../storage/membership/peer-transport.js";
 import { MemberError, type Identity } from "../../member/index.js";
 import type { Question } from "../report.js";
@@ -41,6 +43,7 @@ export async function arrive(run: Run): Promise<Identity> {
       listenedMs: transport === undefined ? Infinity : platform.clock.now() - began,
       timing,
       mayFound: options.initialClusterState === "new",
+      nearbyFolder: areAllEmpty(run, answers) ? await maybeNearbyFolder(run) : undefined,
       keptFolder: await maybeKeptFolder(run),
       backup,
     });
@@ -77,6 +80,16 @@ async function maybeKeptFolder({ context: { platform, options } }: Run): Promise
   const layout = layoutOf(options.dataDir, options.walDir);
   const newest = (await foldersAside(platform.disk, layout)).findLast(({ cause }) => cause !== "unused");
   return newest?.cause === "kept" ? layout.memberDir + newest.suffix : undefined;
+}
+
+/** Folders with a suffix do not count: autopilot, or a person, has moved them aside on purpose. */
+async function maybeNearbyFolder({ context: { platform, options } }: Run): Promise<string | undefined> {
+  const layout = layoutOf(options.dataDir);
+  return (await memberFoldersNear(platform.disk, layout)).find(
+    (folder) =>
+      (folder === layout.dataDir || baseName(folder) === PART_NAMES.member) &&
+      !folder.startsWith(`${layout.memberDir}.`),
+  );
 }
 
 /** As `decideArrival` sees it: a member that is alone on its list need not reach itself. */

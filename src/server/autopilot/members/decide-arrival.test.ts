@@ -27,6 +27,7 @@ const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFa
   timing: timingOf({ electionMs: 1_000 }),
   mayFound: true,
   keptFolder: undefined,
+  nearbyFolder: undefined,
   backup: { kind: "no-backup" },
   ...more,
 });
@@ -36,6 +37,12 @@ const withLearner = [memberOf(1), memberOf(2), memberOf(3, { id: 103n, isLearner
 const otherList = { list: listOf(1, 2, 3, 4, 5).text };
 
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
+  [
+    "its files are one level down",
+    [empty(1), empty(2), empty(3)],
+    "wait files-nearby!",
+    { nearbyFolder: "/data/etcd/member", backup: { kind: "restore" } },
+  ],
   ["the cluster should exist", [empty(1), empty(2), empty(3)], "wait state-existing!", { mayFound: false }],
   [
     "the cluster should exist, and has a backup",

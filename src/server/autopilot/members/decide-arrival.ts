@@ -31,6 +31,8 @@ export interface ArrivalFacts {
   readonly mayFound: boolean;
   /** Set if its last files were moved to a folder that is never deleted. */
   readonly keptFolder: string | undefined;
+  /** Set if a member's files lie just above or below the place where `--data-dir` expects them. */
+  readonly nearbyFolder: string | undefined;
   /** What the backup calls for if all are empty; undefined until it was looked at. */
   readonly backup: RestoreDecision | undefined;
 }
@@ -101,6 +103,13 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
     return (listenedMs < timing.givenUpMs ? waitFor : askFor)(
       "expected",
       "all listed members are empty, but a running cluster asks for this one. To join it, put all its members on the list",
+    );
+  }
+  if (facts.nearbyFolder !== undefined) {
+    return askFor(
+      "files-nearby",
+      `the data directory is empty, but ${facts.nearbyFolder} has the files of a member. To use them, give --data-dir the folder that ` +
+        'contains the folder "member". To go on without them, move them away',
     );
   }
   if (backup === undefined) return { kind: "look" };

@@ -28,7 +28,7 @@ const LEFT =
   "The order lies in the data directory. If the member is stopped, start it as always. It carries the order out once, if it runs with " +
   "--autopilot and still finds this situation";
 
-/** Changes nothing. @throws AutopilotError `AUTOPILOT_NO_CHOICE`; DiskError */
+/** Changes nothing. @param dataDir has a folder `member` @throws AutopilotError `AUTOPILOT_NO_CHOICE`; DiskError */
 export async function planOrder(
   d: Dependencies,
   kind: OrderKind,
@@ -36,10 +36,6 @@ export async function planOrder(
   walDir?: string,
 ): Promise<PlannedOrder> {
   const layout = layoutOf(dataDir, walDir);
-  if ((await d.disk.stat(layout.memberDir)) === undefined)
-    refuse(
-      `${dataDir} has no member's data. Name the --data-dir of a member that has data; \`walnut doctor --endpoints\` says which`,
-    );
   const offered = await maybeReadOffer(d.disk, dataDir);
   const choice = offered?.choices?.find((each) => each.kind === kind);
   if (choice !== undefined) {

@@ -82,10 +82,13 @@ export function decideSetAside(facts: SetAsideFacts): SetAside {
   const repeats = repeatsWait(facts);
   if (repeats !== undefined) return repeats;
   if (supporters(facts).length > 0) return { kind: "set-aside" };
-  const reason = `${finding}. The files stay until another member with autopilot confirms a quorum without this one`;
+  const ifForced =
+    ". If another member was started with --force-new-cluster by mistake, stop that one, run `walnut autopilot set-aside` on its data " +
+    "directory, and restart this member";
+  const reason = `${finding}. The files stay until another member with autopilot confirms a quorum without this one${cause === "removed" ? ifForced : ""}`;
   if (facts.waitedMs < facts.patienceMs) return waitFor("no-quorum", reason);
   if (cause === "damaged" || answers.some(({ cluster }) => cluster !== undefined))
-    return askFor("no-quorum", `${reason}; \`walnut doctor ${shellPath(facts.dataDir)}\` prints the other ways out`);
+    return askFor("no-quorum", `${reason}. \`walnut doctor ${shellPath(facts.dataDir)}\` prints the other ways out`);
   return offer(facts, "no-quorum", `${reason}. ${ownSide(own)}. Go on only if the other members are gone for good`, {
     "set-aside": backupUrl && setAsideEffect(`restores the backup at ${backupUrl} once all members are empty`),
     continue: forceEffect(own, backupUrl && "any newer entries from the backup"),

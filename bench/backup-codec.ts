@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
-import { openCodec } from "../src/tools/backup/node/codec/codec.js";
+import { openCodec } from "../src/backup/continuous/node/codec/codec.js";
 
 const SMALL = { bytes: 100_000, count: 100 };
 

@@ -24,7 +24,7 @@ const entries = entryPoints(root).map(({ file, module }) => ({ file, module: joi
 const EMBEDDING = {
   "own-client": join(compiled, "embedding/own-client.js"),
   "member-thread": join(compiled, "embedding/worker/main.js"),
-  "backup-thread": join(compiled, "tools/backup/thread/main.js"),
+  "backup-thread": join(compiled, "backup/continuous/thread/main.js"),
 };
 const nameOf = (id) => moduleName(id, join(root, "dist"));
 
@@ -36,7 +36,7 @@ const GROUPS = [
   // Node finds the exports of an entry in its text, where those of an older package would look like its own.
   { name: "ws", modules: ["node_modules/ws/**"] },
   { name: "prom-client", modules: ["node_modules/prom-client/**"] },
-  { name: "aws-sdk", modules: ["src/tools/backup/node/s3/sdk.js"] },
+  { name: "aws-sdk", modules: ["src/backup/continuous/node/s3/sdk.js"] },
   // The launcher needs these before its loader runs.
   { name: "system", modules: ["libc", "own-files", "runtime"].map((name) => `src/base/platform/node/${name}.js`) },
   {
@@ -65,8 +65,8 @@ const GROUPS = [
 const REPLACED = {
   "src/embedding/load-client.js": "export function loadClient() { return WALNUT_OWN_CLIENT; }",
   "src/embedding/worker/thread-code.js": "export const THREAD_CODE = WALNUT_THREAD_CODE;",
-  "src/tools/backup/thread/thread-code.js": "export const THREAD_CODE = WALNUT_BACKUP_THREAD_CODE;",
-  "src/server/embed/version.js": `export const VERSION = ${JSON.stringify(version)};`,
+  "src/backup/continuous/thread/thread-code.js": "export const THREAD_CODE = WALNUT_BACKUP_THREAD_CODE;",
+  "src/host/version.js": `export const VERSION = ${JSON.stringify(version)};`,
   "src/tools/explorer/page-folder.js": 'export const PAGE_FOLDER = __dirname + "/page";',
 };
 

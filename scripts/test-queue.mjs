@@ -9,7 +9,7 @@ const LONGEST = [
   "src/server/member/",
   "src/tools/doctor/",
   "src/tools/explorer/",
-  "src/tools/salvage/salvage.test.ts",
+  "src/recovery/salvage/salvage.test.ts",
   "test/compat/etcd3-inputs.test.ts",
   "test/compat/interface.test.ts",
   "test/docs/examples.test.ts",

@@ -8,8 +8,8 @@
 import { createHash } from "node:crypto";
 import { linkSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { saveSnapshot } from "../../src/tools/archive/save-snapshot.js";
-import { Throttle } from "../../src/tools/archive/throttle.js";
+import { saveSnapshot } from "../../src/backup/archive/save-snapshot.js";
+import { Throttle } from "../../src/backup/archive/throttle.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { silentLog } from "../../src/base/platform/log.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";

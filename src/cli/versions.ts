@@ -1,5 +1,5 @@
 /** What `walnut version` and `walnut --version` print. */
-import { VERSION } from "../server/embed/version.js";
+import { VERSION } from "../host/version.js";
 import { NEW_CLUSTER_VERSION, SERVERS, type EtcdVersion } from "../base/versions/index.js";
 import { emulatedVersion } from "./emulated-version.js";
 import { cleanEnvironment } from "./environment.js";

@@ -13,10 +13,10 @@ export type {
   PeerTimeouts,
   PeerTls,
   PortTlsOptions,
-} from "../server/embed/index.js";
+} from "../host/index.js";
 export type { MemberOptions } from "../server/member/index.js";
 export type { EtcdVersion } from "../base/versions/index.js";
 // From their own files, so that the server is loaded only where it runs.
 export { SERVED_VERSION } from "../server/member/contract.js";
 export { MemberError, RequestError } from "../server/member/errors.js";
-export { VERSION } from "../server/embed/version.js";
+export { VERSION } from "../host/version.js";

@@ -1,5 +1,5 @@
 /** Starts a member in this thread, which is the program's or a worker. */
-import { MemberServer, type ServerOptions } from "../server/embed/index.js";
+import { MemberServer, type ServerOptions } from "../host/index.js";
 import type { ClusterView } from "../server/member/cluster/reconfiguration.js";
 import type { Member } from "../server/member/index.js";
 import type { Host, Leader, RunningMember } from "./running-member.js";
@@ -21,8 +21,6 @@ export async function startLocalMember(options: ServerOptions, host: Host): Prom
   const server = await MemberServer.start(options, {
     signal: host.signal,
     awaitsPromotion: true,
-    loadDoctor: async () => (await import("../tools/doctor/for-autopilot.js")).autopilotDoctor,
-    openBackup: async (...given) => (await import("../tools/backup/thread/index.js")).ThreadBackup.open(...given),
     onWaiting: (view) => warnOnce(describeWait(name, view)),
     onAutopilotWait: (reason) => warnOnce(`the member ${JSON.stringify(name)} waits: ${reason}`),
     onMember: followLeaders(host),

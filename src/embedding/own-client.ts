@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { Etcd, type EtcdOptions, type EtcdTls } from "../client/index.js";
 import { leaseDeputies } from "../client/lease-deputy.js";
-import type { ClientTls } from "../server/embed/index.js";
+import type { ClientTls } from "../host/index.js";
 import type { RunningMember } from "./running-member.js";
 
 /**

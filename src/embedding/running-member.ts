@@ -1,6 +1,6 @@
 /** What `Walnut` needs of a member, in whichever thread it runs. */
 import type { LeaseDeputy } from "../client/lease-deputy.js";
-import type { EmbeddedMember } from "../server/embed/index.js";
+import type { EmbeddedMember } from "../host/index.js";
 
 /** The member that leads the cluster. */
 export interface Leader {

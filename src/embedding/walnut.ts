@@ -9,7 +9,7 @@ import { EventEmitter } from "node:events";
 import { describeError } from "../base/errors.js";
 import { nextTurn } from "../base/platform/node/real-time.js";
 import type { Etcd } from "../client/index.js";
-import type { EmbeddedMember, ServerOptions } from "../server/embed/index.js";
+import type { EmbeddedMember, ServerOptions } from "../host/index.js";
 import { LeaderEvents, type WalnutEvents } from "./leader-events.js";
 import { loadClient } from "./load-client.js";
 import { readOptions, type ReadOptions } from "./options/read-options.js";

@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { performance } from "node:perf_hooks";
 import { createRequire } from "node:module";
 import { test } from "node:test";
-import { MemberServer } from "../server/embed/index.js";
+import { MemberServer } from "../host/index.js";
 import { MemoryDisk } from "../base/platform/memory/index.js";
 import { nodePlatform } from "../base/platform/node/index.js";
 import { startCluster, startEtcd } from "./index.js";

@@ -1,6 +1,6 @@
 /** The options of members in memory, with their defaults for tests. */
 import { OPTIONS, type Table } from "../embedding/options/forms.js";
-import type { EtcdVersion, ServerOptions } from "../server/embed/index.js";
+import type { EtcdVersion, ServerOptions } from "../host/index.js";
 import { unknownOption, warnOfUnknown } from "./option-names.js";
 
 /** Options of `startEtcd`: those of `Walnut.start` that make sense for a member in memory. All are optional. */

@@ -4,7 +4,7 @@
  * Invariant: the port and its connections stay when the member behind them is replaced by `reset` or `restart`.
  */
 import { Etcd } from "../client/index.js";
-import { platformOf, Surroundings } from "../server/embed/surroundings.js";
+import { platformOf, Surroundings } from "../host/surroundings.js";
 import type { SharedPort } from "../net/grpc/index.js";
 import type { DiskImage } from "../base/platform/memory/index.js";
 import { MemoryDisk } from "../base/platform/memory/index.js";

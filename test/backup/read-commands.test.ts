@@ -1,4 +1,4 @@
-/** The commands that read a backup, with a real folder, gzip and age. `src/tools/backup/reading/` tests the kinds of damage, and what is fetched. */
+/** The commands that read a backup, with a real folder, gzip and age. `src/backup/continuous/reading/` tests the kinds of damage, and what is fetched. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";

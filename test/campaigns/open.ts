@@ -10,7 +10,7 @@ import { readdirSync, readFileSync, mkdtempSync, rmSync, statSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import type { MemberServer } from "../../src/server/embed/index.js";
+import type { MemberServer } from "../../src/host/index.js";
 import { put, startMember } from "../../src/tools/explorer/testing/sample-keys.js";
 import { Chromium, type Page } from "../page/chromium.js";
 import { startOpen } from "../page/open-command.js";

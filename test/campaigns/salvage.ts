@@ -1,6 +1,6 @@
 /** `npm run test:salvage -- [--seed S] [--directories N]`: salvages of random damage on a disk in memory, 30 for each directory. */
 import { parseArgs } from "node:util";
-import { runCampaign } from "../../src/tools/salvage/testing/campaign.js";
+import { runCampaign } from "../../src/recovery/salvage/testing/campaign.js";
 import { chooseSeed } from "../support/random.js";
 
 const { values } = parseArgs({ options: { seed: { type: "string" }, directories: { type: "string", default: "40" } } });

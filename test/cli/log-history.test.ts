@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import test from "node:test";
-import { snapshotName } from "../../src/tools/archive/layout.js";
+import { snapshotName } from "../../src/backup/archive/layout.js";
 import { reference, skipReason, walnut } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";

@@ -8,7 +8,7 @@ import { utf8FromText } from "../../src/base/text.js";
 import { Walnut } from "../../src/embedding/index.js";
 import { Backend, BUCKETS } from "../../src/storage/mvcc/index.js";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
-import { SCRATCH_ENGINE } from "../../src/tools/replay/state-machine.js";
+import { SCRATCH_ENGINE } from "../../src/recovery/replay/state-machine.js";
 import { walnut } from "../support/binaries.js";
 import { run, type Output } from "../support/tools.js";
 

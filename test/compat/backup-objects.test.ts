@@ -6,7 +6,7 @@ import { constants, gunzipSync } from "node:zlib";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { until } from "../../src/base/testing/until.js";
 import { Walnut } from "../../src/embedding/index.js";
-import { openBackupDependencies } from "../../src/tools/backup/node/index.js";
+import { openBackupDependencies } from "../../src/backup/continuous/node/index.js";
 import { etcd, skipReason } from "../support/binaries.js";
 import { hashAt } from "../support/noted-hashes.js";
 import { runWalnut } from "../support/recovered.js";

@@ -1,7 +1,7 @@
 /** Compares what `replay` and `walnut recover` give with the hashes that real etcd had. */
 import { join } from "node:path";
 import { nodePlatform } from "../../src/base/platform/node/index.js";
-import { replay } from "../../src/tools/replay/index.js";
+import { replay } from "../../src/recovery/replay/index.js";
 import { CHEAP_PASSWORDS } from "./auth.js";
 import { etcd, walnut } from "./binaries.js";
 import { hashAt, noteHashes, type NotedHash } from "./noted-hashes.js";

@@ -19,7 +19,7 @@ const NEEDS: Readonly<Record<string, (plan: PilotPlan) => boolean>> = {
   ...Object.fromEntries(SPACE_BUGS.map(([name]) => [name, (plan: PilotPlan) => plan.space !== undefined])),
 };
 
-/** The files of the changes are in `src/server/autopilot/`, unless they begin with `src/`. */
+/** The files of the changes are in `src/autopilot/`, unless they begin with `src/`. */
 function canary(
   name: string,
   what: string,
@@ -31,7 +31,7 @@ function canary(
     autopilot: true,
     suits: NEEDS[name],
     changes: changes.map(([file, find, replace]) => ({
-      file: `${file.startsWith("src/") ? "" : "src/server/autopilot/"}${file}.js`,
+      file: `${file.startsWith("src/") ? "" : "src/autopilot/"}${file}.js`,
       find,
       replace,
     })),
@@ -138,7 +138,7 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
     "false",
   ]),
   canary("accepts-loss", "a lone member repairs itself although writes are lost", [
-    "src/tools/doctor/for-autopilot",
+    "src/autopilot/repair/examine",
     " && lost === null",
     "",
   ]),

@@ -1,8 +1,8 @@
 /** How a run with autopilot may end, when its cluster is healthy: with a look at the files, and with damage beyond what may be repaired. */
 import { silentLog } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { judge } from "../../../src/tools/doctor/judge.js";
-import { readDirectory } from "../../../src/tools/doctor/read-directory.js";
+import { judge } from "../../../src/recovery/verdict/judge.js";
+import { readDirectory } from "../../../src/recovery/verdict/read-directory.js";
 import { SimClock } from "../../clock.js";
 import { ViolationError } from "../violation.js";
 import { damageLog, hasChangedValue } from "./damage-files.js";

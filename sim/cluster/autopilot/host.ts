@@ -3,8 +3,8 @@ import { utf8FromText } from "../../../src/base/text.js";
 import type { LogFields } from "../../../src/base/platform/index.js";
 import type { Message } from "../../../src/base/proto/raft.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { Autopilot, Journal, type Ports } from "../../../src/server/autopilot/index.js";
-import { sourceOfMember, type BackupService } from "../../../src/server/backup/index.js";
+import { Autopilot, Journal, type Ports } from "../../../src/autopilot/index.js";
+import { sourceOfMember, type BackupService } from "../../../src/backup/service/index.js";
 import {
   defaultOptions,
   Member,
@@ -12,7 +12,7 @@ import {
   type MemberOptions,
   type PeerTransport,
 } from "../../../src/server/member/index.js";
-import { autopilotDoctor } from "../../../src/tools/doctor/for-autopilot.js";
+import { autopilotDoctor } from "../../../src/autopilot/repair/examine.js";
 import type { CrashMode, DiskOperation } from "../../disk-state.js";
 import { Machine, type MachineEnvironment, type Spawned } from "../machine.js";
 import { peerUrlOf } from "../peer-transport.js";

@@ -1,6 +1,6 @@
 /** The plan of a seed with autopilot: the cluster, its limits and speeds, and a few kinds of faults. */
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { AUTOPILOT_PARTS, type AutopilotPart } from "../../../src/server/autopilot/index.js";
+import { AUTOPILOT_PARTS, type AutopilotPart } from "../../../src/autopilot/index.js";
 import type { MemberOptions } from "../../../src/server/member/index.js";
 import type { DiskHabits } from "../machine.js";
 import type { LinkHabits } from "../peer-network.js";

@@ -1,4 +1,4 @@
-/** One bug or more against each checker of the part `space`: its name, what it does, and changes of files in `src/server/autopilot/`. */
+/** One bug or more against each checker of the part `space`: its name, what it does, and changes of files in `src/autopilot/`. */
 export const SPACE_BUGS: readonly (readonly [string, string, ...(readonly [string, string, string])[]])[] = [
   [
     "compacts-early",

@@ -3,8 +3,8 @@
  * effect, may have had it, or may have it seconds later, also when its process has ended by then.
  */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { BackupError } from "../../../src/server/backup/index.js";
-import type { ObjectStore, StoredObject } from "../../../src/tools/backup/index.js";
+import { BackupError } from "../../../src/backup/service/index.js";
+import type { ObjectStore, StoredObject } from "../../../src/backup/continuous/index.js";
 import type { Host } from "../autopilot/host.js";
 import type { Owner } from "../scheduler.js";
 import { framesOf, joined } from "./objects.js";

@@ -5,8 +5,8 @@ import { backupPlanOf, type BackupPlan, type Round } from "./plan.js";
 type Change = readonly [file: string, find: string, replace: string];
 type Suits = (plan: BackupPlan) => boolean;
 
-const WRITING = "tools/backup/writing";
-const RESTORE = "server/autopilot/restore";
+const WRITING = "backup/continuous/writing";
+const RESTORE = "autopilot/restore";
 
 function canary(name: string, what: string, suits: Suits, ...changes: readonly Change[]): Canary {
   return {
@@ -70,7 +70,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     'if (gone.length === 0) return { kind: "restore" };\nif (false)',
   ]),
   canary("owner-is-silent", "an idle owner does not answer a clone", ({ rival }) => rival === "clone", [
-    "tools/backup/owner-check",
+    "backup/continuous/owner-check",
     "if (clusterId === undefined)",
     "if (true)",
   ]),
@@ -80,7 +80,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "",
   ]),
   canary("write-waits", "a write waits for the store", beginsWith("long-outage"), [
-    "server/autopilot/autopilot",
+    "autopilot/autopilot",
     "this.#hasServed = true;",
     "this.#hasServed = true; const put = member.writes.put.bind(member.writes);" +
       "member.writes.put = (request) => this.#d.backup.find().catch(() => undefined).then(() => put(request));",
@@ -107,24 +107,24 @@ export const BACKUP_CANARIES: readonly Canary[] = [
       "if (await this.#run.pause(3000), !(await this.#backup.completeRestore(), true))",
     ],
     [
-      "server/autopilot/members/decide-arrival",
+      "autopilot/members/decide-arrival",
       "const duplicate =",
       'if (facts.backup?.kind === "restore") return facts.backup;\nconst duplicate =',
     ],
   ),
   // ---- what is restored ----
   canary("no-stand-in", "no follower uploads what a dead leader has left", beginsWith("calm-loss", 3), [
-    "server/backup/member-source",
+    "backup/service/member-source",
     '"none" : "stand-in"',
     '"none" : "none"',
   ]),
   canary("no-revision-bump", "a restore keeps the revision", restores, [
-    "tools/backup/restore",
+    "backup/continuous/restore",
     "REVISION_BUMP = 1_000_000_000",
     "REVISION_BUMP = 0",
   ]),
   canary("loses-leases", "a restored database has no leases", beginsWith("chaos-loss"), [
-    "tools/restore/restore",
+    "recovery/restore/restore",
     "emptyBucket(MEMBERS_REMOVED_BUCKET);",
     'emptyBucket(MEMBERS_REMOVED_BUCKET); emptyBucket("lease");',
   ]),

@@ -1,7 +1,7 @@
 /** Reads the objects of a bucket as docs/formats/backup.md describes them. It shares no code with the product's reader. */
 import { createHash } from "node:crypto";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import type { Codec } from "../../../src/tools/backup/index.js";
+import type { Codec } from "../../../src/backup/continuous/index.js";
 import { kindOf } from "./steps.js";
 
 const NONCE_BYTES = 4;

@@ -1,6 +1,6 @@
 /** The plan of a seed with a backup: the cluster, the backup's times, the store's habits, and the rounds of faults. */
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import type { BackupTiming } from "../../../src/tools/backup/index.js";
+import type { BackupTiming } from "../../../src/backup/continuous/index.js";
 import type { PilotFault, PilotPlan } from "../autopilot/plan.js";
 import { drawDisks, drawLinks } from "../swarm.js";
 

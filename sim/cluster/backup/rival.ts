@@ -1,8 +1,8 @@
 /** A second cluster on the same prefix. `bucket-laws.ts` checks that it changes nothing; here, that it says so, and that a hand-over works. */
-import { BackupError } from "../../../src/server/backup/index.js";
+import { BackupError } from "../../../src/backup/service/index.js";
 import { silentLog } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { handOver } from "../../../src/tools/backup/index.js";
+import { handOver } from "../../../src/backup/continuous/index.js";
 import { CALM_DISK } from "../machine.js";
 import { CALM_HABITS } from "../peer-network.js";
 import { BucketClient } from "./bucket.js";

@@ -1,6 +1,6 @@
 /** The rounds of a run (`plan.ts`), and the checks of a cluster that is left alone. Each round ends with a whole cluster. */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { DEFAULT_TIMING } from "../../../src/tools/backup/index.js";
+import { DEFAULT_TIMING } from "../../../src/backup/continuous/index.js";
 import type { Host } from "../autopilot/host.js";
 import type { BucketLaws } from "./bucket-laws.js";
 import type { Bucket, Outage, Request } from "./bucket.js";

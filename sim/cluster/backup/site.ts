@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import type { LogFields } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import type { BackupState } from "../../../src/server/backup/index.js";
+import type { BackupState } from "../../../src/backup/service/index.js";
 import type { Member } from "../../../src/server/member/index.js";
-import { Backup, type BackupOptions, type BackupTiming } from "../../../src/tools/backup/index.js";
+import { Backup, type BackupOptions, type BackupTiming } from "../../../src/backup/continuous/index.js";
 import type { DiskOperation } from "../../disk-state.js";
 import { Fleet } from "../autopilot/fleet.js";
 import type { Host } from "../autopilot/host.js";

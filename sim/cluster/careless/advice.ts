@@ -1,7 +1,7 @@
 /** Reads the waits of the members as a person would, and gives the commands that they name. */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { giveOrder, planOrder, type JournalContent, type Order } from "../../../src/server/autopilot/index.js";
-import { handOver } from "../../../src/tools/backup/index.js";
+import { giveOrder, planOrder, type JournalContent, type Order } from "../../../src/autopilot/index.js";
+import { handOver } from "../../../src/backup/continuous/index.js";
 import type { Host } from "../autopilot/host.js";
 import type { BackupChecks } from "./backup-checks.js";
 import type { Oracle } from "./oracle.js";

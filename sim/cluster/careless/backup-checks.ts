@@ -1,8 +1,13 @@
 /** Checks that the backup keeps its history, and that a person can restore its newest state and an earlier moment. */
 import { silentLog } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { BackupError } from "../../../src/server/backup/index.js";
-import { Catalog, rebuildPoint, type BackupDependencies, type BackupPoint } from "../../../src/tools/backup/index.js";
+import { BackupError } from "../../../src/backup/service/index.js";
+import {
+  Catalog,
+  rebuildPoint,
+  type BackupDependencies,
+  type BackupPoint,
+} from "../../../src/backup/continuous/index.js";
 import { SimDisk } from "../../disk.js";
 import type { Change } from "../backup/bucket.js";
 import { timelinesOf } from "../backup/objects.js";

@@ -4,7 +4,7 @@ import { carelessPlanOf, type Mistake } from "./plan.js";
 
 type Change = readonly [file: string, find: string, replace: string];
 
-const MEMBERS = "server/autopilot/members";
+const MEMBERS = "autopilot/members";
 const RETURN = `${MEMBERS}/decide-return`;
 
 /** It gets only the seeds with this mistake. */
@@ -24,7 +24,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "",
   ]),
   canary("newer-files-go", "a member that is ahead of a forced cluster gives up its files", "lost-quorum", [
-    "server/autopilot/decide-set-aside",
+    "autopilot/decide-set-aside",
     "!isContained(relate(known, other))",
     "false",
   ]),
@@ -54,7 +54,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "return facts.isOnlyVoter ? whenBehind(facts, backup) : undefined;",
   ]),
   canary("clone-takes-backup", "an idle owner does not answer its clone", "clone", [
-    "tools/backup/owner-check",
+    "backup/continuous/owner-check",
     "if (clusterId === undefined)",
     "if (true)",
   ]),
@@ -64,12 +64,12 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "if (false)",
   ]),
   canary("clock-selects", "a restore to a time believes the clock", "wrong-clock", [
-    "tools/backup/reading/wrong-clocks",
+    "backup/continuous/reading/wrong-clocks",
     "if (!wasSetBack && isInOrder(outline))",
     "if (true)",
   ]),
   canary("clock-deletes", "the retention believes the clock", "wrong-clock", [
-    "tools/backup/writing/keeper/decide-upkeep",
+    "backup/continuous/writing/keeper/decide-upkeep",
     "name.index <= expiredIndex && ",
     "",
   ]),

@@ -1,7 +1,7 @@
 /** The plan of a seed with a careless operator: the cluster, and two or three mistakes with what else goes wrong meanwhile. */
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { AUTOPILOT_PARTS } from "../../../src/server/autopilot/index.js";
-import { DEFAULT_TIMING, type BackupTiming } from "../../../src/tools/backup/index.js";
+import { AUTOPILOT_PARTS } from "../../../src/autopilot/index.js";
+import { DEFAULT_TIMING, type BackupTiming } from "../../../src/backup/continuous/index.js";
 import type { PilotPlan } from "../autopilot/plan.js";
 import type { Counts } from "../counts.js";
 

@@ -2,7 +2,7 @@
 import { CodedError, describeError } from "../../../src/base/errors.js";
 import type { LogFields } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { Backup } from "../../../src/tools/backup/index.js";
+import { Backup } from "../../../src/backup/continuous/index.js";
 import { CRASH_MODES, NAMES } from "../autopilot/fleet.js";
 import { Host, type HostEvents } from "../autopilot/host.js";
 import { Questions } from "../autopilot/questions.js";

@@ -1,7 +1,7 @@
 /** The bucket of the runs with a backup, with keys that can be replaced and listings that can lose their order. */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { BackupError } from "../../../src/server/backup/index.js";
-import type { Codec, ObjectStore, StoredObject } from "../../../src/tools/backup/index.js";
+import { BackupError } from "../../../src/backup/service/index.js";
+import type { Codec, ObjectStore, StoredObject } from "../../../src/backup/continuous/index.js";
 import type { Host } from "../autopilot/host.js";
 import { Bucket, BucketClient } from "../backup/bucket.js";
 import { joined, simCodec } from "../backup/objects.js";

@@ -23,7 +23,7 @@ import {
   Event_EventType,
   WatchResponse,
 } from "../../base/proto/index.js";
-import type { SnapshotStatus } from "../../tools/restore/index.js";
+import type { SnapshotStatus } from "../../recovery/restore/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import { CommandFailure, ExitCode } from "./failure.js";
 import { quoteBytes } from "../../base/go-quote.js";

@@ -1,7 +1,7 @@
 /** The columns of the responses that are printed as rows. The formats `table` and `simple` have the same ones. */
 import type { HistoryHash } from "../../storage/mvcc/index.js";
 import type { HashKVResponse, MemberListResponse, StatusResponse } from "../../base/proto/index.js";
-import type { SnapshotStatus } from "../../tools/restore/index.js";
+import type { SnapshotStatus } from "../../recovery/restore/index.js";
 import type { CommandBehaviour } from "../../base/versions/index.js";
 import { humanBytes } from "./go-text.js";
 

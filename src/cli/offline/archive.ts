@@ -1,6 +1,6 @@
 /** `walnut archive run|hand-over|verify|fetch`: the arguments. The modules that do the work are loaded when a command runs. */
 import { type Command, InvalidArgumentError } from "commander";
-import { isBackupUrl } from "../../tools/backup/node/url.js";
+import { isBackupUrl } from "../../backup/continuous/node/url.js";
 import { type ArchiveFlags, type FetchFlags, parseTime, type VerifyFlags } from "./archive-flags.js";
 import { addIdentityFlag } from "./backup/flags.js";
 import { addRecipients, parseClusterId, rejectOtherKind } from "./backup/writer-flags.js";

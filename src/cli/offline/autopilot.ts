@@ -1,6 +1,6 @@
 /** `walnut autopilot continue|set-aside`: shows what a decision would lose, asks, and gives it to the member. */
 import { resolve } from "node:path";
-import type { OrderKind } from "../../server/autopilot/index.js";
+import type { OrderKind } from "../../autopilot/index.js";
 import { maybeDataDirAround } from "../../storage/data-directory/index.js";
 import { addCommand, type OfflineContext, type RegisterCommands } from "./offline-command.js";
 import { note, print } from "./print.js";
@@ -29,7 +29,7 @@ async function runOrder(
   path: string,
   flags: OrderFlags,
 ): Promise<void> {
-  const { AutopilotError, planOrder } = await import("../../server/autopilot/index.js");
+  const { AutopilotError, planOrder } = await import("../../autopilot/index.js");
   const dataDir = await maybeDataDirAround(platform.disk, resolve(path));
   if (dataDir === undefined) {
     const advice = "Name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";

@@ -1,11 +1,11 @@
 /** For `walnut diff` of two stopped members of a cluster: compares them after the same entry, as `walnut doctor` does. */
 import { CodedError } from "../../base/errors.js";
-import { groupByCluster, type Examined } from "../../tools/doctor/clusters.js";
-import { judge } from "../../tools/doctor/judge.js";
-import { agreementOf } from "../../tools/doctor/members/agreement.js";
-import { differencesOf } from "../../tools/doctor/members/digest.js";
-import { readComparison } from "../../tools/doctor/members/read-comparison.js";
-import { readDirectory } from "../../tools/doctor/read-directory.js";
+import { groupByCluster, type Examined } from "../../recovery/verdict/clusters.js";
+import { judge } from "../../recovery/verdict/judge.js";
+import { agreementOf } from "../../recovery/verdict/members/agreement.js";
+import { differencesOf } from "../../recovery/verdict/members/digest.js";
+import { readComparison } from "../../recovery/verdict/members/read-comparison.js";
+import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import type { Source } from "../../tools/inspect/source.js";
 import type { NodePlatform } from "./offline-command.js";
 import { withScratchFile } from "./scratch-file.js";

@@ -1,7 +1,12 @@
 /** The verdict on several members of a cluster as text and as JSON: which one is the newest, and what to do with the others. Pure. */
-import type { Examined } from "../../tools/doctor/clusters.js";
-import { identityOf, ownerOf } from "../../tools/doctor/judge.js";
-import { directoriesOf, isRunning, progressOf, type ClusterVerdict } from "../../tools/doctor/members/judge-cluster.js";
+import type { Examined } from "../../recovery/verdict/clusters.js";
+import { identityOf, ownerOf } from "../../recovery/verdict/judge.js";
+import {
+  directoriesOf,
+  isRunning,
+  progressOf,
+  type ClusterVerdict,
+} from "../../recovery/verdict/members/judge-cluster.js";
 import type { WayOut } from "../../tools/doctor/ways-out.js";
 import { waysText } from "./doctor-report.js";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimDisk } from "../../../sim/index.js";
-import { judge } from "../../tools/doctor/judge.js";
-import { readDirectory } from "../../tools/doctor/read-directory.js";
+import { judge } from "../../recovery/verdict/judge.js";
+import { readDirectory } from "../../recovery/verdict/read-directory.js";
 import {
   DATA_DIR,
   machineOf,

@@ -1,7 +1,7 @@
 /** Says why `doctor --fix` leaves a directory as it is. Pure. */
-import type { Examined } from "../../tools/doctor/clusters.js";
-import { conditionOf } from "../../tools/doctor/conditions.js";
-import { identityOf } from "../../tools/doctor/judge.js";
+import type { Examined } from "../../recovery/verdict/clusters.js";
+import { conditionOf } from "../../recovery/verdict/conditions.js";
+import { identityOf } from "../../recovery/verdict/judge.js";
 
 /**
  * For a directory that `--fix` has not changed: a sentence, or null if it is healthy.

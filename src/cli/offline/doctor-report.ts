@@ -1,5 +1,5 @@
 /** The verdict on a directory as text and as JSON (docs/tools/doctor.md). Pure. */
-import type { Condition } from "../../tools/doctor/conditions.js";
+import type { Condition } from "../../recovery/verdict/conditions.js";
 import type { IndexRange } from "../../storage/wal/index.js";
 import {
   contentOf,
@@ -13,10 +13,10 @@ import {
   quorumOf,
   repairsItself,
   type Verdict,
-} from "../../tools/doctor/judge.js";
-import type { DirectoryFacts } from "../../tools/doctor/read-directory.js";
+} from "../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { describeLoss, type WayOut } from "../../tools/doctor/ways-out.js";
-import { damageLines, salvageJson, salvageLines } from "../../tools/salvage/index.js";
+import { damageLines, salvageJson, salvageLines } from "../../recovery/salvage/index.js";
 import { humanBytes } from "../commands/go-text.js";
 import { counted } from "./print.js";
 

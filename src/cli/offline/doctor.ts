@@ -7,8 +7,8 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { CodedError, describeError } from "../../base/errors.js";
-import type { Examined } from "../../tools/doctor/clusters.js";
-import type { Verdict, VerdictKind } from "../../tools/doctor/judge.js";
+import type { Examined } from "../../recovery/verdict/clusters.js";
+import type { Verdict, VerdictKind } from "../../recovery/verdict/judge.js";
 import type { JudgedTogether, TogetherOptions } from "../../tools/doctor/members/judge-together.js";
 import type { WayOut } from "../../tools/doctor/ways-out.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";
@@ -156,7 +156,7 @@ async function report(
   hasFailed: boolean,
   options: DoctorOptions,
 ): Promise<void> {
-  const { inferOwner } = await import("../../tools/doctor/clusters.js");
+  const { inferOwner } = await import("../../recovery/verdict/clusters.js");
   const { waysOut } = await import("../../tools/doctor/ways-out.js");
   const { clusterJson, clusterText } = await import("./doctor-cluster.js");
   const { whyNotFixed } = await import("./doctor-fix.js");
@@ -199,9 +199,9 @@ async function read(
   searches: boolean,
 ): Promise<Examined> {
   const { readWithSurroundings } = await import("../../tools/doctor/elsewhere/find.js");
-  const { judge } = await import("../../tools/doctor/judge.js");
-  const { readDirectory } = await import("../../tools/doctor/read-directory.js");
-  const { withSalvageFacts } = await import("../../tools/doctor/salvage/read-salvage.js");
+  const { judge } = await import("../../recovery/verdict/judge.js");
+  const { readDirectory } = await import("../../recovery/verdict/read-directory.js");
+  const { withSalvageFacts } = await import("../../recovery/verdict/salvage/read-salvage.js");
   const found = await withBar("Reading", (show) =>
     (searches ? readWithSurroundings : readDirectory)(platform, dir, {
       walDir,

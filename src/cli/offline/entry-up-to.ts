@@ -1,6 +1,6 @@
 /** The last entry up to a time, for commands that go back to a moment. */
-import { entryAt } from "../../tools/archive/arrival-times.js";
-import { listTimes } from "../../tools/archive/layout.js";
+import { entryAt } from "../../backup/archive/arrival-times.js";
+import { listTimes } from "../../backup/archive/layout.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { shellPath } from "../../base/shell-word.js";

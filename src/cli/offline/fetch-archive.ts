@@ -1,6 +1,6 @@
 /** `walnut archive fetch`. Loaded only for this command. */
 import { resolve } from "node:path";
-import { fetchArchive } from "../../tools/archive/index.js";
+import { fetchArchive } from "../../backup/archive/index.js";
 import { shellPath } from "../../base/shell-word.js";
 import { NodeDisk } from "../../base/platform/node/index.js";
 import type { FetchFlags } from "./archive-flags.js";

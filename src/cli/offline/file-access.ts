@@ -4,7 +4,7 @@ import { CodedError } from "../../base/errors.js";
 import { maybeDataDirAround } from "../../storage/data-directory/index.js";
 import { directoryPathOf } from "../../tools/inspect/source-parts.js";
 import type { Disk } from "../../base/platform/disk.js";
-import { RestoreError } from "../../tools/restore/index.js";
+import { RestoreError } from "../../recovery/restore/index.js";
 import type { CommandIo } from "../commands/command-io.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { databasePath, sourceAt } from "./source.js";

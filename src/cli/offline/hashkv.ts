@@ -1,6 +1,6 @@
 /** `hashkv`: the hash of the key history in a snapshot or in the `db` of a stopped member. Loaded only for this command. */
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { snapshotHashKv } from "../../tools/restore/index.js";
+import { snapshotHashKv } from "../../recovery/restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { findDatabaseFile, whenUnlocked, withPlainErrors } from "./file-access.js";

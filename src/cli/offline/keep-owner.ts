@@ -2,7 +2,7 @@
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Layout } from "../../storage/data-directory/index.js";
-import type { Owner } from "../../tools/doctor/read-file-system.js";
+import type { Owner } from "../../recovery/verdict/read-file-system.js";
 
 /**
  * Does nothing for other users, who create files with the right owner.

@@ -167,7 +167,7 @@ async function despiteClock(
   end: "first" | "last",
 ): Promise<Point | undefined> {
   if (point?.kind !== "time" || source.kind !== "archive") return point;
-  const { maybeEntryDespiteClock } = await import("../../tools/archive/arrival-times.js");
+  const { maybeEntryDespiteClock } = await import("../../backup/archive/arrival-times.js");
   const step = end === "first" ? 1 : 0;
   const index = await maybeEntryDespiteClock(disk, source.folder, point[end] - step, clock.wallNow());
   return index === undefined ? point : { kind: "index", index: index + step };

@@ -1,7 +1,7 @@
 /** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. Loaded only for them. */
 import { resolve } from "node:path";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { hasV2Content, migrateStorage } from "../../tools/restore/index.js";
+import { hasV2Content, migrateStorage } from "../../recovery/restore/index.js";
 import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../base/versions/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";

@@ -1,6 +1,6 @@
 /** A point in a log, as it is given on the command line: the index of an entry, a revision, or a time. */
 import { InvalidArgumentError } from "commander";
-import type { BackupPoint } from "../../tools/backup/index.js";
+import type { BackupPoint } from "../../backup/continuous/index.js";
 import { parseTime } from "./local-time.js";
 
 export type Point =

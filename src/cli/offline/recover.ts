@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import type { Source } from "../../tools/inspect/source.js";
-import type { Recovered, ReplayProgress, ReplayTarget } from "../../tools/replay/index.js";
+import type { Recovered, ReplayProgress, ReplayTarget } from "../../recovery/replay/index.js";
 import { checkBackupFlags } from "./backup/sources.js";
 import { entryUpTo, revisionInstead } from "./entry-up-to.js";
 import { addCommand, parseIndex, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -68,7 +68,7 @@ async function recoverTo(
     const { recoverFromUrl } = await import("./backup/recover.js");
     return recoverFromUrl(platform, source.given, flags, time === undefined ? target : { time }, output);
   }
-  const { recover, ReplayError } = await import("../../tools/replay/index.js");
+  const { recover, ReplayError } = await import("../../recovery/replay/index.js");
   const sources = await replaySources(platform.disk, source, flags);
   const path = source.kind === "archive" ? source.folder : resolve(source.given);
   const write = (to: ReplayTarget | undefined): Promise<Recovered> =>

@@ -1,12 +1,12 @@
 /** From which files `recover` and `undo` replay a log: their common flags. */
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { SNAPSHOTS_FOLDER } from "../../tools/archive/layout.js";
+import { SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember, type Layout } from "../../storage/data-directory/index.js";
 import { maybeDatabaseFile, maybeLogOf, noLog } from "../../tools/inspect/source-parts.js";
 import type { Source } from "../../tools/inspect/source.js";
 import { joinPath, type Disk } from "../../base/platform/disk.js";
-import type { Sources } from "../../tools/replay/index.js";
+import type { Sources } from "../../recovery/replay/index.js";
 import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
 import { maybeSourceAt, SOURCE_HELP, WAL_DIR_HELP } from "./source.js";
 

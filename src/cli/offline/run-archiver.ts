@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import { constants, setPriority } from "node:os";
 import { resolve } from "node:path";
-import { ArchiveError, Archiver, metricsPage, type SnapshotSource } from "../../tools/archive/index.js";
+import { ArchiveError, Archiver, metricsPage, type SnapshotSource } from "../../backup/archive/index.js";
 import { hexText } from "../../base/text.js";
 import type { Client } from "../../client/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ComparisonOptions } from "../../tools/doctor/members/read-comparison.js";
+import type { ComparisonOptions } from "../../recovery/verdict/members/read-comparison.js";
 import { withBar } from "./progress-bar.js";
 
 /** Runs `work` with a progress bar and the path, and removes the file afterwards. */

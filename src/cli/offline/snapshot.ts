@@ -6,7 +6,7 @@ import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspec
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { restoreSnapshot, snapshotStatus } from "../../tools/restore/index.js";
+import { restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";

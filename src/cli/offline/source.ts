@@ -28,7 +28,7 @@ const HOST_AND_PORT = /^[^/]+:\d+$/;
 export async function sourceAt(disk: Disk, given: string): Promise<Source> {
   const source = await findSource(disk, given, resolve(given));
   if (source.kind === "backup") {
-    const { parseBackupUrl } = await import("../../tools/backup/node/url.js");
+    const { parseBackupUrl } = await import("../../backup/continuous/node/url.js");
     return { ...source, given: parseBackupUrl(given).url }; // one with credentials is never printed
   }
   const wayOut = "copy the files to this machine first; for an archive, with `walnut archive fetch`";

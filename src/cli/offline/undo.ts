@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { InvalidArgumentError, type Command } from "commander";
 import { utf8FromText } from "../../base/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
-import type { ReplayProgress } from "../../tools/replay/index.js";
+import type { ReplayProgress } from "../../recovery/replay/index.js";
 import type { Plan, Points, PutBackServer } from "../../tools/undo/index.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import type { Local } from "./backup/local.js";

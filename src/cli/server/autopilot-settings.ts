@@ -1,6 +1,6 @@
 /** Interprets the flags of autopilot. */
 import { resolve } from "node:path";
-import type { AutopilotOptions } from "../../server/embed/options.js";
+import type { AutopilotOptions } from "../../host/options.js";
 import { ArgumentError, type GivenFlags } from "./arguments.js";
 import type { FlagName } from "./flags.js";
 

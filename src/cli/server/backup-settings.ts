@@ -1,7 +1,7 @@
 /** Interprets the flags of the backup. Its own code checks the URL, the keys and the folder. */
 import { resolve } from "node:path";
 import { parseTime } from "../../base/go-duration.js";
-import type { BackupOptions } from "../../server/backup/index.js";
+import type { BackupOptions } from "../../backup/service/index.js";
 import { ArgumentError, type GivenFlags } from "./arguments.js";
 import { flagDescription, type FlagName } from "./flags.js";
 

@@ -1,7 +1,7 @@
 /** Runs a server in this process, until a signal or a failure ends it. */
 import { existsSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
-import type { MemberServer } from "../../server/embed/index.js";
+import type { MemberServer } from "../../host/index.js";
 import { SERVERS } from "../../base/versions/index.js";
 import type { Log } from "../../base/platform/log.js";
 import { nodeLog } from "../../base/platform/node/log.js";
@@ -84,7 +84,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   process.on("unhandledRejection", (reason) => end("unhandled rejection", reason));
 
   // Loaded after the flags are checked, so that an invalid one is reported at once.
-  const { MemberServer } = await import("../../server/embed/index.js");
+  const { MemberServer } = await import("../../host/index.js");
   const memory = memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, log);
   if (!existsSync(layoutOf(directories.dataDir).dbPath))
     await (await import("./nearby-files.js")).warnOfNearbyFiles(directories.dataDir, log);
@@ -126,12 +126,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
           else endAfterFailure(reporter, error);
         },
       },
-      {
-        initialRootPassword,
-        loadDoctor: async () => (await import("../../tools/doctor/for-autopilot.js")).autopilotDoctor,
-        openBackup: async (...setup) =>
-          (await import("../../tools/backup/thread/index.js")).ThreadBackup.open(...setup),
-      },
+      { initialRootPassword },
     );
     walnut = await starting;
   } finally {

@@ -3,7 +3,7 @@
  * compile.
  */
 import type { LogOptions, LogRotation } from "../../base/platform/node/index.js";
-import type { AutopilotOptions, BackupOptions, ClientTls } from "../../server/embed/index.js";
+import type { AutopilotOptions, BackupOptions, ClientTls } from "../../host/index.js";
 import type { MemberOptions } from "../../server/member/index.js";
 import type { ClusterOptions, WalnutOptions, WorkerOptions } from "./types.js";
 

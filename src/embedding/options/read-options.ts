@@ -1,6 +1,6 @@
 /** Turns the options that a program wrote into those of the server, of its thread and of its client. */
 import type { EtcdOptions } from "../../client/index.js";
-import type { ServerOptions } from "../../server/embed/index.js";
+import type { ServerOptions } from "../../host/index.js";
 import { CLUSTER, OPTIONS } from "./forms.js";
 import { kindOf, reject, ValueReader, type Values } from "./read-values.js";
 import type { WalnutOptions, WorkerOptions } from "./types.js";

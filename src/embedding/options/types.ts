@@ -1,7 +1,7 @@
 /** The options of `Walnut.start`, in all the forms that programs may write. */
 import type { LogLevel } from "../../base/platform/log.js";
 import type { EtcdOptions } from "../../client/index.js";
-import type { AutopilotOptions, AutopilotPart, BackupOptions, ServerOptions } from "../../server/embed/index.js";
+import type { AutopilotOptions, AutopilotPart, BackupOptions, ServerOptions } from "../../host/index.js";
 import type { MemberOptions } from "../../server/member/index.js";
 
 /** One URL, several with commas between them, or a list. */

@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { forwardedLog } from "../../base/platform/node/forwarded-log.js";
 import { packError } from "../../base/sent-errors.js";
-import type { ServerOptions } from "../../server/embed/index.js";
+import type { ServerOptions } from "../../host/index.js";
 import { startLocalMember } from "../local-member.js";
 import { LeaseCover } from "./lease-cover.js";
 import type { Assignment, LeaseOrder, Report } from "./messages.js";

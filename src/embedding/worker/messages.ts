@@ -2,7 +2,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { LogLine } from "../../base/platform/node/forwarded-log.js";
 import type { SentError } from "../../base/sent-errors.js";
-import type { ServerOptions } from "../../server/embed/index.js";
+import type { ServerOptions } from "../../host/index.js";
 import type { BootProgress } from "../../server/member/index.js";
 import type { Leader, MemberFacts } from "../running-member.js";
 

@@ -8,7 +8,7 @@ import { describeError, unreachable } from "../../base/errors.js";
 import { DiskError } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
 import { unpackError } from "../../base/sent-errors.js";
-import type { ServerOptions } from "../../server/embed/index.js";
+import type { ServerOptions } from "../../host/index.js";
 import { MemberError, RequestError } from "../../server/member/errors.js";
 import { reject } from "../options/read-values.js";
 import type { WorkerOptions } from "../options/types.js";

@@ -1,6 +1,6 @@
 /** A member of a cluster in memory. Its data and its URLs stay when it stops. */
 import { invariant } from "../../base/errors.js";
-import { platformOf, Surroundings } from "../../server/embed/surroundings.js";
+import { platformOf, Surroundings } from "../../host/surroundings.js";
 import type { HandlerTable, SharedPort } from "../../net/grpc/index.js";
 import { MemoryDisk } from "../../base/platform/memory/index.js";
 import type { Platform } from "../../base/platform/index.js";

@@ -5,7 +5,7 @@
  */
 import { invariant } from "../../base/errors.js";
 import { Etcd } from "../../client/index.js";
-import { keepingAlive } from "../../server/embed/surroundings.js";
+import { keepingAlive } from "../../host/surroundings.js";
 import type { Member } from "../../server/member/index.js";
 import { Changes } from "../changes.js";
 import { expireLease, type LeaseTarget } from "../leases/end-leases.js";

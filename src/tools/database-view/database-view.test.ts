@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { openBolt } from "../../storage/bolt/index.js";
 import { Client, RangeRequest } from "../../client/index.js";
-import { MemberServer } from "../../server/embed/index.js";
+import { MemberServer } from "../../host/index.js";
 import { revisionBytes } from "../../storage/mvcc/index.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { encodeKeyValue, type KeyValue } from "../../base/proto/index.js";

@@ -3,7 +3,7 @@ import { WireError } from "../../base/bytes.js";
 import { BoltError, type OnProgress } from "../../storage/bolt/index.js";
 import { MvccError } from "../../storage/mvcc/errors.js";
 import type { Clock, Disk, DiskFile } from "../../base/platform/index.js";
-import type { SalvageReport } from "../salvage/index.js";
+import type { SalvageReport } from "../../recovery/salvage/index.js";
 import { oneFileDisk } from "./one-file-disk.js";
 import { createTemporary } from "./temporary-file.js";
 
@@ -38,7 +38,7 @@ export async function maybeSalvage(
   target?: string,
 ): Promise<DiskFile | undefined> {
   if (onDamage === undefined) return undefined;
-  const { SalvageError, withSalvage } = await import("../salvage/index.js");
+  const { SalvageError, withSalvage } = await import("../../recovery/salvage/index.js");
   let copy: DiskFile | undefined;
   try {
     const options = { path: name, onProgress: (_: string, done: number, total: number) => onProgress(done, total) };

@@ -8,9 +8,9 @@ import { encodeWalMetadata } from "../../base/proto/wal.js";
 import { createWal } from "../../storage/wal/index.js";
 import { encodeMembershipUpdate } from "../../server/member/log/membership-requests.js";
 import { waysOut } from "./ways-out.js";
-import { readDirectory, type DirectoryFacts } from "./read-directory.js";
-import { judge, type Verdict, type VerdictKind } from "./judge.js";
-import { completeRepair, repairDirectory } from "./repair.js";
+import { readDirectory, type DirectoryFacts } from "../../recovery/verdict/read-directory.js";
+import { judge, type Verdict, type VerdictKind } from "../../recovery/verdict/judge.js";
+import { completeRepair, repairDirectory } from "../../recovery/verdict/repair.js";
 import {
   contentOf,
   DATA_DIR,

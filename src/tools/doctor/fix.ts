@@ -1,11 +1,11 @@
 /** Everything that `--fix` does to one directory, in the order in which one step makes the next one possible. */
 import type { Platform } from "../../base/platform/index.js";
-import type { OnSalvageProgress } from "../salvage/index.js";
-import type { Examined } from "./clusters.js";
-import { conditionOf } from "./conditions.js";
-import type { DirectoryFacts } from "./read-directory.js";
-import { completeRepair, repairDirectory, type RepairOptions } from "./repair.js";
-import { completeSalvage, installSalvage } from "./salvage/install.js";
+import type { OnSalvageProgress } from "../../recovery/salvage/index.js";
+import type { Examined } from "../../recovery/verdict/clusters.js";
+import { conditionOf } from "../../recovery/verdict/conditions.js";
+import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
+import { completeRepair, repairDirectory, type RepairOptions } from "../../recovery/verdict/repair.js";
+import { completeSalvage, installSalvage } from "../../recovery/verdict/salvage/install.js";
 
 export interface FixOptions extends RepairOptions {
   readonly acceptLoss: boolean;

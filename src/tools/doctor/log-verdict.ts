@@ -6,7 +6,7 @@ import type { LogHistory } from "../../storage/wal/history.js";
 import { doctorCommand } from "../../server/member/start/refusal.js";
 import { gatherStartFacts } from "../../server/member/start/start-facts.js";
 import { planStart } from "../../server/member/start/start-plan.js";
-import type { Refusal } from "./read-database.js";
+import type { Refusal } from "../../recovery/verdict/read-database.js";
 
 /** The part of `planStart`'s decision that concerns the log. */
 export interface LogVerdict {

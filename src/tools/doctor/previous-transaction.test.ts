@@ -13,7 +13,7 @@ import {
   stopMember,
   timePassesUntil,
 } from "../../server/member/testing/fixture.js";
-import { isEtcdStuck } from "./judge.js";
+import { isEtcdStuck } from "../../recovery/verdict/judge.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
 

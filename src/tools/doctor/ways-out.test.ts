@@ -16,9 +16,9 @@ import {
   timePassesUntil,
 } from "../../server/member/testing/fixture.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
-import type { Examined } from "./clusters.js";
-import { historyOf, isEtcdStuck } from "./judge.js";
-import { withSalvageFacts } from "./salvage/read-salvage.js";
+import type { Examined } from "../../recovery/verdict/clusters.js";
+import { historyOf, isEtcdStuck } from "../../recovery/verdict/judge.js";
+import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
 import { examine, fix, purge, segmentsOf } from "./testing/examine.js";
 import { waysOut } from "./ways-out.js";
 import { LOSES_NOTHING, withoutEndpointsVariable } from "./ways/way-out.js";

@@ -6,10 +6,10 @@
  */
 import { shellPath } from "../../base/shell-word.js";
 import type { Member } from "../../storage/membership/member.js";
-import { conditionOf } from "./conditions.js";
-import { adviceFor } from "./elsewhere/place.js";
-import type { Recovery, Verdict } from "./judge.js";
-import type { DirectoryFacts } from "./read-directory.js";
+import { conditionOf } from "../../recovery/verdict/conditions.js";
+import { adviceFor } from "../../recovery/verdict/other-place.js";
+import type { Recovery, Verdict } from "../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { fromFlags, newClusterWays, salvageLoss } from "./salvage/ways.js";
 import { restoreWays } from "./ways/alone.js";
 import { alarmWays, checkCommand, ownerWay, searchFlag, spaceWays } from "./ways/conditions.js";

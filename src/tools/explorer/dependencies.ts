@@ -4,8 +4,8 @@ import type { Connection } from "../cluster-doctor/index.js";
 import type { OnDamage } from "../database-view/index.js";
 import type { TimeText } from "../history/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
-import type { Verdict } from "../doctor/judge.js";
-import type { DirectoryFacts } from "../doctor/read-directory.js";
+import type { Verdict } from "../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import type { VerdictView } from "./views.js";
 
 /** The texts of the commands, so that the page says the same. */

@@ -7,7 +7,7 @@ import { RangeRequest, TxnRequest } from "../../base/proto/generated/etcdserverp
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { utf8FromText } from "../../base/text.js";
 import { Client } from "../../client/index.js";
-import type { MemberServer } from "../../server/embed/index.js";
+import type { MemberServer } from "../../host/index.js";
 import type { ExplorerPlace } from "./index.js";
 import { Fixture } from "./testing/fixture.js";
 import { startMember, writeSampleKeys } from "./testing/sample-keys.js";

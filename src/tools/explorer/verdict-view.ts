@@ -1,8 +1,8 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
-import { judge, quorumOf, type Verdict } from "../doctor/judge.js";
+import { judge, quorumOf, type Verdict } from "../../recovery/verdict/judge.js";
 import { readWithSurroundings } from "../doctor/elsewhere/find.js";
-import type { DirectoryFacts } from "../doctor/read-directory.js";
-import { withSalvageFacts } from "../doctor/salvage/read-salvage.js";
+import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
+import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
 import { waysOut } from "../doctor/ways-out.js";
 import type { ExplorerDependencies, OnProgress } from "./dependencies.js";
 import type { VerdictView } from "./views.js";

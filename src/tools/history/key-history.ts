@@ -4,7 +4,7 @@
  * `db` has the versions since the last compaction, the log the requests. They are matched without replaying the log where that is certain
  * (`match-versions.ts`). Where it is not, or where the log has requests for older versions, the log is replayed, if it begins at entry 1.
  */
-import { ReplayError, replay } from "../replay/index.js";
+import { ReplayError, replay } from "../../recovery/replay/index.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { DiskError } from "../../base/platform/disk.js";
 import { listSegments } from "../../storage/wal/index.js";

@@ -1,6 +1,6 @@
 /** A log, and the files with more information about its entries. They are beside it, unless it has a directory of its own or is in an archive. */
-import { ArrivalNotes, readArrivals } from "../archive/arrival-times.js";
-import { listSnapshots, listTimes, SNAPSHOTS_FOLDER } from "../archive/layout.js";
+import { ArrivalNotes, readArrivals } from "../../backup/archive/arrival-times.js";
+import { listSnapshots, listTimes, SNAPSHOTS_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember } from "../../storage/data-directory/index.js";
 import type { FoundLog } from "../inspect/source-parts.js";
 import { joinPath, parentPath, type Disk } from "../../base/platform/index.js";

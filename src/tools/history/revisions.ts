@@ -1,5 +1,5 @@
 /** Which entry of a log made which revision. */
-import { replay, ReplayError, type ReplayOptions } from "../replay/index.js";
+import { replay, ReplayError, type ReplayOptions } from "../../recovery/replay/index.js";
 import { keyAtRevision } from "./db-versions.js";
 import { HistoryError } from "./errors.js";
 import { readKeyHistory, type HistoryOptions } from "./key-history.js";

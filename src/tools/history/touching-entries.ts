@@ -1,7 +1,7 @@
 /** Collects from a log the requests that may have changed one key, with their dates and who made them. */
 import { textFromUtf8 } from "../../base/text.js";
 import type { Log } from "../../base/platform/index.js";
-import type { ReplayDependencies } from "../replay/index.js";
+import type { ReplayDependencies } from "../../recovery/replay/index.js";
 import { EntryParts, RequestField } from "../../base/proto/entry-parts.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { EntryType } from "../../base/proto/raft.js";

@@ -2,7 +2,7 @@
  * What a command was given to read (docs/inspecting.md, "Sources"). Every command finds the kind with `findSource`, and then asks
  * `source-parts.ts` for the part that it needs.
  */
-import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../archive/layout.js";
+import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../../backup/archive/layout.js";
 import { layoutOfMember, locate, type Layout } from "../../storage/data-directory/index.js";
 import { baseName, DiskError, joinPath, parentPath, type Disk } from "../../base/platform/disk.js";
 import { isBackupUrl } from "../../base/url-as-path.js";

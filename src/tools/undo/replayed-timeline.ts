@@ -2,10 +2,15 @@
 import type { CodedError } from "../../base/errors.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { Store } from "../../storage/mvcc/index.js";
-import { copyBase } from "../replay/base.js";
-import { replay, type AppliedEntry, type ReplayDependencies, type ReplayProgress } from "../replay/index.js";
-import { describeEnd, type BaseFile } from "../replay/reach.js";
-import { StateMachine } from "../replay/state-machine.js";
+import { copyBase } from "../../recovery/replay/base.js";
+import {
+  replay,
+  type AppliedEntry,
+  type ReplayDependencies,
+  type ReplayProgress,
+} from "../../recovery/replay/index.js";
+import { describeEnd, type BaseFile } from "../../recovery/replay/reach.js";
+import { StateMachine } from "../../recovery/replay/state-machine.js";
 import { pairAt, type KeyState, type Located, type Place, type Points, type Timeline } from "./timeline.js";
 
 /** An empty database has revision 1, so this is that of the first change. */

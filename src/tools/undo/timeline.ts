@@ -7,7 +7,7 @@ import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { Store } from "../../storage/mvcc/index.js";
-import type { ReplayTarget } from "../replay/index.js";
+import type { ReplayTarget } from "../../recovery/replay/index.js";
 
 /** Why a value may not be the one that the key had. */
 export type Doubt =

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import test from "node:test";
-import { openCodec } from "../../../src/tools/backup/node/codec/codec.js";
+import { openCodec } from "../../../src/backup/continuous/node/codec/codec.js";
 import { skipWithout } from "../../support/tools.js";
 import { folder } from "./codec-fixture.js";
 import { bytesOf, noise } from "./conformance.js";

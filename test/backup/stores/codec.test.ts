@@ -3,8 +3,8 @@ import test from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { until } from "../../../src/base/testing/until.js";
 import { kibibytes, mebibytes } from "../../../src/base/units.js";
-import { openCodec } from "../../../src/tools/backup/node/codec/codec.js";
-import { slowCrc32 } from "../../../src/tools/backup/node/codec/gzip.js";
+import { openCodec } from "../../../src/backup/continuous/node/codec/codec.js";
+import { slowCrc32 } from "../../../src/backup/continuous/node/codec/gzip.js";
 import { fileWith, newKey } from "./codec-fixture.js";
 import { bytesOf, failingAfter, fails, noise, reusedParts } from "./conformance.js";
 

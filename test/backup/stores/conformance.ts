@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { createCipheriv } from "node:crypto";
 import test, { type TestContext } from "node:test";
 import { mebibytes } from "../../../src/base/units.js";
-import { BackupError, type BackupErrorCode } from "../../../src/server/backup/index.js";
-import type { ObjectStore } from "../../../src/tools/backup/object-store.js";
+import { BackupError, type BackupErrorCode } from "../../../src/backup/service/index.js";
+import type { ObjectStore } from "../../../src/backup/continuous/object-store.js";
 
 export async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const found: Item[] = [];

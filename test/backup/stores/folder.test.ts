@@ -16,8 +16,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { after, type TestContext } from "node:test";
 import { until } from "../../../src/base/testing/until.js";
-import { Files } from "../../../src/tools/backup/node/folder/files.js";
-import { FolderStore } from "../../../src/tools/backup/node/folder/folder-store.js";
+import { Files } from "../../../src/backup/continuous/node/folder/files.js";
+import { FolderStore } from "../../../src/backup/continuous/node/folder/folder-store.js";
 import { create, fails, keysIn, operationsOf, testConformance, textOf } from "./conformance.js";
 
 const top = mkdtempSync(join(tmpdir(), "walnut-folder-store-"));

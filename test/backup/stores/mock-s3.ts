@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from "node:module";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import type { TestContext } from "node:test";
-import { S3Store } from "../../../src/tools/backup/node/s3/s3-store.js";
+import { S3Store } from "../../../src/backup/continuous/node/s3/s3-store.js";
 import { s3Environment, useS3Environment } from "../../support/s3-environment.js";
 import { s3ErrorText, s3RequestOf, type S3Request } from "../../support/s3-proxy.js";
 

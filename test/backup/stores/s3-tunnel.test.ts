@@ -12,7 +12,7 @@ import { s3Environment } from "../../support/s3-environment.js";
 import { run } from "../../support/tools.js";
 
 const WRITER = `
-  import { S3Store } from ${JSON.stringify(new URL("../../../src/tools/backup/node/s3/s3-store.js", import.meta.url))};
+  import { S3Store } from ${JSON.stringify(new URL("../../../src/backup/continuous/node/s3/s3-store.js", import.meta.url))};
   const store = new S3Store({ url: "s3://bucket", bucket: "bucket", prefix: "" }, 3000);
   for (const key of "123") console.log(await store.create(key, Buffer.from("x")).then(String, (error) => error.detail));
   store.close();`;

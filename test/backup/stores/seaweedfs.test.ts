@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test, { after, before, type TestContext } from "node:test";
 import { mebibytes } from "../../../src/base/units.js";
-import { mergedKey } from "../../../src/tools/backup/format/keys.js";
-import { S3Store } from "../../../src/tools/backup/node/s3/s3-store.js";
+import { mergedKey } from "../../../src/backup/continuous/format/keys.js";
+import { S3Store } from "../../../src/backup/continuous/node/s3/s3-store.js";
 import { useS3Environment } from "../../support/s3-environment.js";
 import { S3Proxy } from "../../support/s3-proxy.js";
 import { Seaweedfs, skipWithoutSeaweedfs } from "../../support/seaweedfs.js";

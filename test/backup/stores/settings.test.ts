@@ -8,7 +8,7 @@ import {
   openBackupDependencies,
   parseBackupUrl,
   type BackupSettings,
-} from "../../../src/tools/backup/node/index.js";
+} from "../../../src/backup/continuous/node/index.js";
 import { s3Environment, useS3Environment } from "../../support/s3-environment.js";
 import { fileWith, folder, newKey } from "./codec-fixture.js";
 import { fails } from "./conformance.js";

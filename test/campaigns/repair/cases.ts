@@ -4,7 +4,7 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
-import { timingOf } from "../../../src/server/autopilot/settings.js";
+import { timingOf } from "../../../src/autopilot/settings.js";
 import { eventually } from "../../support/cluster.js";
 import { DIVERGENCES } from "../mishaps/damage/divergence.js";
 import { FILE_MISHAPS } from "../mishaps/damage/file-mishaps.js";

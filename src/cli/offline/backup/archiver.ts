@@ -13,9 +13,14 @@ import {
   backupSamples,
   type BackupErrorCode,
   type BackupState,
-} from "../../../server/backup/index.js";
-import { Backup, DEFAULT_TIMING, type BackupDependencies, type BackupTiming } from "../../../tools/backup/index.js";
-import { openBackupDependencies, scratchFolder } from "../../../tools/backup/node/index.js";
+} from "../../../backup/service/index.js";
+import {
+  Backup,
+  DEFAULT_TIMING,
+  type BackupDependencies,
+  type BackupTiming,
+} from "../../../backup/continuous/index.js";
+import { openBackupDependencies, scratchFolder } from "../../../backup/continuous/node/index.js";
 import { logOf } from "../../../tools/inspect/source-parts.js";
 import { cleanEnvironment } from "../../environment.js";
 import { type ArchiveFlags, parseTime } from "../archive-flags.js";

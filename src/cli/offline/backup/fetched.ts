@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import { CodedError } from "../../../base/errors.js";
 import { layoutOfMember } from "../../../storage/data-directory/index.js";
-import { listSnapshots, SNAPSHOTS_FOLDER } from "../../../tools/archive/layout.js";
-import { Catalog, fetchBackup, rebuildPoint, type Need } from "../../../tools/backup/index.js";
+import { listSnapshots, SNAPSHOTS_FOLDER } from "../../../backup/archive/layout.js";
+import { Catalog, fetchBackup, rebuildPoint, type Need } from "../../../backup/continuous/index.js";
 import type { Source } from "../../../tools/inspect/source.js";
 import { withTemporaryFolder } from "../../temporary-folders.js";
 import type { NodePlatform } from "../offline-command.js";

@@ -1,6 +1,6 @@
 /** `walnut archive hand-over`: gives a backup to another cluster. Loaded only for this command. */
-import { handOver } from "../../../tools/backup/index.js";
-import { openBackupDependencies } from "../../../tools/backup/node/index.js";
+import { handOver } from "../../../backup/continuous/index.js";
+import { openBackupDependencies } from "../../../backup/continuous/node/index.js";
 import type { NodePlatform } from "../offline-command.js";
 import { print } from "../print.js";
 

@@ -1,7 +1,7 @@
 /** `recover URL`. The database is made beside the output, from one snapshot and the frames up to the point. */
 import { dirname } from "node:path";
-import { Catalog, rebuildPoint, type BackupPoint } from "../../../tools/backup/index.js";
-import { appendDigest, ReplayError, type Recovered } from "../../../tools/replay/index.js";
+import { Catalog, rebuildPoint, type BackupPoint } from "../../../backup/continuous/index.js";
+import { appendDigest, ReplayError, type Recovered } from "../../../recovery/replay/index.js";
 import { withRemovalAtExit } from "../../temporary-folders.js";
 import type { NodePlatform } from "../offline-command.js";
 import { note } from "../print.js";

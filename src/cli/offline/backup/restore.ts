@@ -1,7 +1,7 @@
 /** `snapshot restore URL`. */
 import { memberIdText } from "../../../storage/membership/index.js";
-import { Catalog, restoreBackup, timeText } from "../../../tools/backup/index.js";
-import type { RestoreOptions } from "../../../tools/restore/index.js";
+import { Catalog, restoreBackup, timeText } from "../../../backup/continuous/index.js";
+import type { RestoreOptions } from "../../../recovery/restore/index.js";
 import { parseInitialCluster } from "../../../base/initial-cluster.js";
 import { shellWord } from "../../../base/shell-word.js";
 import { withRemovalAtExit } from "../../temporary-folders.js";

@@ -4,10 +4,10 @@ import { joinPath, type Clock, type Disk } from "../../../base/platform/index.js
 import { decodeWalMetadata } from "../../../base/proto/wal.js";
 import { hexText } from "../../../base/text.js";
 import type { Client, StatusResponse } from "../../../client/index.js";
-import { BackupError, type BackupSource, type KeysHash, type SourceStatus } from "../../../server/backup/index.js";
+import { BackupError, type BackupSource, type KeysHash, type SourceStatus } from "../../../backup/service/index.js";
 import { SegmentFollower } from "../../../storage/wal/follow/segment-follower.js";
 import { listSegments } from "../../../storage/wal/index.js";
-import { ArchiveError } from "../../../tools/archive/errors.js";
+import { ArchiveError } from "../../../backup/archive/errors.js";
 
 const VOTERS_MS = 5000;
 

@@ -1,5 +1,5 @@
 /** Gives a command the files of its source. Those of a backup are fetched; the code for that is loaded only then. */
-import type { Need } from "../../../tools/backup/index.js";
+import type { Need } from "../../../backup/continuous/index.js";
 import { SourceError } from "../../../tools/inspect/source-parts.js";
 import type { Source } from "../../../tools/inspect/source.js";
 import type { NodePlatform } from "../offline-command.js";

@@ -1,6 +1,6 @@
 /** Opens a backup for a command. Loaded only when a URL is given. */
-import type { BackupDependencies, RebuildProgress } from "../../../tools/backup/index.js";
-import { openBackupDependencies } from "../../../tools/backup/node/index.js";
+import type { BackupDependencies, RebuildProgress } from "../../../backup/continuous/index.js";
+import { openBackupDependencies } from "../../../backup/continuous/node/index.js";
 import { cleanEnvironment } from "../../environment.js";
 import type { NodePlatform } from "../offline-command.js";
 import { openBar, type Bar } from "../progress-bar.js";

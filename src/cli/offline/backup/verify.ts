@@ -6,7 +6,7 @@ import {
   verifyBackup,
   type BackupReport,
   type TimelineReport,
-} from "../../../tools/backup/index.js";
+} from "../../../backup/continuous/index.js";
 import { humanBytes } from "../../commands/go-text.js";
 import type { VerifyFlags } from "../archive-flags.js";
 import type { NodePlatform } from "../offline-command.js";

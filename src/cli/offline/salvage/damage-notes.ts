@@ -1,6 +1,6 @@
 /** For commands that read a damaged database as far as that is possible: they name the damage, and do not exit with 0. */
 import type { OnDamage } from "../../../tools/database-view/index.js";
-import { damageLines, lossLines } from "../../../tools/salvage/report-text.js";
+import { damageLines, lossLines } from "../../../recovery/salvage/report-text.js";
 import type { NodePlatform } from "../offline-command.js";
 import { note } from "../print.js";
 

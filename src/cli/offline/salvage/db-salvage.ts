@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { parentPath } from "../../../base/platform/disk.js";
 import { maybeDatabaseFile } from "../../../tools/inspect/source-parts.js";
-import type { Salvage, SalvageOptions, SalvageReport } from "../../../tools/salvage/index.js";
+import type { Salvage, SalvageOptions, SalvageReport } from "../../../recovery/salvage/index.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "../offline-command.js";
 import { note, print } from "../print.js";
 import { restoreAdvice } from "../restore-advice.js";
@@ -39,7 +39,7 @@ export function registerDbSalvage(db: Command, { platform, exit }: OfflineContex
 
 async function salvageTo(platform: NodePlatform, given: string, flags: SalvageFlags): Promise<number> {
   const { damageLines, SalvageError, salvageJson, salvageLines, withSalvage } =
-    await import("../../../tools/salvage/index.js");
+    await import("../../../recovery/salvage/index.js");
   const { disk } = platform;
   const output = resolve(flags.output);
   if ((await disk.stat(output)) !== undefined) {
@@ -89,9 +89,9 @@ async function optionsOf(platform: NodePlatform, given: string, { walDir }: Salv
   const source = await sourceAt(platform.disk, given);
   const path = await databasePath(platform.disk, source, note);
   if (source.kind !== "directory" || maybeDatabaseFile(source) !== undefined) return { path };
-  const { historyOf } = await import("../../../tools/doctor/judge.js");
-  const { readDirectory } = await import("../../../tools/doctor/read-directory.js");
-  const { salvageOptionsOf } = await import("../../../tools/doctor/salvage/options.js");
+  const { historyOf } = await import("../../../recovery/verdict/judge.js");
+  const { readDirectory } = await import("../../../recovery/verdict/read-directory.js");
+  const { salvageOptionsOf } = await import("../../../recovery/verdict/salvage/options.js");
   const facts = await readDirectory(platform, source.path, {
     walDir: walDir === undefined ? undefined : resolve(walDir),
   });
@@ -103,7 +103,7 @@ async function optionsOf(platform: NodePlatform, given: string, { walDir }: Salv
 
 /** Returns the path of the list of keys, if there is one. */
 async function write(platform: NodePlatform, salvage: Salvage, output: string): Promise<string | null> {
-  const { appendDigest } = await import("../../../tools/replay/recover.js");
+  const { appendDigest } = await import("../../../recovery/replay/recover.js");
   const { disk } = platform;
   const unfinished = `${output}.part`;
   try {

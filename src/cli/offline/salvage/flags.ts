@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { Disk } from "../../../base/platform/disk.js";
 import { releaseMemory } from "../../../tools/database-view/buffer-collector.js";
 import { databaseOf } from "../../../tools/inspect/source-parts.js";
-import type { OnSalvageProgress, SalvagePhase } from "../../../tools/salvage/index.js";
+import type { OnSalvageProgress, SalvagePhase } from "../../../recovery/salvage/index.js";
 import { openBar, type Bar } from "../progress-bar.js";
 import { sourceAt } from "../source.js";
 

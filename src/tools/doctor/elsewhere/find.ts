@@ -9,15 +9,15 @@ import {
   type Layout,
 } from "../../../storage/data-directory/index.js";
 import { walExists } from "../../../storage/wal/index.js";
-import { historyOf, isDatabaseForeign, judge, lastKnownIndex, ownerOf } from "../judge.js";
+import { historyOf, isDatabaseForeign, judge, lastKnownIndex, ownerOf } from "../../../recovery/verdict/judge.js";
 import {
   DirectoryError,
   readDirectory,
   readLayout,
   type DirectoryFacts,
   type ReadDirectoryOptions,
-} from "../read-directory.js";
-import { adviceFor, type Place } from "./place.js";
+} from "../../../recovery/verdict/read-directory.js";
+import { adviceFor, type Place } from "../../../recovery/verdict/other-place.js";
 
 type Dependencies = Pick<Platform, "disk" | "clock">;
 

@@ -1,9 +1,9 @@
 /** The ways out that salvage a damaged `db`. Pure. */
 import { shellPath } from "../../../base/shell-word.js";
 import { joinPath } from "../../../base/platform/index.js";
-import { lossSummary, type SalvageLoss } from "../../salvage/index.js";
-import { identityOf, lossAfter, ownerOf, type Verdict } from "../judge.js";
-import type { DirectoryFacts } from "../read-directory.js";
+import { lossSummary, type SalvageLoss } from "../../../recovery/salvage/index.js";
+import { identityOf, lossAfter, ownerOf, type Verdict } from "../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { restoreCommands, UNKNOWN_SEAT, unusedPath } from "../ways/new-directory.js";
 import { commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "../ways/way-out.js";
 

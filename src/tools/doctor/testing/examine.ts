@@ -4,10 +4,10 @@ import type { SimDisk } from "../../../../sim/index.js";
 import { DATA_DIR, machineOf, timePassesUntil, tinyOptions } from "../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { listSegments } from "../../../storage/wal/index.js";
-import type { Examined } from "../clusters.js";
+import type { Examined } from "../../../recovery/verdict/clusters.js";
 import { readWithSurroundings } from "../elsewhere/find.js";
 import { fixDirectory } from "../fix.js";
-import { judge } from "../judge.js";
+import { judge } from "../../../recovery/verdict/judge.js";
 
 const { segmentBytes } = tinyOptions;
 

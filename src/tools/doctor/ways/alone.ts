@@ -1,6 +1,6 @@
 /** The ways out for a cluster of one that make a new directory: from `db`, or from a backup. Pure. */
-import { historyOf, isDatabaseForeign, lossAfter, membersOf, type Verdict } from "../judge.js";
-import type { DirectoryFacts } from "../read-directory.js";
+import { historyOf, isDatabaseForeign, lossAfter, membersOf, type Verdict } from "../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { recoverCommand, restoreCommands, UNKNOWN_SEAT, type SnapshotSource } from "./new-directory.js";
 import { commandsOf, losing, stateLoss, type WayOut } from "./way-out.js";
 

@@ -4,9 +4,9 @@ import { shellPath } from "../../../base/shell-word.js";
 import { gibibytes } from "../../../base/units.js";
 import { doctorCommand } from "../../../server/member/start/refusal.js";
 import { memberIdText } from "../../../storage/membership/member.js";
-import type { Condition } from "../conditions.js";
-import { contentOf, membersOf, type Verdict } from "../judge.js";
-import type { DirectoryFacts } from "../read-directory.js";
+import type { Condition } from "../../../recovery/verdict/conditions.js";
+import { contentOf, membersOf, type Verdict } from "../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { accessClause, endpointsFlag } from "./membership.js";
 import { commandsOf, LOSES_NOTHING, losing, type WayOut } from "./way-out.js";
 

@@ -1,8 +1,8 @@
 /** The ways out that need the other members of a cluster. Pure. */
 import { shellArguments, shellWord } from "../../../base/shell-word.js";
 import { memberIdText, type Member } from "../../../storage/membership/member.js";
-import { identityOf, membersOf } from "../judge.js";
-import type { DirectoryFacts } from "../read-directory.js";
+import { identityOf, membersOf } from "../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { moveAsideCommands, nameOf } from "./new-directory.js";
 import { LOSES_NOTHING, losing, type WayOut } from "./way-out.js";
 

@@ -1,8 +1,8 @@
 /** The ways out for a cluster that has no majority left. Pure. */
-import { inferOwner, type Examined } from "../clusters.js";
-import { historyOf, identityOf, membersOf, ownContentOf, ownerOf } from "../judge.js";
-import { isRunning, type ClusterVerdict } from "../members/judge-cluster.js";
-import { usableContentOf } from "../members/read-comparison.js";
+import { inferOwner, type Examined } from "../../../recovery/verdict/clusters.js";
+import { historyOf, identityOf, membersOf, ownContentOf, ownerOf } from "../../../recovery/verdict/judge.js";
+import { isRunning, type ClusterVerdict } from "../../../recovery/verdict/members/judge-cluster.js";
+import { usableContentOf } from "../../../recovery/verdict/members/read-comparison.js";
 import { accessClause, endpointsFlag } from "./membership.js";
 import { recoverCommand, restoreCommands, UNKNOWN_SEAT, type SnapshotSource } from "./new-directory.js";
 import { byLoss, commandsOf, losing, stateLoss, type StatedLoss, type WayOut } from "./way-out.js";

@@ -7,7 +7,7 @@ import { shellPath, shellWord } from "../../../base/shell-word.js";
 import { joinPath } from "../../../base/platform/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import type { Member } from "../../../storage/membership/member.js";
-import type { DirectoryFacts } from "../read-directory.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 
 /** Name and peer URLs of a member, or placeholders. */
 export type Seat = Pick<Member, "name" | "peerUrls">;

@@ -9,7 +9,7 @@ import {
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { utf8FromText } from "../../../base/text.js";
 import type { Client } from "../../../client/index.js";
-import { MemberServer } from "../../../server/embed/index.js";
+import { MemberServer } from "../../../host/index.js";
 
 /** The time of a member, in milliseconds since 1970. */
 export interface SetClock {

@@ -1,7 +1,7 @@
 /** The files of a log: its segments, snapshots and damage. */
 import { joinPath } from "../../../base/platform/index.js";
-import { contentOf } from "../../doctor/judge.js";
-import type { DirectoryFacts } from "../../doctor/read-directory.js";
+import { contentOf } from "../../../recovery/verdict/judge.js";
+import type { DirectoryFacts } from "../../../recovery/verdict/read-directory.js";
 import { describeTime } from "../../history/time-text.js";
 import type { ExplorerDependencies } from "../dependencies.js";
 import { type LogFacts, placeOf } from "./read/log-changes.js";

@@ -5,7 +5,7 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import { latin1FromBytes, utf8FromText } from "../../../base/text.js";
 import { tableOf, withDatabaseFile, type FileDependencies } from "../../../storage/data-directory/index.js";
 import { BUCKETS, isTombstoneKey, mainOf } from "../../../storage/mvcc/index.js";
-import type { BaseFile } from "../../replay/reach.js";
+import type { BaseFile } from "../../../recovery/replay/reach.js";
 import { pairAt, type Doubt, type Steps } from "../timeline.js";
 import { MISSING, recordOf, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.js";
 import type { LogPass } from "./log-pass.js";

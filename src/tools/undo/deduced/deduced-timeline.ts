@@ -6,8 +6,8 @@
  */
 import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import type { Store } from "../../../storage/mvcc/index.js";
-import { ReplayError, type ReplayDependencies, type ReplayProgress } from "../../replay/index.js";
-import type { BaseFile } from "../../replay/reach.js";
+import { ReplayError, type ReplayDependencies, type ReplayProgress } from "../../../recovery/replay/index.js";
+import type { BaseFile } from "../../../recovery/replay/reach.js";
 import {
   pairAt,
   type KeyState,

@@ -13,8 +13,8 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import { latin1FromBytes } from "../../../base/text.js";
 import { mebibytes } from "../../../base/units.js";
 import { Backend, Store, type KeySpan } from "../../../storage/mvcc/index.js";
-import type { ReplayDependencies } from "../../replay/index.js";
-import { SCRATCH_ENGINE } from "../../replay/state-machine.js";
+import type { ReplayDependencies } from "../../../recovery/replay/index.js";
+import { SCRATCH_ENGINE } from "../../../recovery/replay/state-machine.js";
 import type { Doubt } from "../timeline.js";
 
 /** The state of a key after a change. Numbers are 0 where they are not known. */

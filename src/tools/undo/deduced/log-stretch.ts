@@ -4,7 +4,7 @@ import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserv
 import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import { scanWal, type ReadDependencies } from "../../../storage/wal/index.js";
-import { readCommitted } from "../../replay/committed-entries.js";
+import { readCommitted } from "../../../recovery/replay/committed-entries.js";
 
 /** The indexes of the first and the last entry. */
 export interface Stretch {

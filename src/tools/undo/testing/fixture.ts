@@ -21,7 +21,7 @@ import {
   type RunningMember,
 } from "../../../server/member/testing/fixture.js";
 import { listSegments } from "../../../storage/wal/index.js";
-import { findDatabases } from "../../replay/reach.js";
+import { findDatabases } from "../../../recovery/replay/reach.js";
 import { withDeducedTimeline, type DeducedTimeline } from "../deduced/deduced-timeline.js";
 import {
   PutBack,

@@ -1,0 +1,287 @@
+/**
+ * Runs a member, and runs it again where an operator would: after moving aside files that are of no use any more. Each start has its own ports
+ * and its own `Member`, like a new process.
+ *
+ *     open the ports → repair the files or move them aside, if the last run asks for it → arrive or return → serve, with rounds → close
+ */
+import { CodedError } from "../base/errors.js";
+import type { Platform } from "../base/platform/index.js";
+import { resolvePeerUrls } from "../storage/membership/peer-addresses.js";
+import { layoutOf } from "../storage/data-directory/index.js";
+import { sourceOfMember, type BackupService } from "../backup/service/index.js";
+import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../server/member/index.js";
+import { asideCauseOf } from "./decide-set-aside.js";
+import { AutopilotError } from "./errors.js";
+import { Notes } from "./history/notes.js";
+import { historyOfMember } from "./history/own-history.js";
+import type { Journal } from "./journal.js";
+import { Admissions } from "./members/admissions.js";
+import { arrive } from "./members/arrive.js";
+import { mayForceUnread, Returns } from "./members/returns.js";
+import { MembersPart } from "./members/members-part.js";
+import { StartAgain, type NextStart, type Unusable } from "./next-start.js";
+import { Orders } from "./orders/orders.js";
+import type { PilotContext, RunningPart } from "./part.js";
+import type { LoadDoctor } from "./repair/doctor.js";
+import { RepairPart } from "./repair/repair-part.js";
+import { Repairs } from "./repair/repairs.js";
+import { suspicionOf } from "./repair/suspicion.js";
+import { installRestored } from "./restore/restored-files.js";
+import { runRounds } from "./rounds.js";
+import { Run, type Ports } from "./run.js";
+import { completeSetAside } from "./set-aside.js";
+import { setAsideWhenSafe } from "./set-aside-when-safe.js";
+import { readSettingFile } from "./setting-files.js";
+import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
+import { SpacePart } from "./space/space-part.js";
+import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } from "./wanted-list.js";
+
+export interface AutopilotDependencies {
+  readonly platform: Platform;
+  readonly journal: Journal;
+  readonly loadDoctor: LoadDoctor;
+  /** Backs the member up whenever it serves. With the part `members`, it is restored when all members are empty. */
+  readonly backup?: BackupService | undefined;
+  /** Opens the ports again, for a further start. */
+  readonly reopen: () => Promise<Ports>;
+  /** The member has ended for a reason that autopilot cannot help, after it had begun to serve. Its ports are closed. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+export class Autopilot {
+  readonly #settings: AutopilotSettings;
+  readonly #options: MemberOptions;
+  readonly #d: AutopilotDependencies;
+  #run: Run | undefined;
+  /** That of the current run's member, from when it has booted. */
+  #clusterId: bigint | undefined;
+  #running: Promise<void> | undefined;
+  #stop: AutopilotError | undefined;
+  #hasServed = false;
+  /** Set with the part `repair`. */
+  #repairs: Repairs | undefined;
+  /** The last run in which the member has served. */
+  #served: Run | undefined;
+  /** The last run whose start was forced. */
+  #forced: Run | undefined;
+  /** Those of the current run's member, with the part `members`. */
+  #notes: Notes | undefined;
+  readonly #returns = new Returns();
+
+  constructor(settings: AutopilotSettings, options: MemberOptions, dependencies: AutopilotDependencies) {
+    this.#settings = settings;
+    this.#options = options;
+    this.#d = dependencies;
+  }
+
+  /**
+   * Resolves when the member serves for the first time, which may take as long as the others stay away. Call it once.
+   *
+   * @throws MemberError, or the error of the module that failed; AutopilotError `AUTOPILOT_STOPPED`. The ports are closed then
+   */
+  start(ports: Ports): Promise<void> {
+    return new Promise((resolve) => {
+      const running = this.#runAll(ports, resolve);
+      this.#running = running.catch((error: unknown) => {
+        if (!this.#hasServed) resolve(running);
+        else if (this.#stop === undefined) this.#d.onFailure(error);
+        else if (error !== this.#stop) throw error;
+      });
+    });
+  }
+
+  /** Stops the member, also during its start, and closes the ports. */
+  async stop(): Promise<void> {
+    this.#stop ??= new AutopilotError("AUTOPILOT_STOPPED", "the member was stopped");
+    this.#run?.end(this.#stop);
+    await this.#running;
+  }
+
+  async #runAll(first: Ports, onServing: () => void): Promise<never> {
+    const context = await this.#openContext().catch(async (error: unknown) => {
+      await first.close(undefined);
+      throw error;
+    });
+    let plan: NextStart = { kind: "start" };
+    for (let ports = first; ; ports = await this.#d.reopen()) {
+      const run = new Run(context, ports);
+      this.#run = run;
+      this.#clusterId = undefined;
+      if (this.#stop !== undefined) run.end(this.#stop);
+      const cause = await this.#runOnce(run, plan, onServing);
+      const next: NextStart | undefined = await this.#nextAfter(run, plan, cause);
+      if (this.#stop !== undefined) throw cause instanceof StartAgain ? this.#stop : cause;
+      if (next === undefined) throw cause;
+      plan = next;
+    }
+  }
+
+  /** Undefined if autopilot cannot help. @param last what the run began with */
+  async #nextAfter(run: Run, last: NextStart, cause: unknown): Promise<NextStart | undefined> {
+    if (cause instanceof StartAgain) return cause.next;
+    if (cause instanceof AutopilotError && cause.code === "AUTOPILOT_RESTORED") return { kind: "start" };
+    if (last.kind === "repair" && last.suspicion.error === cause) return undefined;
+    const hasServed = this.#served === run;
+    const suspicion = suspicionOf(cause, hasServed);
+    // A forced start that fails is left to the person who forces it.
+    if (this.#forced === run && !hasServed) return undefined;
+    const { orders } = run.context;
+    if (orders.force === "flag" && suspicion?.sign === "refused") return { kind: "force-unread", refusal: cause };
+    orders.force = undefined;
+    const unusable = await this.#unusableAfter(run.context, cause);
+    return unusable ?? (this.#repairs && suspicion && { kind: "repair", suspicion });
+  }
+
+  async #openContext(): Promise<PilotContext> {
+    const { platform, journal, backup } = this.#d;
+    const [settings, options] = [this.#settings, this.#options];
+    checkOptions(options);
+    checkSettings(settings, options);
+    // Now, and not on the day when a member needs it to come back.
+    if (settings.rootPasswordFile !== undefined)
+      await readSettingFile(platform.disk, "--autopilot-root-password-file", settings.rootPasswordFile);
+    const lists = await ListSource.open(() => this.#readList());
+    const orders = new Orders(platform, journal, options.dataDir);
+    const isLeftOver =
+      settings.parts.includes("members") && (await Notes.read(platform, options.dataDir)).content.isForceFlagSpent;
+    if (options.forceNewCluster && !isLeftOver) orders.force = "flag";
+    const context = { platform, settings, options, timing: timingOf(options), journal, orders, lists, backup };
+    if (settings.parts.includes("repair")) this.#repairs = new Repairs(context, this.#d.loadDoctor);
+    return context;
+  }
+
+  async #readList(): Promise<WantedList> {
+    const { initialCluster, initialClusterToken: token } = this.#options;
+    const path = this.#settings.membersFile;
+    if (path === undefined) return wantedList(initialCluster, token);
+    return parseMembersFile(
+      path,
+      await readSettingFile(this.#d.platform.disk, "--autopilot-members-file", path),
+      token,
+    );
+  }
+
+  /** @returns the cause of its end, when everything is closed */
+  async #runOnce(run: Run, plan: NextStart, onServing: () => void): Promise<unknown> {
+    let member: Member | undefined;
+    try {
+      if (await this.#prepare(run, plan)) this.#forced = run;
+      member = await this.#startMember(run);
+      run.ports.serve(member);
+      this.#d.backup?.follow(sourceOfMember(member, this.#options, () => this.#notes?.content.uncheckedAfter));
+      this.#hasServed = true;
+      this.#served = run;
+      onServing();
+    } catch (error) {
+      run.end(error);
+    }
+    const cause = await run.ended;
+    try {
+      await run.ports.close(member);
+    } finally {
+      await this.#d.backup?.unfollow();
+    }
+    return cause;
+  }
+
+  /** Does what must be done to the files before the member reads them. @returns whether its start is forced */
+  async #prepare(run: Run, plan: NextStart): Promise<boolean> {
+    const { settings, orders } = run.context;
+    switch (plan.kind) {
+      case "start":
+        return orders.force === "flag" && !settings.parts.includes("members");
+      case "force":
+        return true;
+      case "force-unread":
+        if (await mayForceUnread(run)) return true;
+        throw plan.refusal;
+      case "repair": {
+        const unusable = await this.#repairs!.repair(run, plan.suspicion);
+        return unusable !== undefined && this.#prepare(run, unusable);
+      }
+      case "set-aside":
+        await setAsideWhenSafe(run, plan);
+        return false;
+    }
+  }
+
+  async #startMember(run: Run): Promise<Member> {
+    const { platform, settings, options, orders } = run.context;
+    const managesMembers = settings.parts.includes("members");
+    const forceNewCluster = this.#forced === run;
+    if (run.context.backup !== undefined)
+      await installRestored(platform.disk, layoutOf(options.dataDir, options.walDir));
+    await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
+    await this.#repairs?.completeInterrupted();
+    run.throwIfAborted();
+    let isNew = false;
+    const identify = async (): ReturnType<typeof arrive> => {
+      isNew = true;
+      await checkOwnPlace(run.context);
+      return arrive(run);
+    };
+    return run.ports.startMember(
+      // With `new`, a log without entries would be taken for that of a founder by the flags.
+      { ...options, forceNewCluster, ...(managesMembers ? { initialClusterState: "existing" } : {}) },
+      {
+        identify: managesMembers ? identify : undefined,
+        forcesWholeLog: managesMembers,
+        onBooted: async (member) => {
+          if (!isNew) this.#d.backup?.answerFor(member.clusterId.toString(16));
+          this.#clusterId = member.clusterId;
+          run.throwIfAborted();
+          if (!isNew && !forceNewCluster) await this.#repairs?.checkOwnLog(run, member);
+          const notes = (this.#notes = managesMembers ? await openNotes(run, member) : undefined);
+          if (notes !== undefined && !isNew && !forceNewCluster) await this.#returns.check(run, member, notes);
+          orders.hasForcedByFlag ||= forceNewCluster && orders.force === "flag";
+          orders.force = undefined;
+          await notes?.save({ isForceFlagSpent: options.forceNewCluster });
+          run.throwIfAborted();
+          startParts(run, member, notes, this.#repairs);
+        },
+        signal: run,
+        onFailure: (error) => run.end(error),
+      },
+    );
+  }
+
+  /** Undefined if autopilot cannot help. */
+  async #unusableAfter({ settings, options, lists }: PilotContext, error: unknown): Promise<Unusable | undefined> {
+    if (!(error instanceof CodedError) || !settings.parts.includes("members")) return undefined;
+    const self = { name: options.name, peerUrls: options.initialAdvertisePeerUrls };
+    const cause = asideCauseOf(String(error.code), isListed(await lists.refresh(), self));
+    if (cause === undefined) return undefined;
+    const finding = cause === "removed" ? "this member was removed from the cluster, but is on the list" : error.detail;
+    return { kind: "set-aside", cause, finding, clusterId: this.#clusterId };
+  }
+}
+
+/** The checks of a new cluster's flags, with the list in place of `--initial-cluster`. A member that is not on a file's list waits for that. */
+async function checkOwnPlace({ platform, settings, options, lists }: PilotContext): Promise<void> {
+  const initialCluster = new Map(lists.list.places.map(({ name, peerUrls }) => [name, peerUrls]));
+  if (settings.membersFile !== undefined && !initialCluster.has(options.name)) return;
+  await checkInitialCluster({ ...options, initialCluster, initialClusterState: "new" }, (urls) =>
+    resolvePeerUrls(platform, urls),
+  );
+}
+
+/** From now on, the member tells the others its history. */
+async function openNotes({ context, responder }: Run, member: Member): Promise<Notes> {
+  const notes = await Notes.read(context.platform, context.options.dataDir);
+  notes.learn(member.log);
+  responder.files = () => ({ history: historyOfMember(member, notes), listedUrls: notes.content.listedUrls });
+  return notes;
+}
+
+/** @param notes set with the part `members` */
+function startParts(run: Run, member: Member, notes: Notes | undefined, repairs: Repairs | undefined): void {
+  const { context } = run;
+  const admissions = new Admissions(member, context.settings.checksPeerCertificates);
+  run.responder.onRunning(member, admissions);
+  const parts: RunningPart[] = [];
+  member.cluster.addsSecondAsLearner = notes !== undefined;
+  if (notes !== undefined) parts.push(new MembersPart(run, member, notes, admissions));
+  if (context.settings.parts.includes("space")) parts.push((run.responder.space = new SpacePart(run, member)));
+  if (repairs !== undefined) parts.push(new RepairPart(run, member, repairs));
+  void runRounds(run, member, parts);
+}

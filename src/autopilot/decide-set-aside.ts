@@ -1,0 +1,112 @@
+/** Decides whether a member whose files are of no use any more moves them aside, and goes on as an empty one. */
+import { shellPath } from "../base/shell-word.js";
+import { isContained, relate } from "../backup/service/index.js";
+import { UNKNOWN_ID } from "./history/own-history.js";
+import { ownSide } from "./history/sides.js";
+import { askFor, waitFor, type Wait } from "./journal.js";
+import { otherSideWait } from "./members/waits.js";
+import { forceEffect, offer, setAsideEffect, type Offerer } from "./orders/choices.js";
+import { REPEAT_WINDOW_MS } from "./recent-events.js";
+import { FOLDERS_KEPT, type AsideCause, type FolderAside } from "./set-aside.js";
+import { isEmpty, maybeHistoryOf, runningOf, type Answer } from "./survey.js";
+
+const CAUSES: Readonly<Record<string, AsideCause>> = {
+  MEMBER_REMOVED: "removed",
+  RAFT_LOG_LOST: "outdated",
+  AUTOPILOT_OUTDATED: "outdated",
+  AUTOPILOT_UNUSED: "unused",
+};
+
+/**
+ * Why the files are of no use after a run that has ended with this code; undefined if they stay. A member that is not on its list keeps its data
+ * and ends. Without data it is an empty one, which waits to be listed.
+ */
+export function asideCauseOf(code: string, isListed: boolean): AsideCause | undefined {
+  const cause = CAUSES[code];
+  return isListed || cause === "unused" ? cause : undefined;
+}
+
+export interface SetAsideFacts extends Offerer {
+  readonly cause: AsideCause;
+  /** What is wrong with the files, as a clause. */
+  readonly finding: string;
+  /** Undefined if the files do not tell. */
+  readonly clusterId: bigint | undefined;
+  /** Asked with `confirm` while this member was not running, so a quorum is one without it. */
+  readonly answers: readonly Answer[];
+  readonly before: readonly FolderAside[];
+  readonly wallNow: number;
+  readonly waitedMs: number;
+  /** Time after which a missing quorum is no longer taken for an election. */
+  readonly patienceMs: number;
+  readonly backupUrl: string | undefined;
+  /** The names of the members that were seen running with a history that lacks entries of this one. */
+  readonly rivals: ReadonlySet<string>;
+}
+
+export type SetAside =
+  | { readonly kind: "set-aside" }
+  /** The history that had removed this member was given up. */
+  | { readonly kind: "start" }
+  | Wait;
+
+/** The members that have confirmed a quorum, and can add this one again. */
+function supporters({ answers, clusterId }: Pick<SetAsideFacts, "answers" | "clusterId">): Answer[] {
+  return answers.filter((answer) => {
+    const peer = runningOf(answer);
+    return (
+      peer?.hasQuorum === true &&
+      peer.clusterId === (clusterId ?? peer.clusterId) &&
+      answer.report!.parts.includes("members")
+    );
+  });
+}
+
+/** Those of them whose history does not contain that of this member. */
+export function rivalsAmong(facts: Pick<SetAsideFacts, "answers" | "clusterId" | "own">): Answer[] {
+  return supporters(facts).filter((answer) => {
+    const other = maybeHistoryOf(answer)!;
+    const { own } = facts;
+    // Without a log, the files tell neither their cluster nor its forced starts.
+    const known = own.memberId === UNKNOWN_ID ? { ...own, clusterId: other.clusterId, forks: undefined } : own;
+    return !isContained(relate(known, other));
+  });
+}
+
+export function decideSetAside(facts: SetAsideFacts): SetAside {
+  const { cause, finding, answers, own, backupUrl, rivals } = facts;
+  const [rival] = rivalsAmong(facts);
+  if (rival !== undefined) return otherSideWait(facts, "forked", rival);
+  const emptied = answers.filter((answer) => rivals.has(answer.name) && isEmpty(answer));
+  if (cause === "removed" && rivals.size > 0 && emptied.length === rivals.size) return { kind: "start" };
+  const repeats = repeatsWait(facts);
+  if (repeats !== undefined) return repeats;
+  if (supporters(facts).length > 0) return { kind: "set-aside" };
+  const ifForced =
+    ". If another member was started with --force-new-cluster by mistake, stop that one, run `walnut autopilot set-aside` on its data " +
+    "directory, and restart this member";
+  const reason = `${finding}. The files stay until another member with autopilot confirms a quorum without this one${cause === "removed" ? ifForced : ""}`;
+  if (facts.waitedMs < facts.patienceMs) return waitFor("no-quorum", reason);
+  if (cause === "damaged" || answers.some(({ cluster }) => cluster !== undefined))
+    return askFor("no-quorum", `${reason}. \`walnut doctor ${shellPath(facts.dataDir)}\` prints the other ways out`);
+  return offer(facts, "no-quorum", `${reason}. ${ownSide(own)}. Go on only if the other members are gone for good`, {
+    "set-aside": backupUrl && setAsideEffect(`restores the backup at ${backupUrl} once all members are empty`),
+    continue: forceEffect(own, backupUrl && "any newer entries from the backup"),
+  });
+}
+
+/** Set when files were moved aside too often, for any cause. */
+export function repeatsWait(
+  facts: Pick<SetAsideFacts, "finding" | "dataDir" | "before" | "wallNow">,
+): Wait | undefined {
+  const { finding, wallNow } = facts;
+  const recent = facts.before.filter((folder) => folder.cause !== "unused" && wallNow - folder.at < REPEAT_WINDOW_MS);
+  if (recent.length >= FOLDERS_KEPT) {
+    return askFor(
+      "repeats",
+      `${finding}, and the files of this member were already moved aside ${FOLDERS_KEPT} times within an hour. Check the disk, and whether ` +
+        `something else removes the member; \`walnut doctor ${shellPath(facts.dataDir)}\` examines the files`,
+    );
+  }
+  return undefined;
+}

@@ -1,0 +1,118 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { EntryType, type Entry } from "../../base/proto/raft.js";
+import { BackupError, relate, type History, type Relation } from "../../backup/service/index.js";
+import { decideLastResort, type LastResortFacts } from "../repair/from-backup.js";
+import { historyOf, outcomeOf } from "../testing/answers.js";
+import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
+
+const forced = (index: number, removed = "1") => historyOf(2, 99, { forks: [{ index, term: 2, removed: [removed] }] });
+
+const RELATIONS: [title: string, own: History, other: History, relation: Relation, reverse: Relation][] = [
+  ["equal ends", historyOf(1), historyOf(2), "same", "same"],
+  ["fewer entries", historyOf(1, 9), historyOf(2), "behind", "ahead"],
+  ["the other was forced with all entries", historyOf(1), forced(10), "behind", "ahead"],
+  ["the other was forced without one", historyOf(1, 11), forced(10), "forked", "forked"],
+  [
+    "that one may have been acknowledged",
+    historyOf(1, 10, { last: { index: 11, term: 2 } }),
+    forced(10),
+    "forked",
+    "forked",
+  ],
+  [
+    "an earlier entry is of a later leader",
+    historyOf(1, 8, { last: { index: 9, term: 3 } }),
+    forced(10),
+    "forked",
+    "forked",
+  ],
+  [
+    "later entries are of a deposed leader",
+    historyOf(1, 8, { last: { index: 20, term: 1 } }),
+    forced(10),
+    "behind",
+    "ahead",
+  ],
+  ["both were forced", forced(10, "2"), forced(10), "forked", "forked"],
+  ["both come from one forced start", forced(10), forced(10), "same", "same"],
+  ["a restore", historyOf(1), { clusterId: "5", index: 1, replaced: ["4d"] }, "replaced", "ahead"],
+  ["another cluster", historyOf(1), { clusterId: "5", index: 10 }, "unrelated", "unrelated"],
+];
+
+for (const [title, own, other, relation, reverse] of RELATIONS)
+  test(`${title}: ${relation}`, () => assert.deepEqual([relate(own, other), relate(other, own)], [relation, reverse]));
+
+/** Each word is a term and a letter for the data. */
+const entriesOf = (first: number, words: string): Entry[] =>
+  words.split(" ").map((word, at) => ({
+    type: EntryType.normal,
+    index: first + at,
+    term: Number(word[0]),
+    data: Uint8Array.of(word.charCodeAt(1)),
+  }));
+
+const CATCH_UPS: [title: string, backup: Entry[], outcome: string][] = [
+  ["continues the log", entriesOf(1, "2x 2y 2a 2b 2c 2d 3e"), "6,7"],
+  ["has nothing new", entriesOf(3, "2a 2b"), ""],
+  ["replaces an entry that is not committed", entriesOf(4, "2b 3x 3y"), "5,6"],
+  ["has another committed entry", entriesOf(4, "3x 3y"), "forked"],
+  ["has another entry of the same term", entriesOf(4, "2b 2x"), "forked"],
+  ["begins after an entry that is not committed", entriesOf(6, "3x"), "gap"],
+];
+
+for (const [title, backup, outcome] of CATCH_UPS) {
+  test(`a backup that ${title}: ${outcome || "nothing"}`, () => {
+    const log = entriesOf(3, "2a 2b 2c");
+    const decided = decideCatchUp({ maybeEntry: (index) => log[index - 3] }, 4, backup);
+    assert.equal(decided.kind === "append" ? decided.entries.map(({ index }) => index).join() : decided.kind, outcome);
+  });
+}
+
+test("the comparison with the backup begins at the last request, or where the log begins", () => {
+  const firstWith = (requestIndex: number, finalIndex: number): number => {
+    const dataOf = (index: number): Uint8Array => new Uint8Array(index <= requestIndex ? 1 : 0);
+    const maybeEntry = (index: number) => ({
+      index,
+      term: 2,
+      ...(index > 3 && { type: EntryType.normal, data: dataOf(index) }),
+    });
+    return firstCompared({ maybeEntry }, finalIndex);
+  };
+  assert.deepEqual(
+    [firstWith(9, 9), firstWith(7, 9), firstWith(0, 9), firstWith(7, 40), firstWith(0, 0)],
+    [9, 7, 3, 25, 1],
+  );
+});
+
+const LAST_RESORTS: [title: string, facts: Partial<LastResortFacts>, outcome: string][] = [
+  ["the backup has all their entries", {}, "restore"],
+  ["nothing can be read", { own: historyOf(0, 0, { clusterId: "0" }) }, "restore"],
+  ["they have a later entry", { own: historyOf(1, 11) }, "wait would-lose! set-aside"],
+  ["they are another cluster's", { own: historyOf(1, 5, { clusterId: "5" }) }, "wait would-lose! set-aside"],
+  ["there is no backup", { found: { kind: "empty" } }, "exit"],
+  ["the store is down", { found: new BackupError("BACKUP_UNREACHABLE", "no") }, "wait backup-unreachable"],
+];
+
+for (const [title, facts, outcome] of LAST_RESORTS) {
+  test(`damaged files of a single member, and ${title}: ${outcome}`, () => {
+    const found = {
+      kind: "backup",
+      end: { timelineId: "t", sequence: 1 },
+      clusterId: "4d",
+      index: 10,
+      at: 0,
+      voters: [],
+    } as const;
+    const usual = {
+      dataDir: "/data",
+      own: historyOf(1),
+      finding: "",
+      doctor: "",
+      url: "s3://b",
+      found,
+      repeats: undefined,
+    };
+    assert.equal(outcomeOf(decideLastResort({ ...usual, ...facts })), outcome);
+  });
+}

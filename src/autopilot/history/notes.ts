@@ -1,0 +1,94 @@
+/** What autopilot remembers of a member across starts. The file lies in `member`, so it is moved, copied and lost together with the data. */
+import { CodedError } from "../../base/errors.js";
+import { joinPath, type Platform } from "../../base/platform/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import { isSameFork, type Fork } from "../../storage/membership/forks.js";
+import type { History } from "../../backup/service/index.js";
+import { count, flag, fork, list, object, optional, text } from "../json-readers.js";
+import { maybeReadJson, writeJson } from "../setting-files.js";
+
+const NOTES_FILE = "autopilot.json";
+
+export interface NotesContent {
+  /** The log loses its forced starts when it is purged, and that of a new member never has them. */
+  readonly forks: readonly Fork[];
+  /** See `History`. */
+  readonly replaced: readonly string[];
+  /** See `Report`. */
+  readonly listedUrls: readonly string[];
+  /** See `SourceStatus`. */
+  readonly uncheckedAfter?: number | undefined;
+  /** Whether the last start had `--force-new-cluster`, which is then a left-over at this one. */
+  readonly isForceFlagSpent: boolean;
+}
+
+const NONE: NotesContent = { forks: [], replaced: [], listedUrls: [], isForceFlagSpent: false };
+
+const notesContent = object<NotesContent>({
+  forks: list(fork),
+  replaced: list(text),
+  listedUrls: list(text),
+  isForceFlagSpent: flag,
+  uncheckedAfter: optional(count),
+});
+
+/** A member does not stop for this file: a failure to read or write it is logged. */
+export class Notes {
+  readonly #platform: Pick<Platform, "disk" | "log">;
+  readonly #path: string;
+  #content = NONE;
+  #stored = JSON.stringify(NONE);
+  #hasFailed = false;
+
+  private constructor(platform: Pick<Platform, "disk" | "log">, path: string) {
+    this.#platform = platform;
+    this.#path = path;
+  }
+
+  static async read(platform: Pick<Platform, "disk" | "log">, dataDir: string): Promise<Notes> {
+    const notes = new Notes(platform, joinPath(layoutOf(dataDir).memberDir, NOTES_FILE));
+    try {
+      notes.#content = (await maybeReadJson(platform.disk, notes.#path, notesContent)) ?? NONE;
+      notes.#stored = JSON.stringify(notes.#content);
+    } catch (error) {
+      notes.#onFailure(error);
+      notes.#content = { ...NONE, isForceFlagSpent: true };
+    }
+    return notes;
+  }
+
+  get content(): NotesContent {
+    return this.#content;
+  }
+
+  /** Adds what another copy of the same history tells. `save` stores it. */
+  learn({ forks = [], replaced = [] }: Pick<History, "forks" | "replaced">): void {
+    const known = this.#content;
+    const added = forks.filter((each) => !known.forks.some((other) => isSameFork(each, other)));
+    this.#content = {
+      ...known,
+      forks: [...known.forks, ...added].sort((a, b) => a.index - b.index),
+      replaced: [...new Set([...known.replaced, ...replaced])],
+    };
+  }
+
+  /** Writes the file if something has changed. */
+  async save(change: Partial<NotesContent> = {}): Promise<void> {
+    this.#content = { ...this.#content, ...change };
+    const json = JSON.stringify(this.#content);
+    if (json === this.#stored) return;
+    try {
+      await writeJson(this.#platform.disk, this.#path, this.#content);
+      [this.#stored, this.#hasFailed] = [json, false];
+    } catch (error) {
+      this.#onFailure(error);
+    }
+  }
+
+  #onFailure(error: unknown): void {
+    if (!(error instanceof CodedError)) throw error;
+    if (!this.#hasFailed)
+      this.#platform.log.warn("autopilot cannot use its notes", { path: this.#path, error: error.detail });
+    this.#hasFailed = true;
+  }
+}

@@ -1,0 +1,57 @@
+/** The history on this member's disk: from the member if it has booted, and otherwise from its files. */
+import { CodedError } from "../../base/errors.js";
+import { silentLog, type Platform } from "../../base/platform/index.js";
+import { decodeWalMetadata } from "../../base/proto/wal.js";
+import { layoutOf, readDatabasePoint } from "../../storage/data-directory/index.js";
+import { forksAmong } from "../../storage/membership/forks.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import { readHistory, salvageHistory } from "../../storage/wal/history.js";
+import type { Member, MemberOptions } from "../../server/member/index.js";
+import type { MemberHistory } from "../report.js";
+import { Notes } from "./notes.js";
+
+/** The cluster ID and the member ID of files that do not tell them. */
+export const UNKNOWN_ID = "0";
+
+export function historyOfMember(member: Member, notes: Notes): MemberHistory {
+  const { forks, replaced } = notes.content;
+  const { committed, last } = member.log;
+  const [clusterId, memberId] = [memberIdText(member.clusterId), memberIdText(member.memberId)];
+  return { clusterId, memberId, index: committed.index, last, revision: member.observe().revision, forks, replaced };
+}
+
+/** Reads what it can of the files of a stopped member, also of damaged ones. */
+export async function historyOfFiles(
+  platform: Pick<Platform, "disk" | "clock">,
+  options: Pick<MemberOptions, "dataDir" | "walDir"> & { readonly segmentBytes?: number },
+): Promise<MemberHistory> {
+  const d = { disk: platform.disk, clock: platform.clock, log: silentLog };
+  const { walDir, dbPath } = layoutOf(options.dataDir, options.walDir);
+  const log =
+    (await readHistory(d, walDir, { segmentBytes: options.segmentBytes }).catch(ignoreDamage)) ??
+    (await salvageHistory(d, walDir).catch(ignoreDamage))?.history;
+  const {
+    consistentIndex = 0,
+    term = 0,
+    revision = 0,
+  } = (await readDatabasePoint(d, dbPath).catch(ignoreDamage)) ?? {};
+  const index = Math.max(log?.hardState.commit ?? 0, consistentIndex);
+  const lastIndex = Math.max(log?.lastIndex ?? 0, index);
+  const notes = await Notes.read(d, options.dataDir);
+  if (log !== undefined)
+    notes.learn({
+      forks: forksAmong(
+        log.changes.filter((each) => each.index <= index),
+        log.termAt,
+      ),
+    });
+  const { clusterId = 0n, nodeId = 0n } = log === undefined ? {} : decodeWalMetadata(log.metadata);
+  const { forks, replaced } = notes.content;
+  const last = { index: lastIndex, term: log?.termAt(lastIndex) ?? term };
+  return { clusterId: memberIdText(clusterId), memberId: memberIdText(nodeId), index, last, revision, forks, replaced };
+}
+
+function ignoreDamage(error: unknown): undefined {
+  if (!(error instanceof CodedError)) throw error;
+  return undefined;
+}

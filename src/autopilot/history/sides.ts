@@ -1,0 +1,27 @@
+/** Describes the copies of a history, for a person who must choose between them. */
+import { utcText } from "../../base/utc-time.js";
+import type { BackupComparison } from "../../backup/service/index.js";
+import type { MemberHistory } from "../report.js";
+import { maybeHistoryOf, namesOf, type Answer, type Place } from "../survey.js";
+
+function endText(clusterId: string, index: number, revision: number | undefined, members: string): string {
+  const facts = [revision && `revision ${revision}`, `cluster ${clusterId}`, members && `members ${members}`];
+  return `entry ${index} (${facts.filter(Boolean).join("; ")})`;
+}
+
+/** A sentence without its full stop, as the next two. */
+export function ownSide({ clusterId, last, revision }: MemberHistory, members: readonly Place[] = []): string {
+  return `This member's data ends at ${endText(clusterId, last.index, revision, namesOf(members))}`;
+}
+
+/** @param answer from a member that has told its history */
+export function peerSide(answer: Answer): string {
+  const { clusterId, last, revision } = maybeHistoryOf(answer)!;
+  const members = namesOf(answer.cluster?.members ?? []);
+  return `The data of ${namesOf([answer])} ends at ${endText(clusterId, last.index, revision, members)}`;
+}
+
+export function backupSide({ clusterId, index, revision, voters, at }: NonNullable<BackupComparison["end"]>): string {
+  const end = endText(clusterId, index, revision, voters.flat().join(", "));
+  return `The backup ends at ${end}, written at ${utcText(Math.floor(at / 1000))}Z`;
+}

@@ -1,0 +1,129 @@
+/** What autopilot did, and what it waits for: each is a line in the log, a count in the metrics and a row for `walnut doctor --endpoints`. */
+import type { Clock, Log } from "../base/platform/index.js";
+import type { Choice } from "./orders/order.js";
+import type { AutopilotPart } from "./settings.js";
+
+/** A decision not to act. */
+export interface Wait {
+  readonly kind: "wait";
+  /** One of a fixed set of words: a label of the metrics. */
+  readonly cause: string;
+  /** One or two sentences, with the way out. It must not contain anything that changes at each round, or a user's key. */
+  readonly reason: string;
+  /** Whether it lasts until a person acts, as far as can be known. */
+  readonly needsPerson: boolean;
+  /** The commands that end it, the one that loses least first. */
+  readonly choices?: readonly Choice[] | undefined;
+}
+
+/** A wait that ends by itself. */
+export const waitFor = (cause: string, reason: string): Wait => ({ kind: "wait", cause, reason, needsPerson: false });
+/** A wait that a person has to end. */
+export const askFor = (cause: string, reason: string): Wait => ({ kind: "wait", cause, reason, needsPerson: true });
+
+export interface JournalRow {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  readonly part: AutopilotPart;
+  /** The action, or the cause of the wait. */
+  readonly name: string;
+  readonly reason: string;
+}
+
+export interface JournalContent {
+  /** The newest last. */
+  readonly actions: readonly JournalRow[];
+  /** At most one for each part; `at` is when it began. */
+  readonly waits: readonly (JournalRow & Pick<Wait, "needsPerson" | "choices">)[];
+}
+
+export const AUTOPILOT_METRICS = {
+  walnut_autopilot_actions_total: { kind: "counter", help: "Actions of autopilot.", labels: ["part", "action"] },
+  walnut_autopilot_waits_total: {
+    kind: "counter",
+    help: "Decisions of autopilot not to act.",
+    labels: ["part", "cause"],
+  },
+  walnut_autopilot_needs_person: {
+    kind: "gauge",
+    help: "Whether a part of autopilot waits for a person: 1, or 0.",
+    labels: ["part"],
+  },
+} as const;
+
+/** Receives the metrics. */
+export interface AutopilotMetrics {
+  set(name: keyof typeof AUTOPILOT_METRICS, value: number, labels: Readonly<Record<string, string>>): void;
+}
+
+const ACTIONS_KEPT = 50;
+/** Of one kind, so that frequent compactions do not push out the rare actions. */
+const ALIKE_KEPT = 20;
+
+interface Total {
+  readonly metric: keyof typeof AUTOPILOT_METRICS;
+  readonly labels: Readonly<Record<string, string>>;
+  value: number;
+}
+
+export class Journal {
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #actions: JournalRow[] = [];
+  readonly #waits = new Map<AutopilotPart, JournalContent["waits"][number]>();
+  /** Kept here, because the metrics begin again when the member is started again. */
+  readonly #totals = new Map<string, Total>();
+
+  constructor({ clock, log }: { readonly clock: Clock; readonly log: Log }) {
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Call it before the action, so that the log has its reason even if the process ends in it. */
+  onAction(part: AutopilotPart, action: string, reason: string): void {
+    this.onWait(part, undefined);
+    this.#actions.push({ at: this.#clock.wallNow(), part, name: action, reason });
+    const alike = this.#actions.filter(({ name }) => name === action);
+    if (alike.length > ALIKE_KEPT) this.#actions.splice(this.#actions.indexOf(alike[0]!), 1);
+    if (this.#actions.length > ACTIONS_KEPT) this.#actions.shift();
+    this.#total("walnut_autopilot_actions_total", { part, action }).value++;
+    this.#log.info("autopilot acts", { part, action, reason });
+  }
+
+  /** Records it only if it differs from the last one of the part. @param wait undefined when there is nothing to do */
+  onWait(part: AutopilotPart, wait: Wait | undefined): void {
+    this.#total("walnut_autopilot_needs_person", { part }).value = wait?.needsPerson === true ? 1 : 0;
+    if (wait === undefined) {
+      this.#waits.delete(part);
+      return;
+    }
+    const { cause, reason, needsPerson, choices } = wait;
+    if (this.#waits.get(part)?.reason === reason) return;
+    this.#waits.set(part, {
+      at: this.#clock.wallNow(),
+      part,
+      name: cause,
+      reason,
+      needsPerson,
+      ...(choices && { choices }),
+    });
+    this.#total("walnut_autopilot_waits_total", { part, cause }).value++;
+    if (needsPerson) this.#log.warn("autopilot waits", { part, cause, reason });
+    else this.#log.info("autopilot waits", { part, cause, reason });
+  }
+
+  content(): JournalContent {
+    return { actions: [...this.#actions], waits: [...this.#waits.values()] };
+  }
+
+  /** Call it before each scrape. */
+  writeTo(metrics: AutopilotMetrics): void {
+    for (const { metric, labels, value } of this.#totals.values()) metrics.set(metric, value, labels);
+  }
+
+  #total(metric: Total["metric"], labels: Total["labels"]): Total {
+    const key = `${metric} ${Object.values(labels).join(" ")}`;
+    if (!this.#totals.has(key)) this.#totals.set(key, { metric, labels, value: 0 });
+    return this.#totals.get(key)!;
+  }
+}

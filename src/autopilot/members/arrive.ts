@@ -1,0 +1,139 @@
+/** Asks the others until a member without data may start: carries out `decideArrival`. */
+import { baseName } from "../../base/platform/disk.js";
+import { isOlderVersion, NEWEST_VERSION, serverVersionOf } from "../../base/versions/index.js";
+import { layoutOf, PART_NAMES } from "../../storage/data-directory/index.js";
+import { memberFoldersNear } from "../../storage/data-directory/nearby.js";
+import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
+import { MemberError, type Identity } from "../../server/member/index.js";
+import type { Question } from "../report.js";
+import { Restorer } from "../restore/restorer.js";
+import type { Run } from "../run.js";
+import { foldersAside } from "../set-aside.js";
+import { readSettingFile } from "../setting-files.js";
+import { runningOf, type Answer, type Place } from "../survey.js";
+import { decideArrival } from "./decide-arrival.js";
+
+const NO_BACKUP = { kind: "no-backup" } as const;
+
+/** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read; as `Restorer.restore` */
+export async function arrive(run: Run): Promise<Identity> {
+  const { platform, options, journal, lists, timing, settings, backup: service } = run.context;
+  const restorer = service && new Restorer(run, service);
+  let agreed: RemoteCluster | undefined;
+  let answers: Answer[] = [];
+  const began = platform.clock.now();
+  const { transport } = run.ports;
+  run.responder.onEmpty(0n);
+  for (;;) {
+    await restorer?.look(areAllEmpty(run, answers));
+    const list = await lists.refresh();
+    const backup = restorer === undefined ? NO_BACKUP : restorer.decide(list.places);
+    // It takes back its word while there is a backup, but still founds a cluster that the others have begun on that word.
+    run.responder.onEmpty(backup === undefined || backup.kind === "no-backup" ? (agreed?.clusterId ?? 0n) : 0n);
+    answers = await run.ask(list.places, await questionsAfter(run, answers));
+    const version = await clusterVersionOf(run, answers);
+    const hasRootPassword = settings.rootPasswordFile !== undefined;
+    const arrival = decideArrival({
+      self: run.self,
+      list,
+      answers,
+      agreed,
+      hasRootPassword,
+      isExpected: run.responder.isExpected || transport?.autopilot.isSought?.() === true,
+      listenedMs: transport === undefined ? Infinity : platform.clock.now() - began,
+      timing,
+      mayFound: options.initialClusterState === "new",
+      nearbyFolder: areAllEmpty(run, answers) ? await maybeNearbyFolder(run) : undefined,
+      keptFolder: await maybeKeptFolder(run),
+      backup,
+    });
+    switch (arrival.kind) {
+      case "agree":
+        agreed = arrival.cluster;
+        run.responder.onEmpty(agreed.clusterId);
+        break;
+      case "look":
+        break;
+      case "restore":
+        await restorer!.restore();
+        break;
+      case "renumber":
+        run.responder.renumber();
+        break;
+      case "wait":
+        journal.onWait("members", arrival);
+        await run.pause(arrival.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+        break;
+      case "found":
+      case "join": {
+        const { kind, cluster, memberId, reason } = arrival;
+        journal.onAction("members", kind, reason);
+        await restorer?.discard();
+        const [founders, joined] = kind === "found" ? [cluster.members, []] : [[], cluster.members];
+        return { memberId, clusterId: cluster.clusterId, founders, joined, version };
+      }
+    }
+  }
+}
+
+async function maybeKeptFolder({ context: { platform, options } }: Run): Promise<string | undefined> {
+  const layout = layoutOf(options.dataDir, options.walDir);
+  const newest = (await foldersAside(platform.disk, layout)).findLast(({ cause }) => cause !== "unused");
+  return newest?.cause === "kept" ? layout.memberDir + newest.suffix : undefined;
+}
+
+/** Folders with a suffix do not count: autopilot, or a person, has moved them aside on purpose. */
+async function maybeNearbyFolder({ context: { platform, options } }: Run): Promise<string | undefined> {
+  const layout = layoutOf(options.dataDir);
+  return (await memberFoldersNear(platform.disk, layout)).find(
+    (folder) =>
+      (folder === layout.dataDir || baseName(folder) === PART_NAMES.member) &&
+      !folder.startsWith(`${layout.memberDir}.`),
+  );
+}
+
+/** As `decideArrival` sees it: a member that is alone on its list need not reach itself. */
+function areAllEmpty({ self }: Run, answers: readonly Answer[]): boolean {
+  const others = answers.filter(({ name }) => name !== self.name);
+  return answers.length > 0 && others.every(({ report }) => report?.standing.kind === "empty");
+}
+
+/** The password goes only to a member that has asked for it. It is read each time, so that a corrected file needs no restart. */
+async function questionsAfter({ context, self }: Run, before: readonly Answer[]): Promise<(place: Place) => Question> {
+  const path = context.settings.rootPasswordFile;
+  const asking = before.filter((answer) => runningOf(answer)?.needsRoot === true);
+  if (path === undefined || asking.length === 0) return () => ({ id: self.process });
+  const password = (await readSettingFile(context.platform.disk, "--autopilot-root-password-file", path)).replace(
+    /\r?\n$/,
+    "",
+  );
+  return (place) => {
+    const clusterId = asking.find(({ peerUrls }) => peerUrls.join() === place.peerUrls.join())?.cluster?.clusterId;
+    return { id: self.process, root: clusterId === undefined ? undefined : { clusterId, password } };
+  };
+}
+
+/** The version that a new member acts as. */
+async function clusterVersionOf(run: Run, answers: readonly Answer[]): Promise<Identity["version"]> {
+  const { emulate } = run.context.options;
+  const versions = await Promise.all(
+    answers.map(async (answer) => {
+      if (answer.cluster === undefined) return "";
+      return (
+        runningOf(answer)?.clusterVersion ?? (await run.ports.transport?.fetchVersions(answer.peerUrls))?.cluster ?? ""
+      );
+    }),
+  );
+  run.throwIfAborted();
+  const [oldest] = versions
+    .filter((version) => /^\d+\.\d+/.test(version))
+    .sort((a, b) => (isOlderVersion(a, b) ? -1 : 1));
+  const newest = emulate ?? NEWEST_VERSION;
+  if (oldest !== undefined && isOlderVersion(newest, oldest)) {
+    throw new MemberError(
+      "CLUSTER_MISMATCH",
+      `the cluster has the version ${oldest}, and this server supports up to ${newest}; start a server of that version (--emulate)`,
+    );
+  }
+  return serverVersionOf(emulate, oldest);
+}

@@ -1,0 +1,213 @@
+/**
+ * Decides what a member without data does.
+ *
+ * A cluster is founded in two steps. A member *agrees* when all listed members have answered that they are empty, and *founds* when all have
+ * answered that they agree on the same cluster. The IDs of that cluster come from the random numbers of exactly these processes, so they were
+ * never used before, and a process that has agreed may still found after the others have elected a leader.
+ */
+import { computeClusterId, initialMembers, memberIdText, type Member } from "../../storage/membership/member.js";
+import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
+import type { RestoreDecision } from "../restore/decide-restore.js";
+import type { Timing } from "../settings.js";
+import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
+import { isSamePlace, type WantedList } from "../wanted-list.js";
+import { duplicateWait, listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
+
+export interface ArrivalFacts {
+  readonly self: Self;
+  readonly list: WantedList;
+  /** One for each place of the list, this member's own included. */
+  readonly answers: readonly Answer[];
+  /** The cluster that this process has agreed to found. */
+  readonly agreed: RemoteCluster | undefined;
+  readonly hasRootPassword: boolean;
+  /** Whether a running member has recently asked this one. */
+  readonly isExpected: boolean;
+  /** For how long its peer port has been open for that; infinite without one. */
+  readonly listenedMs: number;
+  readonly timing: Timing;
+  /** False with `--initial-cluster-state existing`. */
+  readonly mayFound: boolean;
+  /** Set if its last files were moved to a folder that is never deleted. */
+  readonly keptFolder: string | undefined;
+  /** Set if a member's files lie just above or below the place where `--data-dir` expects them. */
+  readonly nearbyFolder: string | undefined;
+  /** What the backup calls for if all are empty; undefined until it was looked at. */
+  readonly backup: RestoreDecision | undefined;
+}
+
+export type Arrival =
+  | { readonly kind: "agree"; readonly cluster: RemoteCluster }
+  | {
+      readonly kind: "found" | "join";
+      readonly cluster: RemoteCluster;
+      readonly memberId: bigint;
+      readonly reason: string;
+    }
+  /** The leader has added and removed this process before it noticed: it needs another number. */
+  | { readonly kind: "renumber" }
+  /** All are empty. The backup is looked at only now, since a cluster that runs is newer than any backup. */
+  | { readonly kind: "look" }
+  | { readonly kind: "restore" }
+  | Wait;
+
+export function decideArrival(facts: ArrivalFacts): Arrival {
+  const { self, list, answers, agreed } = facts;
+  const duplicate = duplicateWait(self, answers);
+  if (duplicate !== undefined) return duplicate;
+  const others = answers.filter(({ name }) => name !== self.name);
+  if (others.length === answers.length) {
+    return askFor(
+      "not-listed",
+      `${self.name} is not on the list of members, ${list.text}. Add it, or stop this member`,
+    );
+  }
+  const running = others.filter(({ cluster }) => cluster !== undefined);
+  if (running.length === 0) return listsWait(list, others) ?? decideFounding(facts, others);
+  if (running.some(({ cluster }) => cluster!.clusterId === agreed?.clusterId)) return found(self, agreed!);
+  if (new Set(running.map(({ cluster }) => cluster!.clusterId)).size > 1) return twoClustersWait(running);
+  if (running.some((answer) => runningOf(answer)?.asker.isRemoved === true)) return { kind: "renumber" };
+  const admitting = running.find(({ cluster }) => cluster!.members.some(({ id }) => id === self.process));
+  if (admitting !== undefined) {
+    return {
+      kind: "join",
+      cluster: admitting.cluster!,
+      memberId: self.process,
+      reason: "the leader has added this member as a learner",
+    };
+  }
+  return listsWait(list, others) ?? joinAsListed(self, others) ?? admissionWait(facts, others);
+}
+
+function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival {
+  const { self, list, answers, agreed, isExpected, listenedMs, timing, backup } = facts;
+  // Its own answer shows that the others reach this process, and not another one with its name.
+  const silent = (others.length === 0 ? [] : answers).filter((answer) => !hasAnswered(answer));
+  if (silent.length > 0) {
+    const holding = silent.filter(({ report }) => report !== undefined);
+    if (holding.length === silent.length)
+      return waitFor(
+        "no-answer",
+        `there are files at ${namesOf(holding)}, but no member runs yet. The log there says why`,
+      );
+    return (
+      tlsWait(silent) ??
+      waitFor(
+        "no-answer",
+        `no answer from ${namesOf(silent)}. A cluster is founded only when all listed members have answered that they are empty`,
+      )
+    );
+  }
+  if (isExpected) {
+    return (listenedMs < timing.givenUpMs ? waitFor : askFor)(
+      "expected",
+      "all listed members are empty, but a running cluster asks for this one. To join it, put all its members on the list",
+    );
+  }
+  if (facts.nearbyFolder !== undefined) {
+    return askFor(
+      "files-nearby",
+      `the data directory is empty, but ${facts.nearbyFolder} has the files of a member. To use them, give --data-dir the folder that ` +
+        'contains the folder "member". To go on without them, move them away',
+    );
+  }
+  if (backup === undefined) return { kind: "look" };
+  if (backup.kind !== "no-backup") return backup;
+  const objection = objectionToFounding(facts);
+  if (objection !== undefined) return objection;
+  const processes = [self.process, ...others.map(({ report }) => report!.process)].map(memberIdText).sort();
+  const urlsByName = new Map(list.places.map(({ name, peerUrls }) => [name, peerUrls]));
+  const members = initialMembers(urlsByName, `${list.token} ${processes.join(" ")}`);
+  const cluster = { clusterId: computeClusterId(members.map(({ id }) => id)), members };
+  if (agreed?.clusterId !== cluster.clusterId) return { kind: "agree", cluster };
+  const agrees = ({ report }: Answer): boolean =>
+    report!.standing.kind === "empty" && report!.standing.agreed === cluster.clusterId;
+  if (others.every(agrees)) return found(self, cluster);
+  return waitFor("agreement", "all listed members are empty; a cluster is founded when each of them has seen that");
+}
+
+function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }: ArrivalFacts): Wait | undefined {
+  if (!mayFound) {
+    return askFor(
+      "state-existing",
+      `--initial-cluster-state is existing, but no member of the list ${list.text} has data. To join a cluster, put all its members on ` +
+        "the list. If the data should be here, check --data-dir and its volume. To begin a new, empty cluster, remove that flag",
+    );
+  }
+  if (keptFolder !== undefined) {
+    return askFor(
+      "files-kept",
+      `no listed member has data and there is no backup, but this member's files were moved to ${keptFolder}. Check the list and ` +
+        "--backup-url. To use those files again, stop the member and remove the suffix from their name. To begin a new, empty cluster, " +
+        "move them out of the data directory",
+    );
+  }
+  // The list of a cluster's first member often has only that member. The others then find it within one of their rounds.
+  if (list.places.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs) return undefined;
+  return waitFor(
+    "listening",
+    "this member is empty and alone on its list; it founds a cluster unless a running one asks for it",
+  );
+}
+
+function found(self: Self, cluster: RemoteCluster): Arrival {
+  const { id } = cluster.members.find(({ name }) => name === self.name)!;
+  return { kind: "found", cluster, memberId: id, reason: `all listed members are empty: ${namesOf(cluster.members)}` };
+}
+
+/**
+ * Takes the ID that the cluster has for this member, where no leader with autopilot can give it a new one: the founding was interrupted before
+ * the first election, or no member has autopilot. The ID has promised nothing if there was no election; a member without autopilot only
+ * tells whether the ID has ever served, and etcd relies on that, too.
+ */
+function joinAsListed(self: Self, others: readonly Answer[]): Arrival | undefined {
+  if (!others.every(hasAnswered)) return undefined;
+  if (others.some((answer) => managesMembers(answer) && (runningOf(answer)?.term ?? 0) > 1)) return undefined;
+  const isOwn = (member: Member): boolean => isSamePlace(member, self);
+  const listing = others.flatMap(({ cluster }) => (cluster?.members.some(isOwn) === true ? [cluster] : []));
+  const own = listing.flatMap(({ members }) => members.filter(isOwn));
+  if (own.length === 0 || own.some(({ id, clientUrls }) => id !== own[0]!.id || clientUrls.length > 0))
+    return undefined;
+  return {
+    kind: "join",
+    cluster: listing[0]!,
+    memberId: own[0]!.id,
+    reason: "the cluster lists this member under an ID that has never served",
+  };
+}
+
+function admissionWait({ self, hasRootPassword }: ArrivalFacts, others: readonly Answer[]): Wait {
+  const pilots = others.filter(managesMembers).flatMap((answer) => runningOf(answer) ?? []);
+  const silent = others.filter((answer) => !hasAnswered(answer));
+  if (pilots.length === 0) {
+    if (silent.length > 0)
+      return waitFor("no-answer", `no answer from ${namesOf(silent)}, and the members that run have no autopilot`);
+    return askFor(
+      "no-autopilot",
+      `no running member has autopilot, so none can add ${self.name}. Restart one with --autopilot, or use \`member remove\` and \`member add\``,
+    );
+  }
+  if (pilots.every(({ leader }) => leader === 0n)) {
+    const lost = [self, ...others.filter(({ report }) => report?.standing.kind === "empty")];
+    const mayElect = 2 * (lost.length + silent.length) < others.length + 1;
+    return mayElect ? waitFor("election", "the cluster is electing a leader") : (tlsWait(silent) ?? quorumWait(lost));
+  }
+  if (pilots.some(({ needsRoot }) => needsRoot) && !hasRootPassword) {
+    return askFor(
+      "no-credentials",
+      "authentication is on and the members do not check each other's certificates, so a new member needs the password of root: " +
+        "set --autopilot-root-password-file, or use --peer-client-cert-auth on all members",
+    );
+  }
+  if (pilots.some(({ asker }) => asker.isPasswordWrong)) {
+    return askFor(
+      "wrong-password",
+      "the cluster has rejected the password of root: correct the file of --autopilot-root-password-file",
+    );
+  }
+  return waitFor(
+    "admission",
+    `the leader adds ${self.name} when no running member has its name or URL, and no other learner is catching up`,
+  );
+}

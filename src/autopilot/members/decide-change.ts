@@ -1,0 +1,352 @@
+/**
+ * Decides the next change of a running cluster. Only the leader changes the members, because only it knows who follows; a follower asks for
+ * the leadership if the leader has no autopilot and there is something to do.
+ *
+ * Invariants: a change needs a majority of working voters before and after it; a voter that the leader hears is removed only for not being on
+ * the list of a majority; a new member is always a learner, with an ID that was never used.
+ */
+import { memberIdText, type Member } from "../../storage/membership/member.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
+import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
+import { hasAnswered, namesOf, sharesUrl, type Answer, type Place } from "../survey.js";
+import { isListed, isSamePlace, type WantedList } from "../wanted-list.js";
+import { listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
+
+/** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
+export interface MemberFacts extends Member {
+  /** Time since it last answered a heartbeat, or since the leader knows it. */
+  readonly silentMs: number;
+  /** Time for which it has kept up with the log without a break. */
+  readonly keptUpMs: number;
+  /** Time since the leader knows it. */
+  readonly knownMs: number;
+  /** What answered at its URLs, unless that is another member or an empty one. */
+  readonly answer: Answer | undefined;
+}
+
+/** A process without data at a place of the list. */
+export interface Newcomer extends Answer {
+  readonly process: bigint;
+  /** Whether it has shown the password of root, or need not. */
+  readonly isAllowed: boolean;
+}
+
+export interface ClusterFacts {
+  readonly timing: Timing;
+  readonly list: WantedList;
+  readonly clusterId: bigint;
+  readonly selfId: bigint;
+  readonly leaderPriority: number;
+  /** `decideLeaderless` is for a member without one. */
+  readonly leader: bigint;
+  /** The peer URLs that the list of this member, or of another with the same list, has ever had. */
+  readonly listedUrls: readonly string[];
+  /** The members that run at other URLs than the cluster has stored, by their IDs. */
+  readonly moved: ReadonlyMap<bigint, readonly string[]>;
+  readonly members: readonly MemberFacts[];
+  /** Those whose number is not a member's ID and never was, the longest waiting first. */
+  readonly newcomers: readonly Newcomer[];
+  /** From all other places of the list. */
+  readonly answers: readonly Answer[];
+  /** How often this member has recently asked for a transfer of leadership, and given up a learner. Each doubles its patience. */
+  readonly transfers: number;
+  readonly learnersGivenUp: number;
+  /** Time since it last asked for a transfer. */
+  readonly sinceTransferMs: number;
+}
+
+export type Change =
+  | {
+      readonly kind: "add" | "update";
+      readonly id: bigint;
+      readonly peerUrls: readonly string[];
+      readonly reason: string;
+    }
+  | { readonly kind: "promote" | "remove" | "give-up" | "transfer"; readonly id: bigint; readonly reason: string };
+
+/** @returns undefined when all is as wanted */
+export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
+  const { leader, selfId } = facts;
+  if (leader !== selfId) return decideAsFollower(facts);
+  if (workingVoters(facts).length < quorumOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
+  const next =
+    foreignList(facts) ??
+    differingLists(facts) ??
+    firstOf(facts, [update, makeWay, replace, promote, removeUnlisted, admit, explainRest]);
+  if (next !== undefined && next.kind !== "wait") return next;
+  return yieldToPriority(facts, next !== undefined) ?? next;
+}
+
+type Rule = (facts: ClusterFacts) => Change | Wait | undefined;
+
+/** The first change of any rule; without one, the first wait. So one member that must wait does not hold up another. */
+function firstOf(facts: ClusterFacts, rules: readonly Rule[]): Change | Wait | undefined {
+  const results = rules.flatMap((rule) => rule(facts) ?? []);
+  return results.find(({ kind }) => kind !== "wait") ?? results[0];
+}
+
+const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
+const votersOf = ({ members }: ClusterFacts): MemberFacts[] => members.filter(({ isLearner }) => !isLearner);
+const workingVoters = (facts: ClusterFacts): MemberFacts[] =>
+  votersOf(facts).filter(({ silentMs }) => silentMs < facts.timing.workingMs);
+const describe = (member: Member): string => `${namesOf([member])} (${memberIdText(member.id)})`;
+
+/** Whether its process is there, by any sign. */
+function isAlive({ timing }: ClusterFacts, { silentMs, answer }: MemberFacts): boolean {
+  return silentMs < timing.silentMs || answer?.cluster !== undefined || answer?.report !== undefined;
+}
+
+/** The newcomers that may be added. */
+function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
+  return newcomers.filter((each) => each.isAllowed && managesMembers(each) && each.report!.list === list.text);
+}
+
+/** The members whose name or URL a newcomer has. */
+const rivalsOf = ({ members }: ClusterFacts, place: Place): MemberFacts[] =>
+  members.filter((member) => isSamePlace(member, place));
+
+/** Whether it runs, and has this part of autopilot. */
+const isPilot = ({ answer }: MemberFacts): boolean => answer?.cluster !== undefined && managesMembers(answer);
+
+/** The members of such a list cannot find this cluster. */
+function foreignList(facts: ClusterFacts): Wait | undefined {
+  if (votersOf(facts).some((member) => isListed(facts.list, member))) return undefined;
+  return askFor(
+    "list-foreign",
+    `the list ${facts.list.text} names no voter of this cluster. Keep one on it until the new members have joined`,
+  );
+}
+
+function differingLists(facts: ClusterFacts): Wait | undefined {
+  const listed = votersOf(facts).filter((member) => isListed(facts.list, member));
+  return listsWait(
+    facts.list,
+    listed.flatMap(({ answer }) => answer ?? []),
+  );
+}
+
+/** Removes the ID of a member that has come back without its data. */
+function replace(facts: ClusterFacts): Change | Wait | undefined {
+  const rivals = admissible(facts).flatMap((newcomer) => rivalsOf(facts, newcomer));
+  const gone = rivals.find((rival) => !isAlive(facts, rival));
+  if (gone !== undefined)
+    return { kind: "remove", id: gone.id, reason: `${describe(gone)} is silent, and an empty member has its place` };
+  const [living] = rivals;
+  return (
+    living && waitFor("old-id-alive", `an empty member has the name or URL of ${describe(living)}, which is not silent`)
+  );
+}
+
+function promote(facts: ClusterFacts): Change | Wait | undefined {
+  const { timing, list, members } = facts;
+  const learners = members.filter((member) => member.isLearner && isListed(list, member));
+  const ready = learners.find(({ clientUrls, keptUpMs }) => clientUrls.length > 0 && keptUpMs >= timing.stableMs);
+  if (ready !== undefined) return { kind: "promote", id: ready.id, reason: `${describe(ready)} keeps up with the log` };
+  const isInTheWay = admissible(facts).some((newcomer) => rivalsOf(facts, newcomer).length === 0);
+  const catchUpMs = timing.catchUpMs * 2 ** facts.learnersGivenUp; // or two large ones would displace each other for ever
+  const stuck = learners.find(({ silentMs, knownMs }) => silentMs >= timing.givenUpMs || knownMs >= catchUpMs);
+  if (isInTheWay && stuck !== undefined) {
+    return {
+      kind: "give-up",
+      id: stuck.id,
+      reason: `the learner ${describe(stuck)} does not catch up, and another member waits`,
+    };
+  }
+  const [learner] = learners;
+  return (
+    learner &&
+    waitFor("catching-up", `the learner ${memberIdText(learner.id)} is promoted when it keeps up with the log`)
+  );
+}
+
+function hasSameList({ list, selfId }: ClusterFacts, { id, answer }: MemberFacts): boolean {
+  return (
+    id === selfId || (answer?.cluster !== undefined && managesMembers(answer) && answer.report!.list === list.text)
+  );
+}
+
+/** One member's settings never decide for the cluster. */
+function isListOfMajority(facts: ClusterFacts): boolean {
+  const voters = votersOf(facts);
+  return voters.filter((voter) => hasSameList(facts, voter)).length >= quorumOf(voters.length);
+}
+
+/** The voters that remain and have not confirmed this member's list. */
+function unconfirmedVoters(facts: ClusterFacts): MemberFacts[] {
+  return votersOf(facts).filter((member) => isListed(facts.list, member) && !hasSameList(facts, member));
+}
+
+/** A list that has never had a member is no wish to remove it: the list may be a default, or date from the first start. */
+function isUnwanted(facts: ClusterFacts, member: MemberFacts): boolean {
+  if (isListed(facts.list, member) || !isListOfMajority(facts)) return false;
+  const hasNoVote = member.isLearner || member.clientUrls.length === 0;
+  const isAbandoned = hasNoVote && !isAlive(facts, member) && member.knownMs >= facts.timing.givenUpMs;
+  return isAbandoned || member.peerUrls.some((url) => facts.listedUrls.includes(url));
+}
+
+/** Set when members stay although they are not on the list. */
+function unlistedWait(facts: ClusterFacts): Wait | undefined {
+  const unlisted = facts.members.filter((member) => !isListed(facts.list, member));
+  if (unlisted.length === 0) return undefined;
+  const pairs = facts.members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name || "NAME"}=${url}`));
+  return askFor(
+    "list-incomplete",
+    `not on this member's list: ${unlisted.map(describe).join(", ")}. If they should stay, give all members the list ` +
+      `${pairs.sort().join(",")}. If they should go, use \`member remove\`: autopilot removes only a member that was taken off the ` +
+      "list, when a majority of the voters has the new list",
+  );
+}
+
+/** Stores the new URLs of a voter. The cluster rejects one that another member still has. */
+function update(facts: ClusterFacts): Change | undefined {
+  if (!isListOfMajority(facts)) return undefined;
+  for (const voter of votersOf(facts)) {
+    const peerUrls = facts.moved.get(voter.id);
+    if (peerUrls === undefined || facts.members.some((other) => sharesUrl(other, { ...voter, peerUrls }))) continue;
+    const reason = `${describe(voter)} runs with its data at ${peerUrls.join(",")}, as the list says, and no longer at ${voter.peerUrls.join(",")}`;
+    return { kind: "update", id: voter.id, peerUrls, reason };
+  }
+  return undefined;
+}
+
+function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
+  const { list, members, selfId } = facts;
+  const unlisted = members.filter((member) => isUnwanted(facts, member));
+  if (unlisted.length === 0) return unlistedWait(facts);
+  const names = namesOf(unlisted);
+  const unconfirmed = unconfirmedVoters(facts);
+  if (unconfirmed.length > 0) {
+    return askFor(
+      "list-unconfirmed",
+      `not on the list: ${names}. Removal needs the same list on all voters that remain, also on ${namesOf(unconfirmed)}`,
+    );
+  }
+  const removal = (member: Member): Change => ({
+    kind: "remove",
+    id: member.id,
+    reason: `${describe(member)} is not on the list`,
+  });
+  const useless = unlisted.find((member) => member.isLearner || !isAlive(facts, member));
+  if (useless !== undefined) return removal(useless);
+  const voters = votersOf(facts);
+  if (voters.length <= list.places.length) {
+    return waitFor(
+      "successor",
+      `not on the list: ${names}. A working voter is removed only after the listed members have joined`,
+    );
+  }
+  const leaving = unlisted.find(({ id }) => id !== selfId);
+  if (leaving === undefined) return undefined; // see `makeWay`
+  if (workingVoters(facts).filter(({ id }) => id !== leaving.id).length < quorumOf(voters.length - 1)) {
+    return waitFor("too-few-voters", `not on the list: ${names}. Too few working voters would remain`);
+  }
+  return removal(leaving);
+}
+
+/** A leader that is not on the list hands over first: new members ask only those on the list. */
+function makeWay(facts: ClusterFacts): Change | Wait | undefined {
+  if (facts.members.some((member) => member.id === facts.selfId && isListed(facts.list, member))) return undefined;
+  const successor = bestSuccessor(facts, workingVoters(facts).filter(isPilot));
+  if (successor === undefined) {
+    return waitFor(
+      "successor",
+      "this leader is not on the list; it hands over when a listed voter with autopilot keeps up",
+    );
+  }
+  return {
+    kind: "transfer",
+    id: successor.id,
+    reason: `this leader is not on the list, and ${describe(successor)} is`,
+  };
+}
+
+function admit(facts: ClusterFacts): Change | undefined {
+  if (facts.members.some(({ isLearner }) => isLearner)) return undefined;
+  const newcomer = admissible(facts).find((each) => rivalsOf(facts, each).length === 0);
+  if (newcomer === undefined) return undefined;
+  const { process, peerUrls, name } = newcomer;
+  return {
+    kind: "add",
+    id: process,
+    peerUrls,
+    reason: `${name} is on the list and empty; it is added as the learner ${memberIdText(process)}`,
+  };
+}
+
+/** Set when a listed member belongs to another cluster, as after a wrong volume was mounted. */
+function otherCluster({ answers, members, clusterId, selfId }: ClusterFacts): Wait | undefined {
+  const foreign = answers.filter(({ cluster }) => cluster !== undefined && cluster.clusterId !== clusterId);
+  return foreign.length === 0 ? undefined : twoClustersWait([...members.filter(({ id }) => id === selfId), ...foreign]);
+}
+
+/** Why the cluster is not as wanted, although there is nothing to change. */
+function explainRest(facts: ClusterFacts): Wait | undefined {
+  const { list, newcomers, answers } = facts;
+  const lists = listsWait(list, newcomers);
+  if (lists !== undefined) return lists;
+  const unknown = newcomers.filter(({ isAllowed }) => !isAllowed);
+  if (unknown.length > 0)
+    return askFor("no-credentials", `no valid password of root from ${namesOf(unknown)}: see the log there`);
+  const other = otherCluster(facts);
+  if (other !== undefined) return other;
+  const isMissing = (answer: Answer): boolean =>
+    !hasAnswered(answer) && rivalsOf(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);
+  const missing = answers.filter(isMissing);
+  if (missing.length === 0) return undefined;
+  return (
+    tlsWait(missing) ??
+    waitFor(
+      "no-answer",
+      `no answer from ${namesOf(missing)}. A member takes its place when it is started, with or without its data`,
+    )
+  );
+}
+
+// ---- leadership ---------------------------------------------------------------------------------------------------
+
+const priorityOf = ({ answer }: MemberFacts): number => answer?.report?.leaderPriority ?? LEADER_PRIORITY_DEFAULT;
+
+/** Each transfer interrupts writes for a moment, so repeated ones come more and more slowly. */
+const transferPauseMs = ({ timing, transfers }: ClusterFacts): number => timing.stableMs * 2 ** transfers;
+
+function bestSuccessor(facts: ClusterFacts, candidates: readonly MemberFacts[]): MemberFacts | undefined {
+  if (facts.sinceTransferMs < transferPauseMs(facts)) return undefined;
+  return candidates
+    .filter(
+      (member) =>
+        member.id !== facts.selfId && isListed(facts.list, member) && member.keptUpMs >= transferPauseMs(facts),
+    )
+    .toSorted((a, b) => priorityOf(b) - priorityOf(a))[0];
+}
+
+/** @param isBusy whether something is not as wanted: then the next leader needs autopilot, or it would be asked to hand back */
+function yieldToPriority(facts: ClusterFacts, isBusy: boolean): Change | undefined {
+  const isFit = ({ answer }: MemberFacts): boolean =>
+    answer?.cluster !== undefined && (!isBusy || managesMembers(answer));
+  const successor = bestSuccessor(facts, workingVoters(facts).filter(isFit));
+  if (successor === undefined || priorityOf(successor) <= facts.leaderPriority) return undefined;
+  const reason = `${describe(successor)} has the leader priority ${priorityOf(successor)}, and this member ${facts.leaderPriority}`;
+  return { kind: "transfer", id: successor.id, reason };
+}
+
+function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
+  const { members, leader, selfId, list } = facts;
+  if (members.some(({ id, isLearner }) => id === selfId && isLearner))
+    return waitFor("learner", "this member is a learner, and serves clients once it is promoted");
+  const leading = members.find(({ id }) => id === leader);
+  if (leading?.answer?.cluster === undefined || managesMembers(leading.answer)) return undefined;
+  const pilots = votersOf(facts).filter(
+    (member) => isListed(list, member) && (member.id === selfId || isPilot(member)),
+  );
+  if (pilots[0]?.id !== selfId) return undefined;
+  const hasWork =
+    admissible(facts).length > 0 ||
+    members.some((member) => member.isLearner && isListed(list, member) && member.answer?.cluster !== undefined) ||
+    (members.some((member) => isUnwanted(facts, member)) && unconfirmedVoters(facts).length === 0);
+  const wait = differingLists(facts);
+  if (wait !== undefined || !hasWork) return wait ?? listsWait(list, facts.newcomers) ?? unlistedWait(facts);
+  const reason = `the members must be changed, and the leader ${describe(leading)} has no autopilot for them`;
+  return facts.sinceTransferMs < transferPauseMs(facts)
+    ? waitFor("leadership", reason)
+    : { kind: "transfer", id: selfId, reason };
+}

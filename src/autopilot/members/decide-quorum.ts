@@ -1,0 +1,108 @@
+/** Decides whether a member without a leader may go on alone, if a person says so. It never does by itself: a lost quorum looks like a partition. */
+import { compareLogEnds } from "../../storage/membership/forks.js";
+import { memberIdText, type Member } from "../../storage/membership/member.js";
+import type { BackupFacts } from "../history/backup-check.js";
+import { backupSide, ownSide, peerSide } from "../history/sides.js";
+import { askFor, type Wait } from "../journal.js";
+import { forceEffect, offer, setAsideEffect, type Offerer } from "../orders/choices.js";
+import { quorumOf } from "../repair/hashes.js";
+import { isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
+import type { WantedList } from "../wanted-list.js";
+import { hasLeader, listsWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
+
+export interface QuorumFacts extends Offerer {
+  readonly self: Self;
+  readonly list: WantedList;
+  /** According to its own log. */
+  readonly members: readonly Member[];
+  /** From the other places of its list, and the URLs of the other members. */
+  readonly answers: readonly Answer[];
+}
+
+/** The cause of the wait that `walnut autopilot continue` answers with a forced start. */
+export const NO_QUORUM = "no-quorum";
+
+/** Whether a member with the data of this cluster has answered. */
+export function isOfCluster(clusterId: string, answer: Answer): boolean {
+  return clusterId === (answer.cluster ? memberIdText(answer.cluster.clusterId) : answer.report?.history?.clusterId);
+}
+
+/** The other voters that have not answered with their data. */
+export function missingVoters({ own, members, answers }: QuorumFacts): Member[] {
+  const present = answers.filter((answer) => isOfCluster(own.clusterId, answer));
+  const isAt = (member: Member, answer: Answer): boolean =>
+    answer.report === undefined
+      ? sharesUrl(member, answer)
+      : maybeHistoryOf(answer)?.memberId === memberIdText(member.id);
+  return members.filter(
+    (member) =>
+      !member.isLearner && memberIdText(member.id) !== own.memberId && !present.some((each) => isAt(member, each)),
+  );
+}
+
+/**
+ * Why this member must not go on alone; undefined if it may.
+ *
+ * @param yieldsTo whether a member with the same log and a lower ID comes first, so that two never do it
+ */
+export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) => boolean): Wait | undefined {
+  const { own, members, answers } = facts;
+  const tls = tlsWait(answers);
+  if (tls !== undefined) return tls;
+  const present = answers.filter((answer) => isOfCluster(own.clusterId, answer));
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const urls = voters.map((voter) => `${voter.name}=${voter.peerUrls.join(",")}`).join(",");
+  const advice = `Make sure that the members reach each other at the URLs that the cluster has stored (${urls}), or give all of them the same new list`;
+  const led = present.filter((answer) => hasLeader(answer) && memberIdText(runningOf(answer)!.leader) !== own.memberId);
+  if (led.length > 0)
+    return askFor(
+      "unreached",
+      `the cluster has a leader, as ${namesOf(led)} reports, but it does not reach this member. ${advice}`,
+    );
+  const count = voters.length - missingVoters(facts).length;
+  if (present.length > 0 && voters.length > 1 && count >= quorumOf(voters))
+    return askFor("no-election", `a majority of the voters runs, but has elected no leader. ${advice}`);
+  const better = present.find((answer) => {
+    const other = maybeHistoryOf(answer);
+    if (other === undefined) return false;
+    const order = compareLogEnds(other.last, own.last);
+    return order > 0 || (order === 0 && other.memberId < own.memberId && yieldsTo(answer));
+  });
+  if (better === undefined) return undefined;
+  return askFor(
+    NO_QUORUM,
+    `${lossOf(facts)} If a majority is gone for good, continue from ${namesOf([better])}, which has all that this member has: ` +
+      "`walnut doctor --endpoints` with the client URLs prints the command",
+  );
+}
+
+function lossOf(facts: QuorumFacts): string {
+  const empty = facts.answers.filter(isEmpty);
+  const silent = missingVoters(facts).filter((voter) => !empty.some((answer) => sharesUrl(voter, answer)));
+  const clauses = [
+    "the cluster has no leader",
+    ...silent.map(({ name, peerUrls }) => `${name || "a new member"} does not run at ${peerUrls.join(",")}`),
+    ...(empty.length === 0 ? [] : [`there is no data at ${namesOf(empty)}`]),
+  ];
+  return `${clauses.join("; ")}. Nothing is lost if a majority runs again on its own disks, so check the machines, their volumes and the network first.`;
+}
+
+/** For a member that has had no leader for longer than an election takes. @param backup undefined without one */
+export function decideLeaderless(facts: QuorumFacts, backup: BackupFacts | undefined): Wait {
+  const { own, self, list, members, answers } = facts;
+  const foreign = answers.filter((answer) => answer.cluster !== undefined && !isOfCluster(own.clusterId, answer));
+  if (foreign.length > 0) {
+    const wait = twoClustersWait([self, ...foreign]);
+    const serving = foreign.find(hasLeader);
+    if (serving === undefined) return wait;
+    const situation = `${wait.reason}. ${ownSide(own, members)}. ${peerSide(serving)}`;
+    return offer(facts, wait.cause, situation, { "set-aside": setAsideEffect(`joins ${namesOf([serving])}`) });
+  }
+  const objection = objectionToForce(facts, () => true);
+  if (objection?.cause === "no-election") return listsWait(list, answers) ?? objection;
+  if (objection !== undefined) return objection;
+  const sides = [ownSide(own, members), ...(backup?.end === undefined ? [] : [backupSide(backup.end)])];
+  return offer(facts, NO_QUORUM, `${lossOf(facts)} ${sides.join(". ")}. Go on only if a majority is gone for good`, {
+    continue: forceEffect(own, backup && `any newer entries from the backup at ${backup.url}`),
+  });
+}

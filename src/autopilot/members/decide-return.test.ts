@@ -1,0 +1,119 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Relation } from "../../backup/service/index.js";
+import type { BackupFacts } from "../history/backup-check.js";
+import { timingOf } from "../settings.js";
+import type { Answer } from "../survey.js";
+import {
+  CLUSTER,
+  empty,
+  historyOf,
+  leaderless,
+  memberOf,
+  outcomeOf,
+  placeOf,
+  plain,
+  returning,
+  running,
+  silent,
+  starting,
+  THREE,
+} from "../testing/answers.js";
+import { decideReturn, type ReturnFacts } from "./decide-return.js";
+
+const hasSeen = (storedIndex: number, clusterId = CLUSTER): Answer => {
+  const answer = running(1, { clusterId });
+  const standing = { ...answer.report!.standing, asker: { isRemoved: false, isPasswordWrong: false, storedIndex } };
+  return { ...answer, report: { ...answer.report!, standing } };
+};
+const alone = { isOnlyVoter: true, members: [memberOf(3)] };
+const [flag, order] = [{ force: "flag" }, { force: "order" }] as const;
+const END = { clusterId: "4d", index: 20, at: 0, voters: [] };
+const backup = (relation: Relation, more: Partial<BackupFacts> = {}) => ({
+  backup: { url: "s3://b", relation, end: END, replaced: [], ...more },
+});
+const unreadable = (code: string) => backup("behind", { failure: { code, detail: "no" } });
+const gone = [silent(1), silent(2)];
+const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
+const restored = running(1, { clusterId: 5n }, { history: historyOf(1, 3, { clusterId: "5", replaced: ["4d"] }) });
+
+const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ReturnFacts>][] = [
+  ["nobody answers", [silent(1), silent(2), silent(3)], "start"],
+  ["the others are ahead", [running(1, { storedIndex: 99 }), silent(2), starting(3)], "start"],
+  ["it was seen as far as it is", [hasSeen(10), silent(2), starting(3)], "start"],
+  ["it was seen further", [hasSeen(11), silent(2), starting(3)], "outdated"],
+  ["its ID was seen further in another cluster", [hasSeen(11, 5n), silent(2), starting(3)], "start"],
+  ["it was removed", [running(1, { isRemoved: true }), silent(2), starting(3)], "removed"],
+  ["its ID was removed in another cluster", [running(1, { isRemoved: true, clusterId: 5n }), starting(3)], "start"],
+  ["a clone runs at its URL", [hasSeen(11), silent(2), running(3, {}, { process: 9n })], "wait duplicate!"],
+  ["the only voter, and the new members are empty", [empty(1), empty(2), starting(3)], "start", alone],
+  ["the only voter, and one is silent", [empty(1), silent(2), starting(3)], "wait no-answer", alone],
+  ["the only voter by force", [silent(1), silent(2), starting(3)], "start", { ...alone, hasRemovedAny: true }],
+  [
+    "the only voter, and another is ahead",
+    [running(1, { storedIndex: 11 }), silent(2), starting(3)],
+    "outdated",
+    alone,
+  ],
+  [
+    "the only voter, beside another cluster",
+    [running(1, { clusterId: 5n }), empty(2), starting(3)],
+    "wait two-clusters!",
+    alone,
+  ],
+  ["its original runs at another URL", [running(1, { memberId: 3n })], "wait duplicate!", flag],
+  ["a left-over flag beside a leader", [running(1), silent(2)], "skip-force", flag],
+  ["a left-over flag beside etcd", [plain(1), silent(2)], "skip-force", flag],
+  ["a left-over flag while all start", [returning(1), silent(2)], "skip-force", flag],
+  ["the flag while the others may be booting", gone, "wait before-force", { ...flag, waitedMs: 5_000 }],
+  ["the flag, and the others stay away", gone, "force", flag],
+  ["an order, and the others stay away", gone, "force", { ...order, waitedMs: 2_000 }],
+  ["an order, and a certificate has expired", [{ ...silent(1), tlsFailure: "expired" }], "skip-force", order],
+  ["it was forced, and the others have gone on", [running(1), running(2)], "wait forked! set-aside", forced],
+  ["another member runs the restored cluster", [restored, leaderless(2)], "wait replaced! set-aside"],
+  ["a leader makes a look at the backup needless", [running(1)], "start", { backup: undefined }],
+  ["there is no leader", [leaderless(1)], "look", { backup: undefined }],
+  ["it is ahead of the backup", [], "start", { ...alone, ...backup("ahead") }],
+  ["the backup is another cluster's", [], "start", { ...alone, ...backup("unrelated") }],
+  ["it was replaced by a restore", [], "wait replaced! set-aside continue", { ...alone, ...backup("replaced") }],
+  ["the backup has another history", gone, "wait forked! set-aside continue", backup("forked")],
+  ["it is behind the backup", gone, "catch-up", backup("behind")],
+  ["an order, and it is behind the backup", gone, "catch-up", { ...order, ...backup("behind") }],
+  [
+    "the backup has gone on without it",
+    gone,
+    "wait behind-backup! set-aside continue",
+    backup("behind", { end: { ...END, memberIds: ["1"] } }),
+  ],
+  ["the missing entries are gone", gone, "wait behind-backup! set-aside continue", unreadable("BACKUP_NOT_FOUND")],
+  ["it lacks the key of the missing entries", gone, "wait behind-backup! continue", unreadable("BACKUP_WRONG_KEY")],
+  ["the same, and another member has them", [leaderless(1, 20)], "start", unreadable("BACKUP_WRONG_KEY")],
+  ["it is cut off, and the backup grows", gone, "start", { ...backup("behind"), caughtUpTo: 10 }],
+  ["an order, and the backup grows", gone, "skip-force", { ...order, ...backup("behind"), caughtUpTo: 10 }],
+  ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],
+  ["the store stays down", gone, "start", backup("unknown")],
+  ["an order, and the store stays down", gone, "wait backup-unread! continue", { ...order, ...backup("unknown") }],
+];
+
+for (const [title, answers, outcome, more] of CASES) {
+  test(`a member with data, ${title}: ${outcome}`, () => {
+    const self = { ...placeOf(3), process: 103n };
+    const facts: ReturnFacts = {
+      self,
+      dataDir: "/data",
+      own: historyOf(3),
+      list: THREE,
+      members: [1, 2, 3].map((n) => memberOf(n)),
+      force: undefined,
+      backup: "none",
+      caughtUpTo: undefined,
+      waitedMs: 60_000,
+      timing: timingOf({ electionMs: 1_000 }),
+      isOnlyVoter: false,
+      hasRemovedAny: false,
+      answers,
+      ...more,
+    };
+    assert.equal(outcomeOf(decideReturn(facts)), outcome);
+  });
+}

@@ -1,0 +1,228 @@
+/**
+ * Decides whether a member with data may talk to the others. Its directory may be an old copy, which has forgotten entries that it acknowledged,
+ * or its history may have been replaced since. Only another member or the backup can tell it from a directory that was merely switched off.
+ */
+import { parseMemberId } from "../../storage/membership/member.js";
+import { relate } from "../../backup/service/index.js";
+import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
+import { backupSide, ownSide } from "../history/sides.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
+import { forceEffect, offer, setAsideEffect } from "../orders/choices.js";
+import type { Orders } from "../orders/orders.js";
+import type { Timing } from "../settings.js";
+import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
+import { isOfCluster, missingVoters, objectionToForce, type QuorumFacts } from "./decide-quorum.js";
+import { duplicateWait, hasLeader, otherSideWait, tlsWait, twoClustersWait } from "./waits.js";
+
+export interface ReturnFacts extends QuorumFacts {
+  /** Whether its own data makes it a majority. */
+  readonly isOnlyVoter: boolean;
+  /** Whether its cluster has ever removed a member, as `--force-new-cluster` does. */
+  readonly hasRemovedAny: boolean;
+  /** One for each place of the list, this member's own included, and for each member with other URLs. */
+  readonly answers: readonly Answer[];
+  readonly force: Orders["force"];
+  /** Undefined until it was looked at. */
+  readonly backup: BackupFacts | "none" | undefined;
+  /** Where the backup ended when the last start took entries from it; undefined if it took none. */
+  readonly caughtUpTo: number | undefined;
+  readonly waitedMs: number;
+  readonly timing: Timing;
+}
+
+export type Return =
+  | { readonly kind: "start" | "look" | "catch-up" | "force" }
+  /** `skip-force`: the member goes on as if nobody had asked for a forced start. */
+  | { readonly kind: "removed" | "outdated" | "skip-force"; readonly reason: string }
+  | Wait;
+
+/** The cause of the wait that `walnut autopilot continue` answers with a forced start without the backup. */
+export const BACKUP_UNREAD = "backup-unread";
+
+/** Set if a member of this cluster has answered that the one who asked was removed. */
+export function removalAmong(
+  answers: readonly Answer[],
+  clusterId: bigint,
+): { readonly kind: "removed"; readonly reason: string } | undefined {
+  const witness = answers.find((answer) => {
+    const peer = runningOf(answer);
+    return peer?.clusterId === clusterId && peer.asker.isRemoved;
+  });
+  return witness && { kind: "removed", reason: `${witness.name} reports that this member was removed` };
+}
+
+export function decideReturn(all: ReturnFacts): Return {
+  const { self } = all;
+  const duplicate = duplicateWait(self, all.answers);
+  if (duplicate !== undefined) return duplicate;
+  const isSelf = (answer: Answer): boolean =>
+    answer.report?.process === self.process || (answer.name === self.name && !hasAnswered(answer));
+  const facts = { ...all, answers: all.answers.filter((answer) => !isSelf(answer)) };
+  return copyWait(facts) ?? needlessForce(facts) ?? byMembers(facts) ?? byBackup(facts) ?? goOn(facts);
+}
+
+/** Set when the member of this directory runs at another URL. */
+function copyWait({ own, members, answers }: ReturnFacts): Wait | undefined {
+  const id = parseMemberId(own.memberId);
+  const stored = members.find((member) => member.id === id);
+  const original = answers.find((answer) => {
+    if (answer.cluster === undefined || !isOfCluster(own.clusterId, answer)) return false;
+    return answer.report === undefined
+      ? stored !== undefined && sharesUrl(stored, answer)
+      : runningOf(answer)!.memberId === id;
+  });
+  if (original === undefined) return undefined;
+  return askFor(
+    "duplicate",
+    `this directory is a copy of the member that runs at ${original.peerUrls.join(",")}. Stop one of the two. To make a separate cluster ` +
+      "of the copy, start it once with --force-new-cluster, and without --autopilot and --backup-url",
+  );
+}
+
+function needlessForce(facts: ReturnFacts): Return | undefined {
+  if (facts.force === undefined) return undefined;
+  const objection = objectionToForce(facts, ({ cluster }) => cluster === undefined);
+  if (objection === undefined) return undefined;
+  const reasons: Readonly<Record<string, string>> = {
+    unreached: "the other members have a leader",
+    "no-election": "a majority of the voters runs",
+  };
+  return { kind: "skip-force", reason: reasons[objection.cause] ?? objection.reason };
+}
+
+/** What the answers of the others decide without a look at the backup. */
+function byMembers(facts: ReturnFacts): Return | undefined {
+  const { self, own, isOnlyVoter, answers, force } = facts;
+  const removal = removalAmong(answers, parseMemberId(own.clusterId));
+  if (removal !== undefined) return removal;
+  const peers = answers.filter((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
+  const isForcedOut = (answer: Answer): boolean =>
+    own.forks?.some(({ removed }) => removed.includes(maybeHistoryOf(answer)?.memberId ?? "")) === true;
+  const rival = peers.find((answer) => isOnlyVoter && hasLeader(answer) && isForcedOut(answer));
+  if (rival !== undefined) return otherSideWait(facts, "forked", rival);
+  const fellows = peers.filter((answer) => !isForcedOut(answer));
+  for (const answer of fellows) {
+    const peer = runningOf(answer);
+    // No entry is committed without the only voter.
+    const known = Math.max(peer?.asker.storedIndex ?? 0, isOnlyVoter ? (peer?.storedIndex ?? 0) : 0);
+    const lastIndex = own.last.index;
+    if (known > lastIndex) {
+      return {
+        kind: "outdated",
+        reason: `the log ends at entry ${lastIndex}, but ${answer.name} knows that this member had entry ${known}`,
+      };
+    }
+  }
+  // The store never stops a cluster that serves. A member without autopilot does not tell whether it has a leader.
+  const isServed = fellows.some((answer) => hasLeader(answer) || answer.report === undefined);
+  if (isServed && !isOnlyVoter && force === undefined) return { kind: "start" };
+  const foreign = answers.filter((answer) => answer.cluster !== undefined && !peers.includes(answer));
+  const successor = foreign.find((answer) => relate(own, maybeHistoryOf(answer)) === "replaced");
+  if (successor !== undefined) return otherSideWait(facts, "replaced", successor);
+  if (!isOnlyVoter && force === undefined) return undefined;
+  if (foreign.length > 0) return twoClustersWait([self, ...foreign]);
+  const isSilent = (answer: Answer): boolean =>
+    !hasAnswered(answer) && facts.list.places.some((place) => sharesUrl(place, answer));
+  const silent = facts.hasRemovedAny || force !== undefined ? [] : answers.filter(isSilent);
+  if (silent.length === 0) return undefined;
+  return (
+    tlsWait(silent) ??
+    waitFor(
+      "no-answer",
+      `no answer from ${namesOf(silent)}. This member has been the only voter so far, and its directory could be a copy from before the ` +
+        "cluster grew. Start the others, or take them off the list",
+    )
+  );
+}
+
+function byBackup(facts: ReturnFacts): Return | undefined {
+  const { backup } = facts;
+  if (backup === undefined) return { kind: "look" };
+  if (backup === "none") return undefined;
+  switch (backup.relation) {
+    case "same":
+    case "ahead":
+    case "unrelated": // the member serves without a backup, and says so
+      return undefined;
+    case "unknown":
+      return withoutAnswer(facts, backup);
+    case "behind":
+      return whenBehind(facts, backup);
+    case "forked":
+      return backupWait(facts, backup, "forked", "has another history than this member");
+    case "replaced":
+      return backupWait(
+        facts,
+        backup,
+        "replaced",
+        "belongs to a new cluster that has replaced this one, as after a restore",
+      );
+  }
+}
+
+function withoutAnswer(facts: ReturnFacts, { url, failure }: BackupFacts): Wait | undefined {
+  const reason = `the backup at ${url} cannot be read (${failure?.detail ?? "it has lost its records"}), and may have newer writes than this member`;
+  if (facts.waitedMs < STORE_TIMEOUT_MS)
+    return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
+  if (facts.force === undefined || facts.isOnlyVoter) return undefined;
+  return offer(facts, BACKUP_UNREAD, `${reason}. The member goes on alone as soon as the store answers`, {
+    continue: `does not wait for that. It ${forceEffect(facts.own)}, also those in the backup`,
+  });
+}
+
+function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
+  const { own, members, answers, isOnlyVoter, force, caughtUpTo } = facts;
+  const { failure, end } = backup;
+  const isMember = members.some(({ id }) => id === parseMemberId(own.memberId));
+  if (isMember && end!.memberIds?.includes(own.memberId) === false)
+    return backupWait(facts, backup, "behind-backup", "shows that the cluster has gone on without this member");
+  if (caughtUpTo === undefined && failure === undefined) return { kind: "catch-up" };
+  const hasGrown = caughtUpTo !== undefined && end!.index > caughtUpTo;
+  if (hasGrown && force !== undefined)
+    return {
+      kind: "skip-force",
+      reason: `the cluster still writes to the backup at ${backup.url}, so only this member is cut off`,
+    };
+  // A member that runs has passed this check, so it has the entries.
+  const hasPeer = answers.some((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
+  if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
+  const why = hasGrown
+    ? "another process is writing to it"
+    : (failure?.detail ?? "they are too many, or cannot all be read");
+  return backupWait(facts, backup, "behind-backup", `has newer entries, which this member cannot take (${why})`);
+}
+
+function backupWait(facts: ReturnFacts, { url, end, failure }: BackupFacts, cause: string, clause: string): Wait {
+  const { own, members, answers, waitedMs, timing } = facts;
+  const finding = `the backup at ${url} ${clause}`;
+  if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
+    return waitFor(cause, `${finding}. The other members are asked`);
+  const mayRestore = failure?.code !== "BACKUP_WRONG_KEY";
+  const situation = [
+    `${finding}. This member does not serve its old data, and changes nothing`,
+    ownSide(own, members),
+    backupSide(end!),
+    "If a volume or a member with the backup's data still exists, start that one",
+  ];
+  return offer(facts, cause, situation.join(". "), {
+    "set-aside": mayRestore
+      ? setAsideEffect("joins the others, or restores the backup once all members are empty")
+      : undefined,
+    continue:
+      "serves this member's data, and gives the backup to it. Writes that only the backup has are no longer served, and the revision " +
+      "may go back, so restart the clients. Stop the members of the other side first",
+  });
+}
+
+function goOn(facts: ReturnFacts): Return {
+  const { force, answers, waitedMs, timing } = facts;
+  if (force === undefined) return { kind: "start" };
+  if (facts.isOnlyVoter) return { kind: "force" };
+  // After a power cut the others may only be slower to boot. A command comes from a person who has looked at them.
+  const silent = missingVoters(facts).filter(
+    (voter) => !answers.some((each) => isEmpty(each) && sharesUrl(voter, each)),
+  );
+  if (waitedMs >= (force === "flag" && silent.length > 0 ? timing.givenUpMs : timing.silentMs))
+    return { kind: "force" };
+  return waitFor("before-force", "this member goes on alone in a few seconds, unless the other members answer");
+}

@@ -1,0 +1,36 @@
+/** Finds the members that run with their data at new peer URLs. Raft knows them by their IDs, so reaching them there needs no quorum. */
+import type { Member } from "../../storage/membership/member.js";
+import { runningOf, sharesUrl, type Answer, type Place } from "../survey.js";
+import type { WantedList } from "../wanted-list.js";
+
+export interface MoveFacts {
+  readonly self: Place;
+  readonly selfId: bigint;
+  readonly clusterId: bigint;
+  readonly list: WantedList;
+  readonly members: readonly Member[];
+  /** From the other places of the list, and from the stored URLs that are not on it. */
+  readonly answers: readonly Answer[];
+}
+
+/** The new URLs by member ID. Both members must have the same list, and the one that has moved must not answer anywhere else. */
+export function movedMembers({
+  self,
+  selfId,
+  clusterId,
+  list,
+  members,
+  answers,
+}: MoveFacts): Map<bigint, readonly string[]> {
+  const placeOf = (id: bigint): Place | undefined => {
+    if (id === selfId) return list.places.find((place) => place.name === self.name && sharesUrl(place, self));
+    const found = answers.filter((each) => runningOf(each)?.memberId === id && each.cluster!.clusterId === clusterId);
+    return found.length === 1 && found[0]!.report!.list === list.text ? found[0] : undefined;
+  };
+  return new Map(
+    members.flatMap((member) => {
+      const place = placeOf(member.id);
+      return place === undefined || sharesUrl(place, member) ? [] : [[member.id, place.peerUrls] as const];
+    }),
+  );
+}

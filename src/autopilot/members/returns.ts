@@ -1,0 +1,150 @@
+/** Asks the other members and the backup until a member with data may start: carries out `decideReturn`. One object for the whole process. */
+import { BackupError } from "../../backup/service/index.js";
+import { MemberError, type Member } from "../../server/member/index.js";
+import { AutopilotError } from "../errors.js";
+import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
+import type { Notes } from "../history/notes.js";
+import { historyOfMember } from "../history/own-history.js";
+import { backupSide } from "../history/sides.js";
+import { waitFor } from "../journal.js";
+import { GIVEN_UP, StartAgain } from "../next-start.js";
+import type { Run } from "../run.js";
+import { withUnlisted } from "../survey.js";
+import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
+
+export class Returns {
+  /** See `ReturnFacts`. */
+  #caughtUpTo: number | undefined;
+
+  /** @throws the cause of the run's end; StartAgain; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
+  async check(run: Run, member: Member, notes: Notes): Promise<void> {
+    const { platform, options, journal, lists, orders, backup: service } = run.context;
+    const known = { ...factsOfFiles(run, member, notes), caughtUpTo: this.#caughtUpTo };
+    const { own, members, isOnlyVoter } = known;
+    const final = isOnlyVoter ? member.log.last : member.log.committed;
+    const check = service && new BackupCheck(run, service, member, notes);
+    const began = platform.clock.now();
+    let seen: BackupFacts | undefined;
+    let usesBackup = service !== undefined;
+    this.#caughtUpTo = undefined;
+    for (;;) {
+      const list = await lists.refresh();
+      const answers = await run.ask(withUnlisted(list.places, members), () => ({ id: member.memberId }));
+      const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
+      const verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
+      switch (verdict.kind) {
+        case "removed":
+          throw new MemberError("MEMBER_REMOVED", verdict.reason);
+        case "outdated":
+          throw new AutopilotError("AUTOPILOT_OUTDATED", verdict.reason);
+        case "look":
+          seen = await check!.look(final);
+          break;
+        case "catch-up": {
+          const result = await check!.catchUp(seen!, final);
+          if (typeof result !== "number") {
+            seen = result;
+            break;
+          }
+          journal.onAction(
+            "members",
+            "catch-up",
+            `the log ended at entry ${own.last.index}; the entries up to ${result} were taken from ${seen!.url}. ${backupSide(seen!.end!)}` +
+              (isOnlyVoter
+                ? ". This disk was an old copy. Any later writes are lost and their revisions are used again, so restart the clients"
+                : ""),
+          );
+          this.#caughtUpTo = Math.max(result, seen!.end!.index);
+          await orders.onCaughtUp(own, result);
+          throw new StartAgain({ kind: "start" });
+        }
+        case "skip-force":
+          journal.onAction("members", "skip-force", `no new cluster is forced, because ${verdict.reason}`);
+          orders.force = undefined;
+          await notes.save({ isForceFlagSpent: options.forceNewCluster });
+          break;
+        case "wait": {
+          const chosen = await run.waitOrChoice("members", verdict);
+          if (chosen === "set-aside") throw new StartAgain(GIVEN_UP);
+          if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
+          else if (chosen === "continue") await handOver(run, own.clusterId);
+          if (usesBackup) seen = undefined;
+          break;
+        }
+        case "start":
+          await noteBackup(run, notes, seen, isOnlyVoter ? own.last.index : undefined);
+          return journal.onWait("members", undefined);
+        case "force":
+          await noteBackup(run, notes, seen, own.last.index);
+          journal.onAction(
+            "members",
+            "force",
+            `this member goes on as the only voter, with the entries up to ${own.last.index}`,
+          );
+          throw new StartAgain({ kind: "force" });
+      }
+    }
+  }
+}
+
+type FileFacts = Omit<ReturnFacts, "list" | "answers" | "force" | "backup" | "caughtUpTo" | "waitedMs">;
+
+function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): FileFacts {
+  const own = historyOfMember(member, notes);
+  if (member.observe().term === 0 && own.last.index === 0)
+    throw new AutopilotError("AUTOPILOT_UNUSED", "the first start ended before the log had an entry");
+  const { members, hasRemovedAny } = member.steering.logged();
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const isOnlyVoter = voters.length === 1 && voters[0]!.id === member.memberId;
+  return { self, dataDir: context.options.dataDir, timing: context.timing, own, members, hasRemovedAny, isOnlyVoter };
+}
+
+/** @param aloneAfter the last entry of a member that needs no other one to go on */
+async function noteBackup(
+  run: Run,
+  notes: Notes,
+  seen: BackupFacts | undefined,
+  aloneAfter: number | undefined,
+): Promise<void> {
+  if (seen === undefined) return;
+  notes.learn(seen);
+  if (seen.relation !== "unknown") return notes.save();
+  run.context.platform.log.warn(
+    "starting without an answer from the backup; the two are compared when the store is back",
+    {
+      error: seen.failure?.detail,
+    },
+  );
+  await notes.save({ uncheckedAfter: notes.content.uncheckedAfter ?? aloneAfter });
+}
+
+/** After a failure the member offers its choices again. */
+async function handOver(run: Run, clusterId: string): Promise<void> {
+  const { backup, journal } = run.context;
+  try {
+    await run.race(backup!.handOver(clusterId));
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    journal.onAction("members", "drop-order", `the backup cannot be given to this cluster: ${error.detail}`);
+  }
+}
+
+/**
+ * Whether `--force-new-cluster` may be tried on files that do not start without it. They cannot be compared, so no other member may run.
+ *
+ * @throws the cause of the run's end
+ */
+export async function mayForceUnread(run: Run): Promise<boolean> {
+  const { platform, lists, timing, journal, orders } = run.context;
+  const others = lists.list.places.filter(({ name }) => name !== run.self.name);
+  for (const until = platform.clock.now() + timing.givenUpMs; others.length > 0 && platform.clock.now() < until;) {
+    const answers = await run.ask(others, () => ({ id: run.self.process }));
+    if (answers.some(({ cluster, report, tlsFailure }) => (cluster ?? report?.history ?? tlsFailure) !== undefined)) {
+      journal.onAction("members", "skip-force", "no new cluster is forced, because another member has the data");
+      orders.force = undefined;
+      return false;
+    }
+    await run.waitOrChoice("members", waitFor("before-force", "this member is forced unless the other members answer"));
+  }
+  return true;
+}

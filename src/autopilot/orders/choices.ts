@@ -1,0 +1,53 @@
+/**
+ * What a waiting member offers to a person, where each way on may lose writes.
+ *
+ * Invariant: an order answers one offer. It names the cause of the wait, the member and the end of its log, and has no effect in any other state.
+ */
+import { shellPath } from "../../base/shell-word.js";
+import { askFor, type Wait } from "../journal.js";
+import type { MemberHistory } from "../report.js";
+import type { Choice, OrderKind } from "./order.js";
+
+/** The member that makes an offer. */
+export interface Offerer {
+  readonly dataDir: string;
+  readonly own: MemberHistory;
+}
+
+export const commandOf = (kind: OrderKind, dataDir: string): string => `walnut autopilot ${kind} ${shellPath(dataDir)}`;
+
+/** The end of `Order.state`. */
+export const stateSuffix = (memberId: string, lastIndex: number): string => `-${memberId}-${lastIndex}`;
+
+/** @param effects by kind, the one that loses least first */
+export function offer(
+  { dataDir, own }: Offerer,
+  cause: string,
+  situation: string,
+  effects: Partial<Record<OrderKind, string | undefined>>,
+): Wait {
+  const state = cause + stateSuffix(own.memberId, own.last.index);
+  const choices = (Object.keys(effects) as OrderKind[]).flatMap((kind) => {
+    const effect = effects[kind];
+    return effect === undefined ? [] : [{ kind, state, effect, command: commandOf(kind, dataDir) }];
+  });
+  return { ...askFor(cause, [situation, ...choices.map(sentenceOf)].join(". ")), choices };
+}
+
+const sentenceOf = ({ command, effect }: Choice): string => `\`${command}\` ${effect}`;
+
+/** The reason of a wait without its choices. */
+export function situationOf({ reason, choices = [] }: Pick<Wait, "reason" | "choices">): string {
+  return choices.reduce((rest, choice) => rest.replace(`. ${sentenceOf(choice)}`, ""), reason);
+}
+
+/** @param then what the empty member does */
+export function setAsideEffect(then: string): string {
+  return `moves this member's files to a folder that is never deleted, and the member then ${then}. Writes that only these files have are no longer served`;
+}
+
+/** @param backup what it takes from the backup, as a clause */
+export function forceEffect({ last }: MemberHistory, backup?: string): string {
+  const loss = backup === undefined ? `Writes after entry ${last.index}` : `It first takes ${backup}. Later writes`;
+  return `makes this member the only voter, and the other members then join it. ${loss} are lost, if the missing members have any`;
+}

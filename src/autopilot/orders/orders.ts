@@ -1,0 +1,92 @@
+/** Shows a person what the member waits for, and takes the answer. One object for the whole process. */
+import { DiskError, type Platform } from "../../base/platform/index.js";
+import type { Journal, Wait } from "../journal.js";
+import type { MemberHistory } from "../report.js";
+import type { AutopilotPart } from "../settings.js";
+import { commandOf, stateSuffix } from "./choices.js";
+import type { Choice } from "./order.js";
+import { giveOrder, takeOrders, writeOffer } from "./order-files.js";
+
+/** The other side of a choice may be taking writes. Its numbers are shown anew only after this time. */
+const REFRESH_MS = 60_000;
+
+const withoutNumbers = ({ reason, choices }: Wait): string => `${reason.replaceAll(/\d+/g, "")} ${choices?.[0]?.state}`;
+
+export class Orders {
+  /** Set from when a person has asked for a forced start until that is done, or has turned out to be needless or harmful. */
+  force: "flag" | "order" | undefined;
+  /** Whether this process has obeyed `--force-new-cluster`, which is then no left-over yet. */
+  hasForcedByFlag = false;
+  readonly #platform: Platform;
+  readonly #journal: Journal;
+  readonly #dataDir: string;
+  /** The wait in the file; `unknown` while the directory may have the files of an earlier process. */
+  #shown: { readonly wait: Wait; readonly at: number } | "unknown" | undefined = "unknown";
+  #hasFailed = false;
+
+  constructor(platform: Platform, journal: Journal, dataDir: string) {
+    this.#platform = platform;
+    this.#journal = journal;
+    this.#dataDir = dataDir;
+  }
+
+  /** Records the wait of a member that does not serve. @returns the choice that a person has made, once */
+  async onWait(part: AutopilotPart, wait: Wait): Promise<Choice | undefined> {
+    const { disk, clock } = this.#platform;
+    const last = this.#shown;
+    const isShown =
+      typeof last === "object" &&
+      withoutNumbers(last.wait) === withoutNumbers(wait) &&
+      clock.now() - last.at < REFRESH_MS;
+    const chosen = await this.#unlessDiskFails(async () => {
+      if (!isShown) await writeOffer(disk, this.#dataDir, wait.needsPerson ? wait : undefined);
+      if (!isShown) this.#shown = { wait, at: clock.now() };
+      // An order for a stopped member stays until the start has got far enough to ask.
+      return wait.needsPerson ? this.#take(wait.choices) : undefined;
+    });
+    this.#journal.onWait(part, isShown && wait.choices !== undefined ? last.wait : wait);
+    if (chosen === undefined) return undefined;
+    this.#journal.onAction(part, "order", `a person has run \`${chosen.command}\`, which ${chosen.effect}`);
+    await this.withdraw();
+    return chosen;
+  }
+
+  /** Call it when the member needs no decision any more. */
+  async withdraw(): Promise<void> {
+    if (this.#shown === undefined) return;
+    await this.#unlessDiskFails(async () => {
+      await writeOffer(this.#platform.disk, this.#dataDir, undefined);
+      await this.#take();
+      this.#shown = undefined;
+    });
+  }
+
+  /** Entries from the backup do not make an order obsolete: the person has been told of them. */
+  async onCaughtUp({ memberId, last }: MemberHistory, lastIndex: number): Promise<void> {
+    const { disk } = this.#platform;
+    const before = new RegExp(`${stateSuffix(memberId, last.index)}$`);
+    for (const { kind, state } of await takeOrders(disk, this.#dataDir))
+      await giveOrder(disk, this.#dataDir, { kind, state: state.replace(before, stateSuffix(memberId, lastIndex)) });
+  }
+
+  async #take(choices: readonly Choice[] = []): Promise<Choice | undefined> {
+    const [order] = await takeOrders(this.#platform.disk, this.#dataDir);
+    const chosen = choices.find(({ kind, state }) => kind === order?.kind && state === order.state);
+    if (order !== undefined && chosen === undefined) {
+      const reason = `\`${commandOf(order.kind, this.#dataDir)}\` is not carried out, because the situation is no longer the one that it showed`;
+      this.#journal.onAction("members", "drop-order", reason);
+    }
+    return chosen;
+  }
+
+  async #unlessDiskFails<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      if (!this.#hasFailed) this.#platform.log.warn("autopilot cannot take commands", { error: error.detail });
+      this.#hasFailed = true;
+      return undefined;
+    }
+  }
+}

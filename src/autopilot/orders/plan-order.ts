@@ -1,0 +1,103 @@
+/** The side of a person's command: finds out what an order would do to the member of a data directory. */
+import type { Disk, Platform } from "../../base/platform/index.js";
+import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
+import { AutopilotError } from "../errors.js";
+import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
+import { ownSide } from "../history/sides.js";
+import { NO_QUORUM } from "../members/decide-quorum.js";
+import { foldersAside, nextSuffix, setAside } from "../set-aside.js";
+import { forceEffect, offer, setAsideEffect, situationOf } from "./choices.js";
+import type { Choice, OrderKind } from "./order.js";
+import { giveOrder, listOrders, maybeReadOffer, writeOffer } from "./order-files.js";
+
+type Dependencies = Pick<Platform, "disk" | "clock">;
+
+/** A waiting member looks for an order every two election timeouts, and may wait for the store in between. */
+const TAKEN_WITHIN_MS = 10_000;
+const POLL_MS = 100;
+
+/** Texts are sentences without the last full stop. */
+export interface PlannedOrder {
+  readonly situation: string;
+  readonly effect: string;
+  /** @returns what has happened, and what to do next @throws DiskError, AutopilotError */
+  carryOut(): Promise<string>;
+}
+
+const LEFT =
+  "The order lies in the data directory. If the member is stopped, start it as always. It carries the order out once, if it runs with " +
+  "--autopilot and still finds this situation";
+
+/** Changes nothing. @param dataDir has a folder `member` @throws AutopilotError `AUTOPILOT_NO_CHOICE`; DiskError */
+export async function planOrder(
+  d: Dependencies,
+  kind: OrderKind,
+  dataDir: string,
+  walDir?: string,
+): Promise<PlannedOrder> {
+  const layout = layoutOf(dataDir, walDir);
+  const offered = await maybeReadOffer(d.disk, dataDir);
+  const choice = offered?.choices?.find((each) => each.kind === kind);
+  if (choice !== undefined) {
+    const situation = `The member waits: ${situationOf(offered!)}`;
+    return { situation, effect: `This command ${choice.effect}`, carryOut: () => handIn(d, dataDir, choice) };
+  }
+  await mustBeStopped(d.disk, layout, kind, offered?.reason);
+  const own = await historyOfFiles(d, { dataDir, walDir });
+  const situation = `The member does not run. ${ownSide(own)}${offered === undefined ? "" : `. It last waited because ${offered.reason}`}`;
+  if (kind === "set-aside") {
+    const effect = `This command ${setAsideEffect("joins the others at its next start, or restores the backup once all members are empty")}`;
+    return { situation, effect, carryOut: () => moveAside(d, layout) };
+  }
+  if (own.memberId === UNKNOWN_ID)
+    refuse(
+      `there is no readable log in ${layout.walDir}. Add --wal-dir if the member has that flag; otherwise run \`walnut doctor\` on the directory`,
+    );
+  const effect = forceEffect(own, "any newer entries from the backup, if the member has --backup-url");
+  const [order] = offer({ dataDir, own }, NO_QUORUM, situation, { continue: effect }).choices!;
+  return {
+    situation,
+    effect: `This command ${effect}`,
+    carryOut: () => giveOrder(d.disk, dataDir, order!).then(() => LEFT),
+  };
+}
+
+function refuse(detail: string): never {
+  throw new AutopilotError("AUTOPILOT_NO_CHOICE", detail);
+}
+
+async function mustBeStopped(disk: Disk, { dbPath }: Layout, kind: OrderKind, waitsFor?: string): Promise<void> {
+  if ((await disk.stat(dbPath)) === undefined) return;
+  const file = await disk.open(dbPath, "read");
+  const isFree = file.tryLock("database-shared");
+  await file.close();
+  if (isFree) return;
+  if (waitsFor !== undefined) refuse(`the member does not offer this choice. It waits because ${waitsFor}`);
+  refuse(
+    kind === "set-aside"
+      ? "the member runs, and does not wait for a decision. To give up its data anyway, stop it first"
+      : "the member runs, and does not wait for a decision. It does so only with --autopilot, after some seconds without a leader. " +
+          "`walnut doctor --endpoints` shows the state of the cluster, and the steps for members without autopilot",
+  );
+}
+
+async function handIn({ disk, clock }: Dependencies, dataDir: string, choice: Choice): Promise<string> {
+  const offered = await maybeReadOffer(disk, dataDir);
+  if (offered?.choices?.some(({ state }) => state === choice.state) !== true)
+    refuse("the situation of the member has changed meanwhile, so nothing was done. Run the command again to see it");
+  await giveOrder(disk, dataDir, choice);
+  for (const until = clock.now() + TAKEN_WITHIN_MS; clock.now() < until;) {
+    await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve, "process"));
+    if ((await listOrders(disk, dataDir)).length === 0)
+      return "The member has taken the order. In a few seconds, its log and `walnut doctor --endpoints` show the result";
+  }
+  return LEFT;
+}
+
+async function moveAside({ disk, clock }: Dependencies, layout: Layout): Promise<string> {
+  await mustBeStopped(disk, layout, "set-aside");
+  const suffix = nextSuffix("kept", clock.wallNow(), await foldersAside(disk, layout));
+  await writeOffer(disk, layout.dataDir, undefined);
+  await setAside(disk, layout, suffix);
+  return `The files are now in ${layout.memberDir}${suffix}. Start the member as always, with --autopilot`;
+}

@@ -1,0 +1,34 @@
+/** What the parts of autopilot are given while a member runs. */
+import type { Platform } from "../base/platform/index.js";
+import type { BackupService } from "../backup/service/index.js";
+import type { MemberOptions } from "../server/member/index.js";
+import type { Journal } from "./journal.js";
+import type { Orders } from "./orders/orders.js";
+import type { AutopilotSettings, Timing } from "./settings.js";
+import type { Answer } from "./survey.js";
+import type { ListSource } from "./wanted-list.js";
+
+/** The same for the whole process. */
+export interface PilotContext {
+  readonly platform: Platform;
+  readonly settings: AutopilotSettings;
+  readonly options: MemberOptions;
+  readonly timing: Timing;
+  readonly journal: Journal;
+  readonly orders: Orders;
+  readonly lists: ListSource;
+  readonly backup: BackupService | undefined;
+}
+
+/** A part, for one start of the member. */
+export interface RunningPart {
+  /**
+   * Decides and acts. The next round waits for it, so work that takes long goes on in the background.
+   *
+   * @param answers from the other members, and from the other places of the list
+   * @returns whether something is not as wanted, so that the next round should come soon
+   * @throws CodedError for an action that failed, which is logged; the next round decides again
+   */
+  onRound(answers: readonly Answer[]): Promise<boolean>;
+  stop?(): void;
+}

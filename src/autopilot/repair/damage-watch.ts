@@ -1,0 +1,76 @@
+/** Carries out `decideStop` for a running member whose files are damaged. */
+import type { Member } from "../../server/member/index.js";
+import { AutopilotError } from "../errors.js";
+import { RecentEvents } from "../recent-events.js";
+import type { Run } from "../run.js";
+import { decideStop, type Stop } from "./decide-stop.js";
+import type { Findings } from "./file-pass.js";
+import { Inquiry } from "./inquiry.js";
+import type { Repairs } from "./repairs.js";
+import { withoutAdvice } from "./suspicion.js";
+
+export class DamageWatch {
+  readonly #run: Run;
+  readonly #member: Member;
+  readonly #repairs: Repairs;
+  readonly #transfers = new RecentEvents();
+  /** Both last as long as the damage. */
+  #inquiry: Inquiry | undefined;
+  #canRebuild: boolean | undefined;
+
+  constructor(run: Run, member: Member, repairs: Repairs) {
+    this.#run = run;
+    this.#member = member;
+    this.#repairs = repairs;
+  }
+
+  /** A commit may have replaced the damaged page, or a purge the segment. */
+  onSound(): void {
+    if (this.#inquiry !== undefined) this.#run.context.journal.onWait("repair", undefined);
+    this.#inquiry = undefined;
+    this.#canRebuild = undefined;
+  }
+
+  async onDamaged(findings: Findings): Promise<void> {
+    const { platform, options, journal } = this.#run.context;
+    const finding = [findings.db, findings.log]
+      .filter((each) => each !== undefined)
+      .map(withoutAdvice)
+      .join("; ");
+    const decision = await this.#decide(findings, finding);
+    switch (decision.kind) {
+      case "wait":
+        return journal.onWait("repair", decision);
+      case "ask-doctor":
+        this.#canRebuild = await (await this.#repairs.loadDoctor()).canRebuild(platform, options);
+        return this.onDamaged(findings);
+      case "transfer":
+        this.#transfers.add(platform.clock.now());
+        journal.onAction("repair", "transfer", decision.reason);
+        return this.#member.steering.requestTransfer(decision.id);
+      case "stop":
+        journal.onAction("repair", "stop", finding);
+        return this.#run.end(new AutopilotError("AUTOPILOT_DAMAGED", finding));
+    }
+  }
+
+  async #decide(findings: Findings, finding: string): Promise<Exclude<Stop, { kind: "compare" }>> {
+    const { steering, leadership, memberId, clusterId } = this.#member;
+    const { platform, timing } = this.#run.context;
+    const now = platform.clock.now();
+    const own = { findings, canRebuild: this.#canRebuild, repeats: await this.#repairs.repeats(finding) };
+    // Each transfer interrupts writes for a moment.
+    const mayTransfer = now - this.#transfers.newest >= timing.stableMs * 2 ** this.#transfers.count(now);
+    this.#inquiry ??= new Inquiry(this.#run, memberId, steering.members());
+    return this.#inquiry.decide<Stop>(finding, (facts) =>
+      decideStop({
+        ...facts,
+        ...own,
+        answers: facts.answers.filter(({ cluster }) => cluster?.clusterId === clusterId),
+        isAlone: steering.members().every(({ id }) => id === memberId) && leadership.isLeader,
+        isLeader: leadership.isLeader && mayTransfer,
+        mayRejoin: this.#repairs.mayRejoin(this.#run),
+      }),
+    );
+  }
+}

@@ -1,0 +1,128 @@
+/** The verdict and the repairs of `walnut doctor`, as autopilot uses them. It has no rules of its own. */
+import { silentLog, type Platform } from "../../base/platform/index.js";
+import type { Diagnosis, Directory, Doctor, Examination, MoveAside } from "./doctor.js";
+import { checkBolt } from "../../storage/bolt/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import { parseMemberId } from "../../storage/membership/member.js";
+import { walExists } from "../../storage/wal/index.js";
+import {
+  contentOf,
+  historyOf,
+  identityOf,
+  isDatabaseForeign,
+  IS_INTACT,
+  judge,
+  maybePlan,
+  membersOf,
+  ownerOf,
+  quorumOf,
+  type Verdict,
+} from "../../recovery/verdict/judge.js";
+import { copyRecovery, hasWholeLog } from "../../recovery/verdict/members/judge-cluster.js";
+import { readDatabase, type Refusal } from "../../recovery/verdict/read-database.js";
+import { readDirectory, type DirectoryFacts } from "../../recovery/verdict/read-directory.js";
+import { completeRepair, copyPathOf, repairDirectory, type RepairOptions } from "../../recovery/verdict/repair.js";
+import { completeSalvage, installSalvage } from "../../recovery/verdict/salvage/install.js";
+import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
+
+export const autopilotDoctor: Doctor = {
+  examine,
+
+  async canRebuild(platform, { dataDir, ...options }) {
+    const facts = await readDirectory(platform, dataDir, options);
+    return facts.log.state === "ok" && maybePlan({ ...facts.start!, db: undefined }) !== undefined;
+  },
+
+  async complete({ disk }, { dataDir, walDir }) {
+    const layout = layoutOf(dataDir, walDir);
+    await completeRepair(disk, layout);
+    await completeSalvage(disk, layout);
+  },
+};
+
+async function examine(platform: Platform, directory: Directory, hasFailedToStart: boolean): Promise<Examination> {
+  const quiet = { ...platform, log: silentLog };
+  const { dataDir, walDir, segmentBytes } = directory;
+  let facts = await readDirectory(platform, dataDir, { walDir, segmentBytes });
+  facts = await withAllPages(platform, facts, hasFailedToStart);
+  if (isOnlyVoter(facts, judge(facts))) facts = await withSalvageFacts(quiet, facts);
+  const verdict = judge(facts);
+  const copyPath = copyPathOf(facts.layout);
+  const optionsWith = (moveAside: MoveAside): RepairOptions => ({
+    segmentBytes,
+    moveAside: (_disk, path) => moveAside(path).then(() => `Moved ${path}.`),
+  });
+  return {
+    diagnosis: diagnosisOf(facts, verdict, await isLogElsewhere(platform, facts)),
+    copyPath,
+    fix: async (moveAside) => {
+      const options = optionsWith(moveAside);
+      if (verdict.recovery!.from === "salvage") await installSalvage(quiet, facts, undefined, options.moveAside);
+      else await repairDirectory(platform, facts, verdict.recovery!, options);
+    },
+    checkCopy: async () => {
+      const problem = await firstProblem(platform, copyPath);
+      if (problem !== undefined) return problem.detail;
+      const copy = await readDatabase(quiet, copyPath);
+      if (copy.state !== "ok") return copy.state === "damaged" ? copy.refusal.detail : `it is ${copy.state}`;
+      const recovery = copyRecovery({ path: copyPath, content: copy.content, compared: [] }, facts);
+      if (recovery === undefined) return "it does not have this member";
+      return async (moveAside) => void (await repairDirectory(platform, facts, recovery, optionsWith(moveAside)));
+    },
+  };
+}
+
+/** Doctor reads what a start reads. A member has also failed, or stopped, for a page that is read later. */
+async function withAllPages(
+  platform: Platform,
+  facts: DirectoryFacts,
+  hasFailedToStart: boolean,
+): Promise<DirectoryFacts> {
+  const { db, layout } = facts;
+  if (db.state === "damaged" && hasFailedToStart && judge(facts).starts) return { ...facts, previous: undefined };
+  const refusal = db.state === "ok" ? await firstProblem(platform, layout.dbPath) : undefined;
+  if (refusal === undefined) return facts;
+  return { ...facts, db: { state: "damaged", bytes: db.bytes, refusal, content: contentOf(facts) } };
+}
+
+/** A meta page does not count: a crash may tear one, and the other one is used then. */
+async function firstProblem(platform: Platform, path: string): Promise<Refusal | undefined> {
+  return (await checkBolt(platform, path)).find(({ page }) => page !== 0 && page !== 1);
+}
+
+/** With `--wal-dir`, one half that is missing looks like a wrong flag, or like a volume that is not mounted. */
+async function isLogElsewhere({ disk }: Platform, { walDir, layout, log }: DirectoryFacts): Promise<boolean> {
+  if (walDir === undefined || walDir === layoutOf(layout.dataDir).walDir) return false;
+  if (log.state === "missing" || (await disk.stat(layout.memberDir)) === undefined) return true;
+  return walExists(disk, layoutOf(layout.dataDir).walDir);
+}
+
+function isOnlyVoter(facts: DirectoryFacts, verdict: Verdict): boolean {
+  return quorumOf(facts, verdict).voters === 1 && ownerOf(facts)?.isLearner !== true && !isJoining(facts);
+}
+
+/** The files of a member that has only just joined may name only the founder. */
+function isJoining(facts: DirectoryFacts): boolean {
+  return membersOf(facts).length > 0 && ownerOf(facts) === undefined;
+}
+
+function diagnosisOf(facts: DirectoryFacts, verdict: Verdict, isMisplaced: boolean): Diagnosis {
+  const { refusal, recovery, lost, conditions } = verdict;
+  const { cluster, member } = identityOf(facts);
+  const isObstructed = conditions.some(({ kind }) => kind === "disk-full" || kind === "owner");
+  const isIntact = IS_INTACT.test(refusal?.code ?? "") || refusal?.code === "BOLT_VERSION";
+  const isLossless = refusal !== undefined && recovery !== undefined && lost === null;
+  return {
+    refusal: refusal?.detail,
+    isBlocked: isObstructed || isIntact || isMisplaced,
+    isMixed: isDatabaseForeign(facts, refusal),
+    log: facts.log.state === "missing" ? "missing" : hasWholeLog(facts) ? "whole" : "damaged",
+    lastIndex: historyOf(facts)?.lastIndex ?? 0,
+    hasDatabase: facts.db.state === "ok",
+    isOnlyVoter: isOnlyVoter(facts, verdict),
+    way: isLossless ? (recovery.from === "without-db" ? "rebuild" : "fix") : undefined,
+    clusterId: cluster === null ? undefined : parseMemberId(cluster),
+    memberId: member === null ? undefined : parseMemberId(member),
+    members: membersOf(facts),
+  };
+}

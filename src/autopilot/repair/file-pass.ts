@@ -1,0 +1,77 @@
+/** Reads `db` and the log again and again: slowly, unless a damaged member waits for the result. */
+import { CodedError } from "../../base/errors.js";
+import { mebibytes } from "../../base/units.js";
+import type { Member } from "../../server/member/index.js";
+import type { Run } from "../run.js";
+
+/** Bytes in a second. Checking a mebibyte takes about 2 ms. */
+const SLOW_RATE = mebibytes(1);
+const URGENT_RATE = mebibytes(64);
+/** Limit of the requests that are remembered. */
+const REQUESTS_MAX = 16;
+
+/** The result of a pass. Each field is a clause, or undefined if all is well. */
+export interface Findings {
+  readonly db?: string | undefined;
+  readonly log?: string | undefined;
+  /** A failure of the disk, which is no damage. */
+  readonly unreadable?: string | undefined;
+}
+
+export class FilePass {
+  /** Of the last whole pass; a new object each time. */
+  findings: Findings = {};
+  readonly #run: Run;
+  readonly #member: Member;
+  /** For each request, the number of passes after which it has its answer. */
+  readonly #requests = new Map<bigint, number>();
+  #begun = 0;
+  #ended = 0;
+  #urgentUntil = 0;
+  #dueAt = Number.NEGATIVE_INFINITY;
+
+  constructor(run: Run, member: Member) {
+    this.#run = run;
+    this.#member = member;
+  }
+
+  get isDamaged(): boolean {
+    return Object.values(this.findings).some((finding) => finding !== undefined);
+  }
+
+  /** Begins a pass if one is due. */
+  onRound(): void {
+    const isDue = this.#begun < this.#urgentUntil || this.#run.context.platform.clock.now() >= this.#dueAt;
+    if (isDue && this.#begun === this.#ended && !this.#run.aborted)
+      this.#pass().catch((error: unknown) => this.#run.end(error));
+  }
+
+  /** `sound` only by a pass that began after the request was first made. */
+  answer(request: bigint): "sound" | "damaged" | "checking" {
+    if (!this.#requests.has(request)) {
+      if (this.#requests.size === REQUESTS_MAX) this.#requests.delete(this.#requests.keys().next().value!);
+      this.#urgentUntil = this.#begun + 1;
+      this.#requests.set(request, this.#urgentUntil);
+      this.onRound();
+    }
+    if (this.isDamaged) return "damaged";
+    return this.#ended < this.#requests.get(request)! ? "checking" : "sound";
+  }
+
+  async #pass(): Promise<void> {
+    const { platform, timing } = this.#run.context;
+    const { files } = this.#member;
+    const pace = (bytes: number): Promise<void> =>
+      this.#run.pause((1000 * bytes) / (this.#ended < this.#urgentUntil ? URGENT_RATE : SLOW_RATE));
+    this.#begun++;
+    try {
+      this.findings = { db: await files.checkDatabase(pace), log: await files.checkLog(pace) };
+    } catch (error) {
+      if (!(error instanceof CodedError) || this.#run.aborted) throw error;
+      this.findings = { unreadable: error.detail };
+    }
+    this.#ended++;
+    this.#dueAt = platform.clock.now() + timing.checkMs;
+    this.onRound();
+  }
+}

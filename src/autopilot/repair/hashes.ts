@@ -1,0 +1,65 @@
+/** Reads hashes of the keys that can be compared: at one revision, and after one compaction. It uses etcd's request, so every member answers. */
+import { CodedError } from "../../base/errors.js";
+import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { Member as ClusterMember } from "../../storage/membership/member.js";
+import type { LocalIdentity, Member } from "../../server/member/index.js";
+import type { Run } from "../run.js";
+
+/** By member ID, without those that cannot be compared. `behind` has applied all entries, and still lacks the revision or the compaction. */
+export type Hashes = ReadonlyMap<bigint, number | "behind">;
+
+export const quorumOf = (voters: readonly unknown[]): number => Math.floor(voters.length / 2) + 1;
+
+/** The largest group of these members that has the same hash. */
+export function largestGroup<Each extends { readonly id: bigint }>(members: readonly Each[], hashes: Hashes): Each[] {
+  const known = members.filter(({ id }) => hashes.has(id));
+  const groups = known.map((one) => known.filter(({ id }) => hashes.get(id) === hashes.get(one.id)));
+  return groups.toSorted((a, b) => b.length - a.length)[0] ?? [];
+}
+
+/**
+ * One of the peers sets the revision; they take turns, because it may be the wrong one.
+ *
+ * @param own this member, if it runs and is compared, too
+ */
+export async function readHashes(
+  run: Run,
+  local: LocalIdentity,
+  peers: readonly ClusterMember[],
+  turn: number,
+  own?: Member,
+): Promise<Hashes> {
+  const { timing } = run.context;
+  const hashOf = ({ peerUrls }: ClusterMember, revision: number): Promise<HashKVResponse | undefined> =>
+    run.ports.transport!.fetchHashKv(peerUrls, revision, local, timing.hashMs).catch(unknownIfCoded);
+  const first = peers[turn % peers.length];
+  const base = first && (await hashOf(first, 0));
+  if (base === undefined) return new Map();
+  const { revision } = base.header!;
+  const { compactRevision } = base;
+  await run.pause(timing.busyRoundMs); // until the others have that revision
+  // For the revision of a compaction a member may answer with the hash from before it.
+  const asked = revision === compactRevision ? 0 : revision;
+  const hashes = new Map<bigint, number | "behind">([[first!.id, base.hash]]);
+  const note = (id: bigint, answer: HashKVResponse | undefined): void => {
+    if (answer?.compactRevision === compactRevision && (asked || answer.header!.revision) === revision)
+      hashes.set(id, answer.hash);
+  };
+  const readOwn = async (member: Member): Promise<void> => {
+    await member.steering.confirmQuorum();
+    const now = member.observe();
+    if (now.revision < revision || now.compactRevision < compactRevision) hashes.set(member.memberId, "behind");
+    else note(member.memberId, await member.maintenance.hashKv({ revision: asked }));
+  };
+  await Promise.all([
+    ...peers.filter((peer) => peer !== first).map(async (peer) => note(peer.id, await hashOf(peer, asked))),
+    own && readOwn(own).catch(unknownIfCoded),
+  ]);
+  run.throwIfAborted();
+  return hashes;
+}
+
+function unknownIfCoded(error: unknown): undefined {
+  if (!(error instanceof CodedError)) throw error;
+  return undefined;
+}

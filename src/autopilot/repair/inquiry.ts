@@ -1,0 +1,64 @@
+/** Asks the others what `decideSupport` needs, for one damage of this member. */
+import { doctorCommand } from "../../server/member/start/refusal.js";
+import type { Wait } from "../journal.js";
+import type { Run } from "../run.js";
+import type { Place } from "../survey.js";
+import { isSamePlace } from "../wanted-list.js";
+import type { Compare, SupportFacts } from "./decide-support.js";
+import { readHashes } from "./hashes.js";
+
+/** The others hash all their keys for a comparison, so the next one waits this many times as long as it took. */
+const PAUSE_FACTOR = 4;
+
+export class Inquiry {
+  readonly #run: Run;
+  readonly #id: bigint;
+  readonly #request: bigint;
+  readonly #began: number;
+  #members: readonly Place[];
+  #comparisons = 0;
+  /** The wait that the last comparison led to, and until when it holds. */
+  #last: { readonly wait: Wait; readonly until: number } | undefined;
+
+  /** @param id of this member, if it is known @param members according to its own files */
+  constructor(run: Run, id: bigint | undefined, members: readonly Place[]) {
+    this.#run = run;
+    this.#id = id ?? run.self.process;
+    this.#request = run.responder.randomId();
+    this.#began = run.context.platform.clock.now();
+    this.#members = members;
+  }
+
+  /** The places of the list, and of the members that have others. */
+  get others(): Place[] {
+    const { places } = this.#run.context.lists.list;
+    const unlisted = this.#members.filter((member) => !places.some((place) => isSamePlace(place, member)));
+    return [...places, ...unlisted].filter((place) => !isSamePlace(place, this.#run.self));
+  }
+
+  /** Asks, and decides; a second time with the hashes, if `decide` wants them. */
+  async decide<Decision extends { readonly kind: string }>(
+    finding: string,
+    decide: (facts: SupportFacts) => Decision | Compare | Wait,
+  ): Promise<Exclude<Decision, Compare> | Wait> {
+    const run = this.#run;
+    const { platform, timing, options, lists } = run.context;
+    const { clock } = platform;
+    await lists.refresh();
+    const answers = await run.ask(this.others, () => ({ id: this.#id, confirm: true, check: this.#request }));
+    this.#members = answers.find(({ cluster }) => cluster !== undefined)?.cluster!.members ?? this.#members;
+    const isOverdue = clock.now() - this.#began >= timing.givenUpMs;
+    const facts = { self: run.self, finding, doctor: `\`${doctorCommand(options)}\``, answers, isOverdue };
+    let decision = decide({ ...facts, hashes: undefined });
+    if (decision.kind === "compare") {
+      const began = clock.now();
+      if (this.#last !== undefined && began < this.#last.until) return this.#last.wait;
+      const { clusterId, peers } = decision as Compare;
+      const hashes = await readHashes(run, { clusterId, memberId: this.#id }, peers, this.#comparisons++);
+      decision = decide({ ...facts, hashes });
+      const until = clock.now() + PAUSE_FACTOR * (clock.now() - began);
+      this.#last = decision.kind === "wait" ? { wait: decision as Wait, until } : undefined;
+    }
+    return decision as Exclude<Decision, Compare> | Wait;
+  }
+}

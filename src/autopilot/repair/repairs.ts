@@ -1,0 +1,173 @@
+/** Carries out `decideRepair` between two starts of the member. One object for the whole process. */
+import { CodedError } from "../../base/errors.js";
+import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
+import { memberIdText } from "../../storage/membership/member.js";
+import { makeFolderWithParents, type Member } from "../../server/member/index.js";
+import { repeatsWait } from "../decide-set-aside.js";
+import { AutopilotError } from "../errors.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
+import type { Unusable } from "../next-start.js";
+import type { PilotContext } from "../part.js";
+import { RecentEvents } from "../recent-events.js";
+import type { Run } from "../run.js";
+import { deleteOldestAside, FOLDERS_KEPT, foldersAside, moveOneAside, nextSuffix } from "../set-aside.js";
+import { runningOf } from "../survey.js";
+import { isListed, isSamePlace } from "../wanted-list.js";
+import { decideRepair, membersToAsk, type Repair } from "./decide-repair.js";
+import type { Examination, LoadDoctor, MoveAside } from "./doctor.js";
+import { replaceByBackup } from "./from-backup.js";
+import { Inquiry } from "./inquiry.js";
+import type { Suspicion } from "./suspicion.js";
+import { receiveDatabase } from "./transfer.js";
+
+export class Repairs {
+  readonly loadDoctor: LoadDoctor;
+  readonly #context: PilotContext;
+  readonly #layout: Layout;
+  /** They move no files, so no folder counts them. */
+  readonly #restarts = new RecentEvents();
+
+  constructor(context: PilotContext, loadDoctor: LoadDoctor) {
+    this.loadDoctor = loadDoctor;
+    this.#context = context;
+    this.#layout = layoutOf(context.options.dataDir, context.options.walDir);
+  }
+
+  /** Whether it has the part `members`, and is on its list. */
+  mayRejoin({ self }: Run): boolean {
+    return this.#context.settings.parts.includes("members") && isListed(this.#context.lists.list, self);
+  }
+
+  /** Set when there were too many repairs in the last hour. */
+  async repeats(finding: string): Promise<Wait | undefined> {
+    const { disk, clock } = this.#context.platform;
+    const before = await foldersAside(disk, this.#layout);
+    const moves = repeatsWait({ finding, dataDir: this.#layout.dataDir, before, wallNow: clock.wallNow() });
+    if (moves !== undefined || this.#restarts.count(clock.now()) < FOLDERS_KEPT) return moves;
+    return askFor(
+      "repeats",
+      `${finding}, and this member was already restarted ${FOLDERS_KEPT} times within an hour. Check the disk`,
+    );
+  }
+
+  /** Call it before each start: a directory in which a repair was interrupted could look like an empty one. */
+  async completeInterrupted(): Promise<void> {
+    const { platform, options } = this.#context;
+    const { memberDir, walDir, dbPath } = this.#layout;
+    const has = async (path: string): Promise<boolean> => (await platform.disk.stat(path)) !== undefined;
+    if (!(await has(memberDir)) || ((await has(walDir)) && (await has(dbPath)))) return;
+    if ((await foldersAside(platform.disk, this.#layout)).at(-1)?.cause !== "damaged") return;
+    await (await this.loadDoctor()).complete(platform, options);
+  }
+
+  /** @throws AutopilotError `AUTOPILOT_WRONG_LOG` if the ID in the log is that of another member, which runs */
+  async checkOwnLog(run: Run, { clusterId, memberId, steering }: Member): Promise<void> {
+    const owner = steering.logged().members.find(({ id }) => id === memberId);
+    if (owner === undefined || isSamePlace(owner, run.self)) return;
+    const peer = runningOf((await run.ask([owner], () => ({ id: run.self.process })))[0]!);
+    if (peer?.clusterId !== clusterId || peer.memberId !== memberId) return;
+    const detail = `the log in ${this.#layout.walDir} is that of ${owner.name} (${memberIdText(memberId)}), which runs elsewhere`;
+    throw new AutopilotError("AUTOPILOT_WRONG_LOG", detail);
+  }
+
+  /**
+   * Resolves when the member may start again, or must begin as an empty one.
+   *
+   * @throws the suspicion's error if it cannot be helped; the cause of the run's end; the error of a repair that failed
+   */
+  async repair(run: Run, suspicion: Suspicion): Promise<Unusable | undefined> {
+    const { journal, timing, platform } = this.#context;
+    const { sign, finding } = suspicion;
+    let examination = await this.#examine(suspicion);
+    const inquiry = new Inquiry(run, examination.diagnosis.memberId, membersToAsk(examination.diagnosis.members));
+    let hasAsked = false;
+    for (let failures = 0; ;) {
+      const { diagnosis } = examination;
+      const own = { sign, diagnosis, repeats: await this.repeats(finding) };
+      const decision = await inquiry.decide<Repair>(finding, (facts) =>
+        decideRepair({ ...facts, ...own, mayRejoin: this.mayRejoin(run), hasOthers: inquiry.others.length > 0 }),
+      );
+      if (decision.kind === "wait") {
+        journal.onWait("repair", decision);
+        hasAsked ||= decision.needsPerson;
+        await run.pause(decision.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+        continue;
+      }
+      if (hasAsked) {
+        // A person may have changed the files meanwhile.
+        [examination, hasAsked] = [await this.#examine(suspicion), false];
+        if (sign === "refused" && examination.diagnosis.refusal === undefined) return undefined;
+        continue;
+      }
+      switch (decision.kind) {
+        case "exit": {
+          const unusable =
+            decision.mayRestore === true ? await replaceByBackup(run, finding, () => this.repeats(finding)) : undefined;
+          if (unusable !== undefined) return unusable;
+          journal.onWait("repair", decision.wait);
+          throw suspicion.error;
+        }
+        case "rejoin":
+          return { kind: "set-aside", cause: "damaged", finding, clusterId: decision.clusterId };
+        case "restart":
+          this.#restarts.add(platform.clock.now());
+          journal.onAction("repair", "restart", decision.reason);
+          return undefined;
+        case "rebuild":
+        case "fix":
+          await this.#replaceFiles(decision.kind, decision.reason, examination.fix.bind(examination));
+          return undefined;
+        case "fetch": {
+          const failure = await this.#fetch(run, examination, decision, failures);
+          if (failure === undefined) return undefined;
+          journal.onWait("repair", waitFor("fetch-failed", `${finding}. ${failure}; it is fetched again`));
+          await run.pause(Math.min(timing.busyRoundMs * 2 ** failures++, timing.catchUpMs));
+        }
+      }
+    }
+  }
+
+  async #examine({ sign, error }: Suspicion): Promise<Examination> {
+    const { platform, options } = this.#context;
+    const doctor = await this.loadDoctor();
+    return doctor.examine(platform, options, sign === "refused").catch((failure: unknown) => {
+      throw failure instanceof CodedError ? error : failure; // a disk that fails is no damage
+    });
+  }
+
+  /** @returns why it has failed */
+  async #fetch(
+    run: Run,
+    examination: Examination,
+    { sources, reason }: Repair & { readonly kind: "fetch" },
+    turn: number,
+  ): Promise<string | undefined> {
+    const { platform, journal } = this.#context;
+    const { diagnosis, copyPath } = examination;
+    const source = sources[turn % sources.length]!;
+    const local = { clusterId: diagnosis.clusterId!, memberId: diagnosis.memberId! };
+    journal.onWait("repair", waitFor("fetching", `${reason}, and ${source.name} sends a copy of its db`));
+    try {
+      await makeFolderWithParents(platform.disk, this.#layout.snapDir);
+      if (!(await receiveDatabase(run, local, source.id, copyPath))) return `The db of ${source.name} has not arrived`;
+      const install = await examination.checkCopy();
+      if (typeof install === "string") return `The db of ${source.name} is of no use: ${install}`;
+      await this.#replaceFiles("fetch", `${reason}, and db is replaced by that of ${source.name}`, install);
+      return undefined;
+    } finally {
+      await platform.disk.removeFile(copyPath).catch(() => undefined); // it was installed, or the next start removes it
+    }
+  }
+
+  /** The folder comes first, so that a repair counts even if it ends the process. */
+  async #replaceFiles(action: string, reason: string, replace: (moveAside: MoveAside) => Promise<void>): Promise<void> {
+    const { platform, journal } = this.#context;
+    const { disk, clock } = platform;
+    const layout = this.#layout;
+    const suffix = nextSuffix("damaged", clock.wallNow(), await foldersAside(disk, layout));
+    journal.onAction("repair", action, `${reason}. The old files are moved to ${layout.memberDir}${suffix}`);
+    await makeFolderWithParents(disk, layout.memberDir + suffix);
+    await replace((path) => moveOneAside(disk, layout, suffix, path));
+    await deleteOldestAside(disk, layout);
+  }
+}

@@ -1,0 +1,42 @@
+/** Tells from the end of a run whether the files of the member should be examined. */
+import { CodedError } from "../../base/errors.js";
+import { DiskError } from "../../base/platform/index.js";
+import { isAboutData } from "../../server/member/start/refusal.js";
+
+/**
+ * - `refused` a start failed; `damaged` a running member failed, or has found damage
+ * - `diverged` its keys differ from those of a majority; `inconsistent` from those of some member, by etcd's check at the start
+ * - `borrowed` its log is a copy of another member's
+ */
+export type Sign = "refused" | "damaged" | "diverged" | "inconsistent" | "borrowed";
+
+export interface Suspicion {
+  readonly sign: Sign;
+  /** What is wrong, as a clause. */
+  readonly finding: string;
+  /** With which the member ends if it cannot be helped. */
+  readonly error: CodedError<string>;
+}
+
+const SIGNS: Readonly<Record<string, Sign>> = {
+  AUTOPILOT_DAMAGED: "damaged",
+  AUTOPILOT_DIVERGED: "diverged",
+  AUTOPILOT_WRONG_LOG: "borrowed",
+  DATA_INCONSISTENT: "inconsistent",
+};
+
+/** The first clause of an error. The rest tells a person what to do. */
+export const withoutAdvice = (detail: string): string => detail.split(/; |\. (?=[A-Z])/)[0]!;
+
+export function suspicionOf(error: unknown, hasServed: boolean): Suspicion | undefined {
+  if (!(error instanceof CodedError)) return undefined;
+  const sign = SIGNS[String(error.code)];
+  if (sign === "inconsistent") return { sign, error, finding: "the keys of this member differ from another's" };
+  if (sign !== undefined) return { sign, error, finding: error.detail };
+  for (let cause: unknown = error; cause instanceof CodedError; cause = cause.cause) {
+    const isGone = hasServed && cause instanceof DiskError && cause.code === "DISK_NOT_FOUND";
+    if (isGone || isAboutData(cause))
+      return { sign: hasServed ? "damaged" : "refused", error, finding: withoutAdvice(cause.detail) };
+  }
+  return undefined;
+}

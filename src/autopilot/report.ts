@@ -1,0 +1,202 @@
+/**
+ * What members with autopilot ask and tell each other, as JSON (docs/formats/peer.md). A question changes nothing in the cluster: the leader
+ * itself asks at the URLs of its list who is there, and decides on that.
+ *
+ * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.
+ */
+import { memberIdText, type Member } from "../storage/membership/member.js";
+import type { LogPoint } from "../storage/membership/forks.js";
+import type { History } from "../backup/service/index.js";
+import { count, flag, fork, id, list, object, optional, parse, text, type Reader } from "./json-readers.js";
+
+export interface Question {
+  /** The member ID of who asks; without one, its `Report.process`. */
+  readonly id: bigint;
+  /** Set by a member that runs. */
+  readonly isRunning?: boolean | undefined;
+  /** Asks for `Running.hasQuorum`. */
+  readonly confirm?: boolean | undefined;
+  /** For a member that has said `needsRoot`. */
+  readonly root?: { readonly clusterId: bigint; readonly password: string } | undefined;
+  /** Asks for `RepairReport.files`. A damaged member draws this number once, and asks until it has the answer. */
+  readonly check?: bigint | undefined;
+  /** For a member that has said `wanted`. The bytes are attached to the question. */
+  readonly piece?: Piece | undefined;
+}
+
+/** A part of `db`. */
+export interface Piece {
+  readonly clusterId: bigint;
+  readonly transfer: bigint;
+  readonly offset: number;
+  readonly totalBytes: number;
+}
+
+/** A damaged member waits for the `db` of the member `from`. */
+export interface Wanted {
+  readonly memberId: bigint;
+  readonly from: bigint;
+  /** Random, and new for each attempt. */
+  readonly transfer: bigint;
+  readonly receivedBytes: number;
+}
+
+/** What the part `repair` adds to a report. */
+export interface RepairReport {
+  /** `sound`, `damaged` or `checking`. */
+  readonly files?: string | undefined;
+  readonly wanted?: Wanted | undefined;
+}
+
+/** From a member that has the part `space`. */
+export interface SpaceReport {
+  /** Undefined without a quota. */
+  readonly quotaBytes?: number | undefined;
+  /** Whether `--auto-compaction-retention` is set. */
+  readonly hasRetention: boolean;
+  /** Whether it begins a defragmentation as soon as no other member objects, and whether one runs. */
+  readonly claimsTurn: boolean;
+  readonly isDefragmenting: boolean;
+  /** The oldest revision that one of its watchers has still to receive; undefined without watchers. */
+  readonly watchedRevision?: number | undefined;
+}
+
+/** A member that runs, with or without a quorum. */
+export interface Running {
+  readonly kind: "running";
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  /** 0n without one. */
+  readonly leader: bigint;
+  readonly term: number;
+  /** Entries up to this index are committed and on its disk, so its log never ends before it again. */
+  readonly storedIndex: number;
+  readonly members: readonly Member[];
+  /** Empty until the cluster has decided on one. */
+  readonly clusterVersion: string;
+  /** Whether a new member must know the password of root. */
+  readonly needsRoot: boolean;
+  /** Whether a majority has confirmed the leader since the question arrived; false unless that was asked. */
+  readonly hasQuorum: boolean;
+  readonly space?: SpaceReport | undefined;
+  readonly asker: {
+    readonly isRemoved: boolean;
+    /** The highest `storedIndex` that the asker has reported to this process. */
+    readonly storedIndex: number;
+    readonly isPasswordWrong: boolean;
+  };
+}
+
+export type Standing =
+  /** It has files, or has not looked yet. */
+  | { readonly kind: "starting" }
+  /** `agreed` is the ID of the cluster that it is ready to found, or 0n. */
+  | { readonly kind: "empty"; readonly agreed: bigint }
+  | Running;
+
+/** The history on the disk of one member. */
+export interface MemberHistory extends History {
+  /** In hexadecimal. */
+  readonly memberId: string;
+  readonly last: LogPoint;
+  /** 0 if `db` cannot be read. */
+  readonly revision: number;
+}
+
+export interface Report {
+  /** Random, and new at each start. An empty member joins with it as its ID. */
+  readonly process: bigint;
+  readonly name: string;
+  readonly parts: readonly string[];
+  readonly leaderPriority: number;
+  /** `WantedList.text`. */
+  readonly list: string;
+  readonly standing: Standing;
+  readonly repair?: RepairReport | undefined;
+  /** Set once the member has read its files, unless it has found them to be of no use. Walnut 0.1.0 does not send it. */
+  readonly history?: MemberHistory | undefined;
+  /** The peer URLs that its list has ever had, of the present members. */
+  readonly listedUrls?: readonly string[] | undefined;
+}
+
+export function encode(message: Question | Report): string {
+  return JSON.stringify(message, (_name, value: unknown) => (typeof value === "bigint" ? memberIdText(value) : value));
+}
+
+/** @throws AutopilotError `AUTOPILOT_MALFORMED` */
+export function decodeQuestion(json: string): Question {
+  return question(parse(json), "the question");
+}
+
+/** @throws AutopilotError `AUTOPILOT_MALFORMED` */
+export function decodeReport(json: string): Report {
+  return report(parse(json), "the report");
+}
+
+const question = object<Question>({
+  id,
+  isRunning: optional(flag),
+  confirm: optional(flag),
+  root: optional(object<NonNullable<Question["root"]>>({ clusterId: id, password: text })),
+  check: optional(id),
+  piece: optional(object<Piece>({ clusterId: id, transfer: id, offset: count, totalBytes: count })),
+});
+
+const running = object<Running>({
+  kind: () => "running",
+  clusterId: id,
+  memberId: id,
+  leader: id,
+  term: count,
+  storedIndex: count,
+  members: list(object<Member>({ id, name: text, peerUrls: list(text), clientUrls: list(text), isLearner: flag })),
+  clusterVersion: text,
+  needsRoot: flag,
+  hasQuorum: flag,
+  space: optional(
+    object<SpaceReport>({
+      quotaBytes: optional(count),
+      hasRetention: flag,
+      claimsTurn: flag,
+      isDefragmenting: flag,
+      watchedRevision: optional(count),
+    }),
+  ),
+  asker: object<Running["asker"]>({ isRemoved: flag, storedIndex: count, isPasswordWrong: flag }),
+});
+
+/** A kind of a later version counts as `starting`, on which nobody acts. */
+const standing: Reader<Standing> = (value, where) => {
+  const { kind } = object<{ kind: string }>({ kind: text })(value, where);
+  if (kind === "running") return running(value, where);
+  return kind === "empty"
+    ? { kind, ...object<{ agreed: bigint }>({ agreed: id })(value, where) }
+    : { kind: "starting" };
+};
+
+const report = object<Report>({
+  process: id,
+  name: text,
+  parts: list(text),
+  leaderPriority: count,
+  list: text,
+  standing,
+  history: optional(
+    object<MemberHistory>({
+      clusterId: text,
+      memberId: text,
+      index: count,
+      last: object<LogPoint>({ index: count, term: count }),
+      revision: count,
+      forks: optional(list(fork)),
+      replaced: optional(list(text)),
+    }),
+  ),
+  listedUrls: optional(list(text)),
+  repair: optional(
+    object<RepairReport>({
+      files: optional(text),
+      wanted: optional(object<Wanted>({ memberId: id, from: id, transfer: id, receivedBytes: count })),
+    }),
+  ),
+});

@@ -1,0 +1,100 @@
+/**
+ * Decides what a member does about the backup once all listed members have answered that they are empty. A restore takes the backup away from
+ * the cluster that wrote it, so that cluster must be known to be gone. Equal peer URLs do not show that: `localhost` is the same everywhere.
+ */
+import { formatDuration } from "../../base/go-duration.js";
+import { utcText } from "../../base/utc-time.js";
+import { OWNER_POLL_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
+import { askFor, waitFor, type Wait } from "../journal.js";
+import type { Place } from "../survey.js";
+
+/** What the last look at the backup has shown. */
+export type BackupView =
+  | { readonly kind: "failed"; readonly code: string; readonly detail: string }
+  | Extract<BackupFinding, { kind: "empty" }>
+  | (Extract<BackupFinding, { kind: "backup" }> & {
+      /** For how long its end has stood still, and how often this member has seen it move. */
+      readonly stillMs: number;
+      readonly moves: number;
+      /** For how long its owner has left this member's question unanswered; 0 if it was not asked. */
+      readonly silentMs: number;
+      /** `alive`: this look has shown that the owner runs. `noted`: an earlier look has, and the note of it still exists. */
+      readonly owner: "unknown" | "alive" | "noted";
+    });
+
+export interface RestoreFacts {
+  readonly url: string;
+  readonly name: string;
+  /** The wanted list, in the order that all members have. */
+  readonly places: readonly Place[];
+  readonly view: BackupView;
+  readonly electionMs: number;
+  /** Path of the `OwnerNote`. */
+  readonly notePath: string;
+}
+
+/** In election timeouts, by the moves seen. One late upload can come from a member that was killed; more come from one that runs. */
+const STILL_MIN = [5, 30];
+/** So many moves show a running owner, even one of a release that does not answer questions. */
+export const MOVES_OF_LIVING_OWNER = STILL_MIN.length;
+/** The owner has three attempts, and time for the requests of the last one. */
+const SILENT_MS_MIN = 4 * OWNER_POLL_MS;
+
+export type RestoreDecision = { readonly kind: "no-backup" } | { readonly kind: "restore" } | Wait;
+
+export function decideRestore(facts: RestoreFacts): RestoreDecision {
+  const { url, view, electionMs, notePath } = facts;
+  if (view.kind === "failed")
+    return failureWait("the backup cannot be read, and a backup that cannot be reached is not empty", view);
+  if (view.kind === "empty") return { kind: "no-backup" };
+  if (view.owner === "noted") {
+    return askFor(
+      "other-cluster",
+      `the backup at ${url} belongs to another cluster, which was running while all members listed here were empty. Give this cluster a ` +
+        `--backup-url of its own or, if this member belongs to that cluster, list that cluster's members. Only if that cluster is gone for ` +
+        `good and this one replaces it, delete the file ${notePath}: autopilot then takes the backup over`,
+    );
+  }
+  const barred = maybeBarred(facts, view);
+  if (barred !== undefined) return barred;
+  const isStill = view.stillMs >= (STILL_MIN[view.moves] ?? Infinity) * electionMs;
+  if (view.owner === "unknown" && isStill && view.silentMs >= SILENT_MS_MIN) return { kind: "restore" };
+  return waitFor("restore", "all listed members are empty; the backup is restored unless its cluster still runs");
+}
+
+/** Why this member would not restore the backup even if its owner were gone. Such a member does not ask the owner. */
+export function maybeBarred(
+  { url, name, places }: Pick<RestoreFacts, "url" | "name" | "places">,
+  view: Extract<BackupFinding, { kind: "backup" }>,
+): Wait | undefined {
+  const listed = new Set(places.flatMap(({ peerUrls }) => peerUrls));
+  const gone = view.voters.filter((urls) => urls.some((each) => listed.has(each)));
+  if (2 * gone.length <= view.voters.length) {
+    return askFor(
+      "other-cluster",
+      `the backup at ${url} is that of a cluster with other members (${view.voters.map((urls) => urls.join(",")).join(" ")}), which may still ` +
+        `run. Give this cluster a URL of its own. If that one is gone, stop one member, and run ` +
+        `${restoreCommand(url, "", "alone")}. Start it as before, and the others join it`,
+    );
+  }
+  const [first] = places;
+  if (first!.name !== name)
+    return waitFor(
+      "restore",
+      `all listed members are empty, and ${first!.name} restores the backup. It needs the same --backup-url`,
+    );
+  return undefined;
+}
+
+/** The date and the age of a backup's last entry. Both times are in milliseconds since 1970. */
+export function describeAge(at: number, now: number): string {
+  const seconds = Math.round((now - at) / 1000);
+  const age = seconds < 0 ? "later than this machine's clock" : `${formatDuration(seconds * 1000)} ago`;
+  return `${utcText(Math.floor(at / 1000))}Z (${age})`;
+}
+
+/** For a look or a restore that has failed. */
+export function failureWait(what: string, { code, detail }: { readonly code: string; readonly detail: string }): Wait {
+  const reason = `${what}: ${detail}`;
+  return code === "BACKUP_UNREACHABLE" ? waitFor("backup-unreachable", reason) : askFor("backup-unusable", reason);
+}

@@ -1,0 +1,36 @@
+/** The file by which an empty member remembers that the backup at its URL belongs to another cluster that it has seen running. */
+import { crc32c } from "../../base/crc32c.js";
+import { joinPath, publishFile, type Disk } from "../../base/platform/index.js";
+import { utf8FromText } from "../../base/text.js";
+import { makeFolderWithParents } from "../../server/member/index.js";
+
+export class OwnerNote {
+  /** The name depends on the URL, so a corrected URL needs no further step. */
+  readonly path: string;
+  readonly #disk: Disk;
+  readonly #dataDir: string;
+  readonly #url: string;
+
+  constructor(disk: Disk, dataDir: string, url: string) {
+    this.path = joinPath(dataDir, `backup-in-use-${crc32c(0, utf8FromText(url)).toString(16)}.txt`);
+    this.#disk = disk;
+    this.#dataDir = dataDir;
+    this.#url = url;
+  }
+
+  async exists(): Promise<boolean> {
+    return (await this.#disk.stat(this.path)) !== undefined;
+  }
+
+  async write(): Promise<void> {
+    const text = `Another cluster was using the backup at ${this.#url}. Autopilot does not restore that backup while this file exists.\n`;
+    await makeFolderWithParents(this.#disk, this.#dataDir);
+    await publishFile(this.#disk, `${this.path}.tmp`, this.path, (file) => file.write([utf8FromText(text)], 0));
+  }
+
+  async remove(): Promise<void> {
+    if (!(await this.exists())) return;
+    await this.#disk.removeFile(this.path);
+    await this.#disk.syncFolder(this.#dataDir);
+  }
+}

@@ -1,0 +1,210 @@
+/** Looks at the backup for a member without data, and restores it when `decideRestore` says so. */
+import { CodedError } from "../../base/errors.js";
+import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
+import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
+import { AutopilotError } from "../errors.js";
+import type { Wait } from "../journal.js";
+import type { Run } from "../run.js";
+import type { Place } from "../survey.js";
+import {
+  decideRestore,
+  describeAge,
+  failureWait,
+  maybeBarred,
+  MOVES_OF_LIVING_OWNER,
+  type BackupView,
+  type RestoreDecision,
+} from "./decide-restore.js";
+import { OwnerNote } from "./owner-note.js";
+import { beginRestored, discardRestored, keepRestored } from "./restored-files.js";
+
+/** In election timeouts: the time between two looks, the same while a person is needed, and the pause after a restore that needs one. */
+const LOOK = 1;
+const LOOK_SELDOM = 10;
+const FAILED = 300;
+
+type Found = Extract<BackupFinding, { kind: "backup" }>;
+type FoundView = Extract<BackupView, { kind: "backup" }>;
+
+const isSame = (a: BackupEnd | undefined, b: BackupEnd): boolean =>
+  a?.timelineId === b.timelineId && a.sequence === b.sequence;
+
+export class Restorer {
+  readonly #run: Run;
+  readonly #backup: BackupService;
+  readonly #layout: Layout;
+  readonly #note: OwnerNote;
+  /** The list of the last decision. */
+  #places: readonly Place[] = [];
+  /** The open question to the backup's owner, and since when the store has shown it without a failure. */
+  #question: { readonly id: string; readonly since: number } | undefined;
+  #view: BackupView | undefined;
+  #lookedAt = -Infinity;
+  #needsPerson = false;
+  /** Whether the last decision allowed a restore. */
+  #mayRestore = false;
+  /** The end that was seen last, since when all members have been empty with it, and how many other ones came before. */
+  #still: { readonly end: BackupEnd; readonly since: number; readonly moves: number } | undefined;
+  /** The end whose files are made. `isClaimed`: the backup may already belong to their cluster, and then has another end. */
+  #prepared: { readonly end: BackupEnd; isClaimed: boolean } | undefined;
+  #failure: { readonly end: BackupEnd; readonly wait: Wait; readonly until: number } | undefined;
+
+  constructor(run: Run, backup: BackupService) {
+    const { dataDir, walDir } = run.context.options;
+    this.#run = run;
+    this.#backup = backup;
+    this.#layout = layoutOf(dataDir, walDir);
+    this.#note = new OwnerNote(run.context.platform.disk, dataDir, backup.url);
+  }
+
+  /** Call it before the members are asked, so that their answers are the newer fact. @param areAllEmpty as they answered last */
+  async look(areAllEmpty: boolean): Promise<void> {
+    const { platform, options } = this.#run.context;
+    const { clock } = platform;
+    if (!areAllEmpty) {
+      [this.#view, this.#lookedAt] = [undefined, -Infinity];
+      this.#still &&= { ...this.#still, since: Infinity, moves: Math.min(this.#still.moves, 1) };
+      this.#question = undefined; // a listed member whose data has come back may answer it
+      return;
+    }
+    // The members were empty both before and after the sign of life, so it came from another cluster.
+    if (this.#view?.kind === "backup" && this.#view.owner === "alive") {
+      await this.#note.write();
+      this.#view = { ...this.#view, owner: "noted" };
+      [this.#still, this.#question] = [undefined, undefined];
+      await this.#discardFiles();
+    }
+    const isDue = clock.now() - this.#lookedAt >= (this.#needsPerson ? LOOK_SELDOM : LOOK) * options.electionMs;
+    // A claim whose outcome is unknown is repeated with the view that allowed it.
+    if (!isDue || (this.#prepared?.isClaimed === true && this.#mayRestore)) return;
+    this.#view = await this.#find();
+    this.#lookedAt = clock.now();
+  }
+
+  /** What to do if all members are empty. Undefined until it has looked. */
+  decide(places: readonly Place[]): RestoreDecision | undefined {
+    const { platform, options } = this.#run.context;
+    const [view, failure] = [this.#view, this.#failure];
+    this.#places = places;
+    this.#mayRestore = false;
+    if (view === undefined) return undefined;
+    const decided = decideRestore({
+      url: this.#backup.url,
+      name: options.name,
+      places,
+      view,
+      electionMs: options.electionMs,
+      notePath: this.#note.path,
+    });
+    this.#mayRestore = decided.kind === "restore";
+    const hasFailed = view.kind === "backup" && isSame(failure?.end, view.end) && platform.clock.now() < failure!.until;
+    const decision = decided.kind === "restore" && hasFailed ? failure!.wait : decided;
+    this.#needsPerson = decision.kind === "wait" && decision.needsPerson;
+    return decision;
+  }
+
+  /**
+   * Takes the next of two steps. The members are asked again between them: one with data may have come back during the download.
+   *
+   * @throws AutopilotError `AUTOPILOT_RESTORED` when the files are there, to start with them; the cause of the run's end
+   */
+  async restore(): Promise<void> {
+    const { platform, options } = this.#run.context;
+    const view = this.#view as FoundView;
+    const { end } = view;
+    try {
+      if (!isSame(this.#prepared?.end, end)) return await this.#prepare(view);
+      if (!(await this.#complete())) return;
+    } catch (error) {
+      this.#run.throwIfAborted();
+      if (!(error instanceof CodedError)) throw error;
+      const wait = failureWait("the backup cannot be restored", { code: String(error.code), detail: error.detail });
+      this.#failure = {
+        end,
+        wait,
+        until: platform.clock.now() + (wait.needsPerson ? FAILED : LOOK) * options.electionMs,
+      };
+      if (this.#prepared === undefined) await this.#discardFiles();
+      return;
+    }
+    await keepRestored(platform.disk, this.#layout, platform.clock.wallNow());
+    throw new AutopilotError("AUTOPILOT_RESTORED", `the backup at ${this.#backup.url} was restored`);
+  }
+
+  /** Call it when the member founds or joins a cluster, and so needs no restore after all. */
+  async discard(): Promise<void> {
+    await this.#note.remove();
+    await this.#discardFiles();
+  }
+
+  #discardFiles(): Promise<void> {
+    this.#prepared = undefined;
+    return discardRestored(this.#run.context.platform.disk, this.#layout);
+  }
+
+  async #find(): Promise<BackupView> {
+    const { clock } = this.#run.context.platform;
+    const began = clock.now();
+    try {
+      const found = await this.#run.race(this.#backup.find());
+      if (found.kind === "empty") return found;
+      const unasked = { ...found, stillMs: 0, moves: 0, silentMs: 0 };
+      if (await this.#note.exists()) return { ...unasked, owner: "noted" };
+      const facts = { url: this.#backup.url, name: this.#run.context.options.name, places: this.#places };
+      if (maybeBarred(facts, found) === undefined) return await this.#watchOwner(found, began);
+      [this.#still, this.#question] = [undefined, undefined];
+      return { ...unasked, owner: "unknown" };
+    } catch (error) {
+      this.#run.throwIfAborted();
+      if (!(error instanceof CodedError)) throw error;
+      this.#question &&= { ...this.#question, since: Infinity }; // the store may fail for the owner, too
+      return { kind: "failed", code: String(error.code), detail: error.detail };
+    }
+  }
+
+  /** @param began when the look began, on the monotonic clock */
+  async #watchOwner(found: Found, began: number): Promise<FoundView> {
+    const { clock } = this.#run.context.platform;
+    const [last, asked] = [this.#still, this.#question];
+    const isOwnMove = this.#prepared?.isClaimed === true;
+    // A move from a time when not all members were empty may be their own, so it is no sign of another cluster.
+    const moves = last === undefined ? 0 : isOwnMove ? last.moves : last.since === Infinity ? 1 : last.moves + 1;
+    const still = isSame(last?.end, found.end)
+      ? { ...last!, since: Math.min(last!.since, clock.now()) }
+      : { end: found.end, since: clock.now(), moves };
+    this.#still = still;
+    const { questionId: id, isAnswered } = await this.#run.race(this.#backup.askOwner(found.clusterId, asked?.id));
+    this.#question = { id, since: Math.min(asked?.id === id ? asked.since : Infinity, clock.now()) };
+    return {
+      ...found,
+      stillMs: Math.max(0, began - still.since),
+      moves: still.moves,
+      silentMs: Math.max(0, began - this.#question.since),
+      owner: isAnswered || still.moves >= MOVES_OF_LIVING_OWNER ? "alive" : "unknown",
+    };
+  }
+
+  async #prepare({ end, index, at }: Found): Promise<void> {
+    const { platform, options, journal } = this.#run.context;
+    const { name, initialAdvertisePeerUrls: peerUrls, segmentBytes, emulate } = options;
+    journal.onAction(
+      "members",
+      "restore",
+      `all listed members are empty, and ${this.#backup.url} has the entries up to ${index}. ` +
+        `Its state is that of ${describeAge(at, platform.clock.wallNow())}`,
+    );
+    this.#prepared = undefined;
+    const place = await beginRestored(platform.disk, this.#layout);
+    await this.#run.race(this.#backup.prepareRestore({ ...place, end, name, peerUrls, segmentBytes, emulate }));
+    this.#prepared = { end, isClaimed: false };
+    this.#lookedAt = -Infinity; // the owner may have answered during the download
+  }
+
+  async #complete(): Promise<boolean> {
+    this.#prepared!.isClaimed = true;
+    if (await this.#run.race(this.#backup.completeRestore())) return true;
+    [this.#view, this.#lookedAt] = [undefined, -Infinity];
+    await this.#discardFiles();
+    return false;
+  }
+}

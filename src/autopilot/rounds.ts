@@ -1,0 +1,43 @@
+/** While a member runs: asks the others at an interval, and lets each part decide. */
+import { CodedError } from "../base/errors.js";
+import type { Member } from "../server/member/index.js";
+import type { RunningPart } from "./part.js";
+import type { Run } from "./run.js";
+import { withUnlisted, type Place } from "./survey.js";
+import type { WantedList } from "./wanted-list.js";
+
+/** Ends with the run. A bug in a part ends the run. */
+export async function runRounds(run: Run, member: Member, parts: readonly RunningPart[]): Promise<void> {
+  const { lists, timing } = run.context;
+  try {
+    for (;;) {
+      const places = otherPlaces(await lists.refresh(), member);
+      const answers = await run.ask(places, () => ({ id: member.memberId, isRunning: true }));
+      run.responder.onAnswers(answers, member.clusterId);
+      let isBusy = false;
+      for (const part of parts) {
+        run.throwIfAborted();
+        if (await part.onRound(answers).catch((error: unknown) => onActionFailed(run, error))) isBusy = true;
+      }
+      await run.pause(isBusy ? timing.busyRoundMs : timing.calmRoundMs);
+    }
+  } catch (error) {
+    run.end(error);
+  } finally {
+    for (const part of parts) part.stop?.();
+  }
+}
+
+function onActionFailed(run: Run, error: unknown): true {
+  if (!(error instanceof CodedError) || run.aborted) throw error;
+  run.context.platform.log.warn("an action of autopilot has failed; it decides again", { error: error.message });
+  return true;
+}
+
+/** The places of the list, and the members that have other URLs. */
+function otherPlaces(list: WantedList, member: Member): Place[] {
+  const members = member.steering.members().filter(({ id }) => id !== member.memberId);
+  return withUnlisted(list.places, members).filter(
+    (place) => place.name !== member.name || !list.places.includes(place),
+  );
+}

@@ -1,0 +1,124 @@
+/** One start of the member: its ports, the questions that it asks through them, and its end. */
+import type { Timer } from "../base/platform/index.js";
+import type { AbortSignalLike, Member, MemberHooks, MemberOptions } from "../server/member/index.js";
+import type { Wait } from "./journal.js";
+import type { OrderKind } from "./orders/order.js";
+import type { AutopilotPart } from "./settings.js";
+import type { PilotContext } from "./part.js";
+import type { Question } from "./report.js";
+import { Responder } from "./responder.js";
+import type { Self } from "./members/waits.js";
+import { survey, type Answer, type PilotTransport, type Place } from "./survey.js";
+
+/** The open ports of a member. They are opened again for each start, as by a new process. */
+export interface Ports {
+  /** Undefined without a peer port. */
+  readonly transport: PilotTransport | undefined;
+  /** `Member.start` with these ports. */
+  startMember(
+    options: MemberOptions,
+    hooks: Pick<MemberHooks, "identify" | "forcesWholeLog" | "onBooted" | "onFailure" | "signal">,
+  ): Promise<Member>;
+  /** Lets clients in. */
+  serve(member: Member): void;
+  /** Stops the member, if its start succeeded, and closes the ports. */
+  close(member: Member | undefined): Promise<void>;
+}
+
+/** It is also the signal that cancels the start of its member. */
+export class Run implements AbortSignalLike {
+  readonly context: PilotContext;
+  readonly ports: Ports;
+  readonly responder: Responder;
+  /** Resolves with the first cause given to `end`. */
+  readonly ended: Promise<unknown>;
+  #resolve!: (cause: unknown) => void;
+  #end: { readonly cause: unknown } | undefined;
+  readonly #listeners = new Set<() => void>();
+
+  constructor(context: PilotContext, ports: Ports) {
+    this.context = context;
+    this.ports = ports;
+    this.responder = new Responder(context);
+    this.ended = new Promise((resolve) => (this.#resolve = resolve));
+    ports.transport?.autopilot.serve((...question) => this.responder.answer(...question));
+  }
+
+  get self(): Self {
+    const { name, initialAdvertisePeerUrls: peerUrls } = this.context.options;
+    return { name, peerUrls, process: this.responder.process };
+  }
+
+  get aborted(): boolean {
+    return this.#end !== undefined;
+  }
+
+  /** Pending and later calls of `ask`, `race` and `pause` reject with the cause. */
+  end(cause: unknown): void {
+    this.#end ??= { cause };
+    this.#resolve(cause);
+    for (const listener of this.#listeners) listener();
+  }
+
+  addEventListener(_type: "abort", listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  removeEventListener(_type: "abort", listener: () => void): void {
+    this.#listeners.delete(listener);
+  }
+
+  /** @throws the cause of the end */
+  throwIfAborted(): void {
+    if (this.#end !== undefined) throw this.#end.cause;
+  }
+
+  async ask(places: readonly Place[], questionFor: (place: Place) => Question): Promise<Answer[]> {
+    this.throwIfAborted();
+    const answers = await survey(this.ports.transport, places, questionFor, this.context.timing.answerMs);
+    this.throwIfAborted();
+    return answers;
+  }
+
+  /** Settles like `work`, but rejects with the cause as soon as the run ends. */
+  async race<Result>(work: Promise<Result>): Promise<Result> {
+    let onEnd!: () => void;
+    const ended = new Promise<void>((resolve) => this.#listeners.add((onEnd = resolve)));
+    if (this.aborted) onEnd();
+    await Promise.race([work.catch(() => undefined), ended]);
+    this.#listeners.delete(onEnd);
+    this.throwIfAborted();
+    return work;
+  }
+
+  /** The same, but resolves with undefined after a time. */
+  async within<Result>(ms: number, work: Promise<Result>): Promise<Result | undefined> {
+    let timer: Timer | undefined;
+    const timeout = new Promise<undefined>(
+      (resolve) => (timer = this.context.platform.clock.after(ms, () => resolve(undefined))),
+    );
+    return this.race(Promise.race([work, timeout])).finally(() => timer?.cancel());
+  }
+
+  /** Records a wait of a member with files, and pauses until the next round. @returns at once with a person's choice */
+  async waitOrChoice(part: AutopilotPart, wait: Wait): Promise<OrderKind | undefined> {
+    const { orders, timing } = this.context;
+    const choice = await orders.onWait(part, wait);
+    if (choice === undefined) await this.pause(wait.needsPerson ? timing.calmRoundMs : timing.busyRoundMs);
+    return choice?.kind;
+  }
+
+  async pause(ms: number): Promise<void> {
+    this.throwIfAborted();
+    await new Promise<void>((resolve) => {
+      const resume = (): void => {
+        timer.cancel();
+        this.#listeners.delete(resume);
+        resolve();
+      };
+      const timer = this.context.platform.clock.after(ms, resume);
+      this.#listeners.add(resume);
+    });
+    this.throwIfAborted();
+  }
+}

@@ -1,0 +1,67 @@
+/** Asks the others until a member may give up its files: carries out `decideSetAside`. */
+import { layoutOf } from "../storage/data-directory/index.js";
+import { decideSetAside, rivalsAmong } from "./decide-set-aside.js";
+import { historyOfFiles } from "./history/own-history.js";
+import { GIVEN_UP, type Unusable } from "./next-start.js";
+import type { Run } from "./run.js";
+import { foldersAside, nextSuffix, setAside } from "./set-aside.js";
+
+/** Resolves when the member may start: without its files, or with them after all. @throws DiskError; the cause of the run's end */
+export async function setAsideWhenSafe(run: Run, unusable: Unusable): Promise<void> {
+  const { platform, options, journal, orders } = run.context;
+  const { disk, clock } = platform;
+  const part = unusable.cause === "damaged" ? "repair" : "members";
+  const isDecided = unusable.cause === "unused" || unusable.cause === "kept";
+  const decided = isDecided ? unusable : await untilDecided(run, part, unusable);
+  await orders.withdraw();
+  if (decided === undefined) return;
+  const layout = layoutOf(options.dataDir, options.walDir);
+  const suffix = nextSuffix(decided.cause, clock.wallNow(), await foldersAside(disk, layout));
+  journal.onAction(part, "set-aside", `${decided.finding}; its files are moved to ${layout.memberDir}${suffix}`);
+  orders.force = undefined;
+  await setAside(disk, layout, suffix);
+}
+
+/** Undefined if the member keeps its files. */
+async function untilDecided(run: Run, part: "members" | "repair", unusable: Unusable): Promise<Unusable | undefined> {
+  const { platform, options, lists, journal, orders, timing, backup } = run.context;
+  const { disk, clock } = platform;
+  const { dataDir } = options;
+  const { cause, finding, clusterId } = unusable;
+  const own = await historyOfFiles(platform, options);
+  const rivals = new Set<string>();
+  const known = {
+    cause,
+    finding,
+    clusterId,
+    dataDir,
+    own,
+    rivals,
+    backupUrl: backup?.url,
+    patienceMs: timing.givenUpMs,
+  };
+  for (const began = clock.now(); ;) {
+    const others = (await lists.refresh()).places.filter(({ name }) => name !== options.name);
+    const answers = await run.ask(others, () => ({ id: run.self.process, confirm: true }));
+    for (const { name } of rivalsAmong({ ...known, answers })) rivals.add(name);
+    const before = await foldersAside(disk, layoutOf(dataDir, options.walDir));
+    const decision = decideSetAside({
+      ...known,
+      answers,
+      before,
+      wallNow: clock.wallNow(),
+      waitedMs: clock.now() - began,
+    });
+    if (decision.kind === "set-aside") return unusable;
+    if (decision.kind === "start") {
+      journal.onAction(part, "restart", "the members that had removed this one have given up their data");
+      return undefined;
+    }
+    const chosen = await run.waitOrChoice(part, decision);
+    if (chosen === "set-aside") return GIVEN_UP;
+    if (chosen === "continue") {
+      orders.force = "order";
+      return undefined;
+    }
+  }
+}

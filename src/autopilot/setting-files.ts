@@ -1,0 +1,42 @@
+/** Reads the small files that settings name, and reads and writes those that autopilot keeps. */
+import { DiskError, publishFile, type Disk } from "../base/platform/index.js";
+import { textFromUtf8, utf8FromText } from "../base/text.js";
+import { kibibytes } from "../base/units.js";
+import { MemberError } from "../server/member/index.js";
+import { parse, type Reader } from "./json-readers.js";
+
+const FILE_BYTES_MAX = kibibytes(64);
+
+/** The text, without a byte order mark. @throws MemberError `OPTIONS_INVALID` */
+export async function readSettingFile(disk: Disk, flag: string, path: string): Promise<string> {
+  try {
+    const file = await disk.open(path, "read");
+    try {
+      const size = await file.size();
+      if (size > FILE_BYTES_MAX) {
+        throw new MemberError(
+          "OPTIONS_INVALID",
+          `${flag} ${path}: it has ${size} bytes, the limit is ${FILE_BYTES_MAX}`,
+        );
+      }
+      const bytes = new Uint8Array(size);
+      return textFromUtf8(bytes.subarray(0, await file.read(bytes, 0))).replace(/^\uFEFF/, "");
+    } finally {
+      await file.close();
+    }
+  } catch (cause) {
+    if (!(cause instanceof DiskError)) throw cause;
+    throw new MemberError("OPTIONS_INVALID", `${flag}: ${cause.detail}`, { cause });
+  }
+}
+
+/** Undefined if there is no such file. @throws CodedError */
+export async function maybeReadJson<Value>(disk: Disk, path: string, read: Reader<Value>): Promise<Value | undefined> {
+  if ((await disk.stat(path)) === undefined) return undefined;
+  return read(parse(await readSettingFile(disk, "a file of autopilot", path)), path);
+}
+
+/** @throws DiskError */
+export function writeJson(disk: Disk, path: string, value: object): Promise<void> {
+  return publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(`${JSON.stringify(value)}\n`)], 0));
+}

@@ -1,0 +1,79 @@
+/** The settings of autopilot, and the times that follow from the member's own. */
+import { MemberError, type MemberOptions } from "../server/member/index.js";
+
+/** The parts that can be turned on separately. */
+export const AUTOPILOT_PARTS = ["space", "members", "repair"] as const;
+export type AutopilotPart = (typeof AUTOPILOT_PARTS)[number];
+
+/** The priority of a member that sets none, or has no autopilot. */
+export const LEADER_PRIORITY_DEFAULT = 1;
+
+export interface AutopilotSettings {
+  readonly parts: readonly AutopilotPart[];
+  /** 0 or more. A leader hands over to a working voter with a higher one. */
+  readonly leaderPriority: number;
+  /** Path of a file that replaces `initialCluster`, and is read again while the member runs. */
+  readonly membersFile: string | undefined;
+  /** Path of a file with the password of root. Needed to join where authentication is on and members have no certificates. */
+  readonly rootPasswordFile: string | undefined;
+  /** Whether the peer port accepts only clients with a trusted certificate. */
+  readonly checksPeerCertificates: boolean;
+}
+
+/** Times in milliseconds. All are multiples of the election timeout, so that they suit a slow network, too. */
+export interface Timing {
+  /** Time to wait for the answer of another member. */
+  readonly answerMs: number;
+  /** Pause between two rounds of questions while something is to be done, and while nothing is. */
+  readonly busyRoundMs: number;
+  readonly calmRoundMs: number;
+  /** A voter that has answered a heartbeat within this time is working. */
+  readonly workingMs: number;
+  /** A member that has not for this time is silent. */
+  readonly silentMs: number;
+  /** Time for which a learner must keep up before it is promoted, and a voter before it is made the leader. */
+  readonly stableMs: number;
+  /** Time after which a learner that has never been reached, or has gone silent, is given up. */
+  readonly givenUpMs: number;
+  /** Time after which a learner that does not catch up makes way for another one. */
+  readonly catchUpMs: number;
+  /** Shortest pause between two passes over the files, and between two comparisons of hashes. */
+  readonly checkMs: number;
+  /** Time to wait for the hash of another member. */
+  readonly hashMs: number;
+}
+
+export function timingOf({ electionMs }: Pick<MemberOptions, "electionMs">): Timing {
+  return {
+    answerMs: electionMs,
+    busyRoundMs: electionMs / 4,
+    calmRoundMs: 2 * electionMs,
+    workingMs: electionMs,
+    silentMs: 2 * electionMs,
+    stableMs: 2 * electionMs,
+    givenUpMs: 10 * electionMs,
+    catchUpMs: 300 * electionMs,
+    checkMs: 20 * electionMs,
+    hashMs: 120 * electionMs,
+  };
+}
+
+/** @throws MemberError `OPTIONS_INVALID` with the flag and its valid values */
+export function checkSettings({ parts, leaderPriority, membersFile }: AutopilotSettings, options: MemberOptions): void {
+  const refuse = (detail: string): never => {
+    throw new MemberError("OPTIONS_INVALID", detail);
+  };
+  const unknown = parts.find((part) => !AUTOPILOT_PARTS.includes(part));
+  if (unknown !== undefined)
+    refuse(`--autopilot: "${unknown}" is not a part; the parts are ${AUTOPILOT_PARTS.join(", ")}`);
+  if (!Number.isSafeInteger(leaderPriority) || leaderPriority < 0) {
+    refuse(`--autopilot-leader-priority=${leaderPriority}: it must be a whole number, 0 or more`);
+  }
+  if (!parts.includes("members")) {
+    if (membersFile !== undefined) refuse("--autopilot-members-file needs the part members of --autopilot");
+    return;
+  }
+  // Without it a lone founder raises its term, and the others could not tell that it has never had a quorum.
+  if (!options.preVote)
+    refuse("--pre-vote=false cannot be used with the part members of --autopilot: remove one of them");
+}

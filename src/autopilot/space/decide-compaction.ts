@@ -1,0 +1,66 @@
+/** Decides how much history to give up near the quota. */
+import { humanBytes } from "../../base/human-bytes.js";
+import type { MeasuredHistory } from "../../server/member/index.js";
+import { CLEAR_SHARE, TARGET_SHARE } from "./levels.js";
+
+/** However little room there is, a compaction takes only this share of the history, so that the newest stays. */
+const HISTORY_SHARE_MAX = 0.75;
+/** Less than this share of the quota is not worth any history. */
+const GAIN_SHARE_MIN = 0.01;
+/** A compaction frees up to this share of the quota more than it has to. */
+const STEP_SHARE = 0.002;
+
+export interface CompactionFacts {
+  readonly quotaBytes: number;
+  readonly history: MeasuredHistory;
+  /** As of now: another compaction may have come since the history was measured. */
+  readonly compactRevision: number;
+  readonly hasAlarm: boolean;
+  /** The oldest revision that a watcher on any member has still to receive; Infinity if there is none. */
+  readonly watchedRevision: number;
+  /** Whether such a watcher has had its time to catch up. */
+  readonly hasWaited: boolean;
+}
+
+export type CompactionDecision =
+  | { readonly kind: "compact"; readonly revision: number; readonly reason: string }
+  | { readonly kind: "await-watchers" }
+  /** Another compaction has done the work. */
+  | { readonly kind: "done" }
+  /** No compaction helps. */
+  | { readonly kind: "keep" };
+
+/** How much of the history must be measured for `decideCompaction`. */
+export function queryFor(quotaBytes: number, usedBytes: number): { enoughBytes: number; stepBytes: number } {
+  const enoughBytes = Math.max(usedBytes - TARGET_SHARE * quotaBytes, GAIN_SHARE_MIN * quotaBytes) / HISTORY_SHARE_MAX;
+  return { enoughBytes, stepBytes: STEP_SHARE * quotaBytes };
+}
+
+/** What a compaction at this revision frees, at least. */
+export function savedAt({ savings }: MeasuredHistory, revision: number): number {
+  return savings.findLast((saving) => saving.revision <= revision)?.bytes ?? 0;
+}
+
+export function decideCompaction(facts: CompactionFacts): CompactionDecision {
+  const { quotaBytes, history, compactRevision, watchedRevision } = facts;
+  const { usedBytes, totalBytes, savings } = history;
+  const freeable = savedAt(history, Infinity);
+  const goal = Math.min(usedBytes - TARGET_SHARE * quotaBytes, HISTORY_SHARE_MAX * freeable);
+  if (freeable < GAIN_SHARE_MIN * quotaBytes || goal <= 0) return { kind: "keep" };
+  // The alarm would stay, and the history may be needed to undo what has filled `db`.
+  if (facts.hasAlarm && (totalBytes ?? 0) - freeable > CLEAR_SHARE * quotaBytes) return { kind: "keep" };
+  if (savedAt(history, compactRevision) >= goal / 2) return { kind: "done" };
+  const wanted = savings.find(({ bytes }) => bytes >= goal)!.revision;
+  // One before, because an event may include the previous value.
+  const harmless = Math.min(wanted, watchedRevision - 1);
+  const isHarmless = savedAt(history, harmless) >= goal / 2;
+  if (!isHarmless && !facts.hasWaited) return { kind: "await-watchers" };
+  const revision = isHarmless ? harmless : wanted;
+  const oldest = Math.max(1, compactRevision);
+  const reason =
+    `the data takes ${humanBytes(usedBytes)} of a quota of ${humanBytes(quotaBytes)}: ` +
+    `the history before revision ${revision} is given up (${revision - oldest} of ${history.revision - oldest + 1} revisions), ` +
+    `which frees about ${humanBytes(savedAt(history, revision))}` +
+    (isHarmless ? "" : `. A watcher that is still at revision ${watchedRevision} will be canceled`);
+  return { kind: "compact", revision, reason };
+}

@@ -1,0 +1,226 @@
+/**
+ * Keeps the data in `db` below the quota, so that new writes reuse free pages and the file does not grow. Writers can fill a quota between two
+ * rounds, so it looks after each commit:
+ *
+ *     finish running compactions → measure the history → decide → wait for watchers → propose a compaction → again
+ *
+ * Any member may propose, since the leader may have no autopilot. Applying is never delayed: a member that is behind may exceed its quota for a
+ * while instead, and is defragmented afterwards.
+ */
+import { CodedError } from "../../base/errors.js";
+import type { MeasuredHistory, Member, QuotaGuard, Space } from "../../server/member/index.js";
+import type { Run } from "../run.js";
+import { decideCompaction, queryFor, savedAt, type CompactionDecision } from "./decide-compaction.js";
+import { CLEAR_SHARE, levelsOf, overrunLimitOf, type Levels } from "./levels.js";
+import type { SpacePeers } from "./space-peers.js";
+import { WriteGate } from "./write-gate.js";
+
+/** A `db` in which nothing could be freed is measured for at most this share of the time; more if writes are rejected. */
+const MEASURING_SHARE = { calm: 0.05, alarm: 0.5 };
+/** Questions for the progress of watchers, in the time that they get. */
+const WATCHER_CHECKS = 40;
+
+export class QuotaKeeper implements QuotaGuard {
+  readonly #run: Run;
+  readonly #member: Member;
+  readonly #space: Space;
+  readonly #peers: SpacePeers;
+  readonly #gate: WriteGate;
+  /** The time for which a write is delayed, and a watcher is waited for, at most. */
+  readonly #patienceMs: number;
+  /** The smallest in the cluster: all members hold the same data. */
+  #quotaBytes: number;
+  #floorBytes = 0;
+  #levels: Levels;
+  #isWorking = false;
+  #isCommitting = false;
+  /** The last state in which no compaction helped, and when the next one may be measured. */
+  #kept: { readonly state: string; readonly at: number; readonly tookMs: number } | undefined;
+  /** Empty space within the pages in use, as far as it is known. A defragmentation frees it. */
+  slackBytes = 0;
+  /** Size of the file and what the disk has left for it, as last measured; Infinity if that is unknown. */
+  capacityBytes = Infinity;
+
+  constructor(run: Run, member: Member, peers: SpacePeers) {
+    const { space } = member;
+    this.#run = run;
+    this.#member = member;
+    this.#space = space;
+    this.#peers = peers;
+    this.#patienceMs = 2 * run.context.options.electionMs;
+    this.#quotaBytes = space.quotaBytes;
+    this.#levels = levelsOf(this.#quotaBytes, 0);
+    this.#gate = new WriteGate(
+      {
+        clock: run.context.platform.clock,
+        roomBytes: () => this.#roomBytes(),
+        proposalCount: () => space.proposalCount,
+        onWaiting: () => this.#commitEarly(),
+      },
+      this.#patienceMs,
+    );
+    space.setGuard(this);
+  }
+
+  /** Whether it may still free something. */
+  get isWorking(): boolean {
+    return this.#isWorking || this.#needsRoom();
+  }
+
+  /** What no compaction can free, as far as it is known. */
+  get floorBytes(): number {
+    return this.#floorBytes;
+  }
+
+  stop(): void {
+    this.#space.setGuard(undefined);
+    this.#gate.open();
+  }
+
+  mustDelay(cost: number): boolean {
+    return this.#gate.mustDelay(cost);
+  }
+
+  delay(cost: number, go: () => void): void {
+    this.#gate.delay(cost, go);
+  }
+
+  allowsOverrun(dbBytes: number): boolean {
+    return dbBytes < overrunLimitOf(this.#space.quotaBytes, this.#floorBytes, this.capacityBytes);
+  }
+
+  onCommit(): void {
+    void Promise.resolve().then(() => this.check());
+  }
+
+  /** Begins to make room, if that is needed. */
+  check(): void {
+    this.#quotaBytes = Math.min(this.#space.quotaBytes, this.#peers.quotaBytesMin);
+    this.#setFloor(this.#floorBytes);
+    if (this.#isWorking || !this.#isDue()) return;
+    this.#isWorking = true;
+    this.#work().catch((error: unknown) => this.#run.end(error));
+  }
+
+  /** Only a commit shows how much room there is, and the next regular one may be a second away. */
+  #commitEarly(): void {
+    if (this.#isWorking || this.#isCommitting || this.#space.uncommittedBytes === 0) return;
+    this.#isCommitting = true;
+    void this.#space
+      .commit()
+      .catch(() => undefined) // a commit that fails stops the member
+      .finally(() => (this.#isCommitting = false));
+  }
+
+  #setFloor(bytes: number): void {
+    this.#floorBytes = Math.min(bytes, this.#space.usedBytes);
+    this.#levels = levelsOf(this.#quotaBytes, this.#floorBytes);
+  }
+
+  #filledBytes(): number {
+    return this.#space.usedBytes + this.#space.uncommittedBytes;
+  }
+
+  #roomBytes(): number {
+    const { hasAlarm, isCorrupt, fileBytes } = this.#space;
+    const areRejected = hasAlarm || isCorrupt || (this.#levels.isFull && fileBytes >= this.#quotaBytes);
+    return areRejected ? Infinity : this.#levels.delayBytes - this.#filledBytes();
+  }
+
+  #state(): string {
+    const { revision, compactRevision, hasAlarm, usedBytes } = this.#space;
+    const percent = Math.round((100 * usedBytes) / this.#quotaBytes); // leases grow without a revision
+    return `${revision} ${compactRevision} ${hasAlarm} ${percent}`;
+  }
+
+  #needsRoom(): boolean {
+    const { compactBytes, followerCompactBytes } = this.#levels;
+    const level = this.#peers.isSelfFirst ? compactBytes : followerCompactBytes;
+    const { hasAlarm, usedBytes } = this.#space;
+    const isHigh = usedBytes >= level || (hasAlarm && usedBytes > CLEAR_SHARE * this.#quotaBytes);
+    return isHigh && this.#state() !== this.#kept?.state;
+  }
+
+  #isDue(): boolean {
+    if (!this.#needsRoom() || this.#space.isCorrupt || this.#run.aborted) return false;
+    const { hasAlarm } = this.#space;
+    if (this.#kept === undefined || !(hasAlarm || this.#levels.isFull)) return true;
+    const { at, tookMs } = this.#kept;
+    return this.#run.context.platform.clock.now() >= at + tookMs / MEASURING_SHARE[hasAlarm ? "alarm" : "calm"];
+  }
+
+  async #work(): Promise<void> {
+    const { platform, timing } = this.#run.context;
+    while (this.#isDue()) {
+      try {
+        await this.#finishCompactions();
+        if (this.#isDue()) await this.#makeRoom();
+      } catch (error) {
+        if (!(error instanceof CodedError) || this.#run.aborted) throw error;
+        if (error.code === "MVCC_COMPACTED") continue; // another one was first
+        platform.log.warn("an action of autopilot has failed; it decides again", { error: error.message });
+        await this.#run.pause(timing.calmRoundMs);
+      }
+    }
+    this.#isWorking = false;
+  }
+
+  async #finishCompactions(): Promise<void> {
+    await this.#space.finishCompactions(() => this.#space.hasAlarm || this.#filledBytes() >= this.#levels.hurryBytes);
+    this.#setFloor(this.#floorBytes);
+  }
+
+  async #makeRoom(): Promise<void> {
+    const { platform, journal } = this.#run.context;
+    const began = platform.clock.now();
+    const state = this.#state();
+    const history = await this.#space.measureHistory(queryFor(this.#quotaBytes, this.#filledBytes()));
+    const tookMs = platform.clock.now() - began;
+    const { usedBytes, totalBytes } = history;
+    this.slackBytes = Math.max(0, usedBytes - (totalBytes ?? usedBytes));
+    this.#setFloor(totalBytes === undefined ? 0 : usedBytes - savedAt(history, Infinity));
+    const decision = await this.#decide(history);
+    if (decision.kind === "keep") {
+      this.#kept = { state, at: began, tookMs };
+      if (!this.#space.hasAlarm) this.#setFloor(usedBytes);
+    } else if (decision.kind === "compact") {
+      journal.onAction("space", "make-room", decision.reason);
+      await this.#space.compact(decision.revision);
+      await this.#finishCompactions();
+    }
+  }
+
+  /** Waits for a leader, for watchers that are a little behind, and for the compaction of the member that comes first. */
+  async #decide(history: MeasuredHistory): Promise<CompactionDecision> {
+    const { platform, timing } = this.#run.context;
+    const space = this.#space;
+    const decide = (watchedRevision: number, hasWaited: boolean): CompactionDecision => {
+      const { compactRevision, hasAlarm } = space;
+      return decideCompaction({
+        quotaBytes: this.#quotaBytes,
+        history,
+        compactRevision,
+        hasAlarm,
+        watchedRevision,
+        hasWaited,
+      });
+    };
+    const unwatched = decide(Infinity, false);
+    if (unwatched.kind !== "compact") return unwatched;
+    while (!this.#member.leadership.hasLeader) await this.#run.pause(timing.busyRoundMs);
+    let ownTurnAt: number | undefined;
+    for (const until = platform.clock.now() + this.#patienceMs; ;) {
+      const { revisions, isComplete } = await this.#peers.askForWatchers();
+      if (!isComplete && platform.clock.now() < until) continue;
+      const watched = [...revisions, space.watchedRevision ?? Infinity];
+      // Watchers that a compaction has passed already cannot be helped.
+      const oldest = Math.min(...watched.filter((revision) => revision >= space.compactRevision));
+      const decision = decide(oldest, platform.clock.now() >= until);
+      if (decision.kind === "compact") {
+        ownTurnAt ??= platform.clock.now() + (this.#peers.isSelfFirst ? 0 : this.#patienceMs / 4);
+        if (platform.clock.now() >= ownTurnAt) return decision;
+      } else if (decision.kind !== "await-watchers") return decision;
+      await this.#run.pause(this.#patienceMs / WATCHER_CHECKS);
+    }
+  }
+}

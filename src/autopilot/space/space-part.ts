@@ -1,0 +1,199 @@
+/** Gathers the facts for `decideSpace` at each round, and carries out its decision. `QuotaKeeper` does what cannot wait for a round. */
+import { CodedError } from "../../base/errors.js";
+import type { Member } from "../../server/member/index.js";
+import type { RunningPart } from "../part.js";
+import { RecentEvents } from "../recent-events.js";
+import type { SpaceReport } from "../report.js";
+import type { Run } from "../run.js";
+import type { Answer } from "../survey.js";
+import { savedAt } from "./decide-compaction.js";
+import { decideSpace, type SpaceDecision, type SpaceFacts } from "./decide-space.js";
+import { LargestPrefixes } from "./largest-prefixes.js";
+import { QuotaKeeper } from "./quota-keeper.js";
+import { RevisionAges } from "./revision-ages.js";
+import { SpacePeers, type SpacePeer } from "./space-peers.js";
+
+/** The log needs the disk for this number of further segments while a copy is made. */
+const SEGMENTS_RESERVED = 2;
+
+export class SpacePart implements RunningPart {
+  readonly #run: Run;
+  readonly #member: Member;
+  readonly #peers: SpacePeers;
+  readonly #keeper: QuotaKeeper;
+  readonly #ages = new RevisionAges();
+  readonly #fruitless = new RecentEvents();
+  readonly #misjudged = new RecentEvents();
+  #claimsTurn = false;
+  #defragmentedAt = -Infinity;
+  /** The compact revision at the last defragmentation: only a later compaction leaves pages half empty. */
+  #packedAt: number | undefined;
+  #hasNamedPrefixes = false;
+  #isMeasuringDisk = false;
+
+  constructor(run: Run, member: Member) {
+    this.#run = run;
+    this.#member = member;
+    this.#peers = new SpacePeers(run, member);
+    this.#keeper = new QuotaKeeper(run, member, this.#peers);
+  }
+
+  report(): SpaceReport {
+    const { quotaBytes, isDefragmenting, watchedRevision } = this.#member.space;
+    return {
+      quotaBytes: Number.isSafeInteger(quotaBytes) ? quotaBytes : undefined,
+      hasRetention: this.#run.context.options.autoCompaction !== undefined,
+      claimsTurn: this.#claimsTurn,
+      isDefragmenting,
+      watchedRevision,
+    };
+  }
+
+  async onRound(answers: readonly Answer[]): Promise<boolean> {
+    const peers = this.#peers.onRound(answers);
+    this.#keeper.check();
+    if (!this.#isMeasuringDisk) this.#inBackground(this.#measureCapacity());
+    let facts = this.#gather(peers, Infinity);
+    let decision = decideSpace(facts);
+    if (decision?.kind === "claim" || decision?.kind === "defragment") {
+      facts = this.#gather(peers, await this.#diskBytes());
+      decision = decideSpace(facts);
+    }
+    this.#claimsTurn = decision?.kind === "claim";
+    if (facts.alarms.length === 0) this.#hasNamedPrefixes = false;
+    this.#run.context.journal.onWait("space", decision?.kind === "wait" ? decision : undefined);
+    if (decision === undefined) return false;
+    await this.#carryOut(decision, facts);
+    return decision.kind !== "wait" || decision.cause === "turn";
+  }
+
+  stop(): void {
+    this.#keeper.stop();
+  }
+
+  #gather(peers: readonly SpacePeer[], diskBytes: number): SpaceFacts {
+    const { platform, options, timing } = this.#run.context;
+    const { space, memberId } = this.#member;
+    const { leader, term, appliedTerm, revision, compactRevision } = this.#member.observe();
+    const now = platform.clock.now();
+    const usedBytes = space.usedBytes + space.uncommittedBytes;
+    return {
+      timing,
+      selfId: memberId,
+      isCurrent: leader !== 0n && appliedTerm === term,
+      peers,
+      alarms: space.alarms(),
+      isCorrupt: space.isCorrupt,
+      quotaBytes: space.quotaBytes,
+      fileBytes: space.fileBytes,
+      usedBytes,
+      packedBytes: usedBytes - (compactRevision === this.#packedAt ? 0 : this.#keeper.slackBytes),
+      floorBytes: this.#keeper.floorBytes,
+      isMakingRoom: this.#keeper.isWorking,
+      diskBytes,
+      isDefragmenting: space.isDefragmenting,
+      hasClaimed: this.#claimsTurn,
+      sinceDefragmentationMs: now - this.#defragmentedAt,
+      fruitless: this.#fruitless.count(now),
+      misjudged: this.#misjudged.count(now),
+      hasRetention: options.autoCompaction !== undefined,
+      hourOldRevision: this.#ages.onRound(now, revision, compactRevision),
+    };
+  }
+
+  async #diskBytes(): Promise<number> {
+    const { platform, options } = this.#run.context;
+    const left = await platform.disk.space?.(options.dataDir);
+    if (left === undefined) return Infinity;
+    return left.canCreateFiles ? left.freeBytes - SEGMENTS_RESERVED * options.segmentBytes : 0;
+  }
+
+  /** Not during a defragmentation, whose copy takes the room that was kept for it. */
+  async #measureCapacity(): Promise<void> {
+    const { space } = this.#member;
+    const { fileBytes, isDefragmenting } = space;
+    if (isDefragmenting) return;
+    this.#isMeasuringDisk = true;
+    try {
+      this.#keeper.capacityBytes = fileBytes + (await this.#diskBytes());
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error; // the last value stays
+    }
+    this.#isMeasuringDisk = false;
+  }
+
+  async #carryOut(decision: SpaceDecision, facts: SpaceFacts): Promise<void> {
+    const { journal } = this.#run.context;
+    switch (decision.kind) {
+      case "clear-alarm":
+        journal.onAction("space", decision.kind, decision.reason);
+        await this.#member.space.clearAlarm(decision.id);
+        break;
+      case "defragment":
+        journal.onAction("space", decision.kind, decision.reason);
+        this.#inBackground(this.#defragment(facts));
+        break;
+      case "compact":
+        this.#inBackground(this.#compact(decision.revision));
+        break;
+      case "wait":
+        if (decision.cause === "full" && !this.#hasNamedPrefixes) this.#inBackground(this.#namePrefixes());
+        break;
+      case "claim":
+      case "busy":
+    }
+  }
+
+  #inBackground(work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      if (!(error instanceof CodedError)) this.#run.end(error);
+      else if (!this.#run.aborted)
+        this.#run.context.platform.log.warn("an action of autopilot has failed; it decides again", {
+          error: error.message,
+        });
+    });
+  }
+
+  async #defragment({ fileBytes, usedBytes, packedBytes }: SpaceFacts): Promise<void> {
+    const { clock } = this.#run.context.platform;
+    const { space, maintenance } = this.#member;
+    const { revision, compactRevision } = space;
+    try {
+      await maintenance.defragment();
+    } catch (error) {
+      this.#fruitless.add(clock.now());
+      throw error;
+    } finally {
+      this.#defragmentedAt = clock.now();
+    }
+    const halfwayBytes = (fileBytes + packedBytes) / 2;
+    if (space.fileBytes > halfwayBytes) {
+      if (usedBytes > halfwayBytes) this.#misjudged.add(clock.now());
+      // What was written meanwhile may take the place of what was freed.
+      else if (space.revision === revision) this.#fruitless.add(clock.now());
+    }
+    this.#packedAt = compactRevision;
+    this.#keeper.slackBytes = 0;
+    this.#keeper.check();
+  }
+
+  /** Only if that frees anything: history that takes no space may as well stay. */
+  async #compact(revision: number): Promise<void> {
+    const { platform, journal } = this.#run.context;
+    const { space } = this.#member;
+    this.#ages.postpone(platform.clock.now());
+    const history = await space.measureHistory({ enoughBytes: 1, stepBytes: 1 });
+    if (savedAt(history, revision) === 0 || revision <= space.compactRevision) return;
+    const reason = `nobody has compacted for an hour: the history before revision ${revision}, which is older than that, is given up`;
+    journal.onAction("space", "compact", reason);
+    await space.compact(revision);
+  }
+
+  /** In the log only: the journal is served over HTTP, without the permission to read keys. */
+  async #namePrefixes(): Promise<void> {
+    this.#hasNamedPrefixes = true;
+    const prefixes = new LargestPrefixes();
+    await this.#member.space.visitLiveKeys((key, bytes) => prefixes.add(key, bytes));
+    this.#run.context.platform.log.warn("live data fills the quota", { "largest-prefixes": prefixes.describe() });
+  }
+}

@@ -1,0 +1,90 @@
+/** What the other members have said about their space. */
+import type { Member } from "../../server/member/index.js";
+import type { SpaceReport } from "../report.js";
+import type { Run } from "../run.js";
+import { runningOf, type Answer, type Place } from "../survey.js";
+
+/** Another member of the cluster. */
+export interface SpacePeer extends Place {
+  readonly id: bigint;
+  /** Time since its last answer; 0 if it has answered in this round. */
+  readonly silentMs: number;
+  readonly hasLeader: boolean;
+  /** From its last answer; undefined if that was without the part `space`, or there was none. */
+  readonly space: SpaceReport | undefined;
+}
+
+/** A member that has left so many questions in a row unanswered is not asked for its watchers. One lost answer must not cancel them. */
+const MISSES_MAX = 3;
+
+export class SpacePeers {
+  readonly #run: Run;
+  readonly #member: Member;
+  #peers: readonly SpacePeer[] = [];
+  #roundAt: number;
+  #misses = new Map<bigint, number>();
+  /** Infinity if none is known. A member that has been away for long costs the others no history. */
+  quotaBytesMin = Infinity;
+
+  constructor(run: Run, member: Member) {
+    this.#run = run;
+    this.#member = member;
+    this.#roundAt = run.context.platform.clock.now();
+  }
+
+  /** Whether this member is the one to make room for all: the leader, or the lowest ID if the leader has no such part. */
+  get isSelfFirst(): boolean {
+    const { leadership, memberId } = this.#member;
+    const able = this.#peers.filter(({ space, hasLeader }) => space !== undefined && hasLeader);
+    return leadership.isLeader || !able.some(({ id }) => id === leadership.leader || id < memberId);
+  }
+
+  onRound(answers: readonly Answer[]): readonly SpacePeer[] {
+    const { steering, memberId, clusterId } = this.#member;
+    const now = this.#run.context.platform.clock.now();
+    const passedMs = Math.max(1, now - this.#roundAt);
+    this.#roundAt = now;
+    const others = steering.members().filter(({ id }) => id !== memberId);
+    this.#peers = others.map(({ id, name, peerUrls }) => {
+      const place = { id, name, peerUrls };
+      const running = answers.map(runningOf).find((each) => each?.memberId === id && each.clusterId === clusterId);
+      if (running !== undefined)
+        return { ...place, silentMs: 0, hasLeader: running.leader !== 0n, space: running.space };
+      const hasNoAutopilot = answers.some(
+        (answer) =>
+          answer.report === undefined &&
+          answer.cluster !== undefined &&
+          answer.peerUrls.some((url) => peerUrls.includes(url)),
+      );
+      if (hasNoAutopilot) return { ...place, silentMs: 0, hasLeader: false, space: undefined };
+      const before = this.#peers.find((peer) => peer.id === id);
+      return { ...place, silentMs: (before?.silentMs ?? 0) + passedMs, hasLeader: false, space: before?.space };
+    });
+    const missesOf = ({ id, silentMs }: SpacePeer): number => (silentMs === 0 ? 0 : (this.#misses.get(id) ?? 0) + 1);
+    this.#misses = new Map(this.#peers.map((peer) => [peer.id, missesOf(peer)]));
+    const expected = this.#peers.filter(({ silentMs }) => silentMs < this.#run.context.timing.catchUpMs);
+    this.quotaBytesMin = Math.min(...expected.map(({ space }) => space?.quotaBytes ?? Infinity));
+    return this.#peers;
+  }
+
+  /**
+   * The oldest revision that the watchers of each member need now. Members that stay silent would only cost time.
+   *
+   * @returns `isComplete` is false if a member should be asked again
+   */
+  async askForWatchers(): Promise<{ readonly revisions: number[]; readonly isComplete: boolean }> {
+    const { memberId, clusterId } = this.#member;
+    const isAsked = ({ id, space, silentMs }: SpacePeer): boolean =>
+      (space !== undefined || silentMs > 0) && (this.#misses.get(id) ?? 0) < MISSES_MAX;
+    const asked = this.#peers.filter(isAsked);
+    const answers = await this.#run.ask(asked, () => ({ id: memberId }));
+    const revisions = answers.flatMap((answer, at) => {
+      const { id, space } = asked[at]!;
+      const running = runningOf(answer);
+      const hasAnswered = running?.clusterId === clusterId;
+      this.#misses.set(id, hasAnswered ? 0 : (this.#misses.get(id) ?? 0) + 1);
+      return (hasAnswered ? running.space : space)?.watchedRevision ?? [];
+    });
+    return { revisions, isComplete: asked.every((peer) => this.#misses.get(peer.id) === 0 || !isAsked(peer)) };
+  }
+}

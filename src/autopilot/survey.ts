@@ -1,0 +1,95 @@
+/** Asks the other members who they are, all at once. */
+import { CodedError } from "../base/errors.js";
+import { memberIdText, type Member } from "../storage/membership/member.js";
+import type { AutopilotTransport, PeerTransport, RemoteCluster } from "../storage/membership/peer-transport.js";
+import { decodeReport, encode, type MemberHistory, type Question, type Report, type Running } from "./report.js";
+
+/** What autopilot needs of a peer port. */
+export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fetchVersions" | "fetchHashKv"> {
+  readonly autopilot: AutopilotTransport;
+}
+
+/** Where a member is expected. */
+export type Place = Pick<Member, "name" | "peerUrls">;
+
+/** What was found at a place. Without `cluster` and `report`, nothing answered. */
+export interface Answer extends Place {
+  /** From a process with autopilot. */
+  readonly report?: Report;
+  /** From a running member, with or without autopilot. */
+  readonly cluster?: RemoteCluster;
+  /** Set if a process is there, but a certificate is rejected. */
+  readonly tlsFailure?: string;
+}
+
+/** The standing of a member with autopilot that runs. */
+export function runningOf({ report }: Answer): Running | undefined {
+  return report?.standing.kind === "running" ? report.standing : undefined;
+}
+
+/** Whether it is known if the member has data. */
+export function hasAnswered({ report, cluster }: Answer): boolean {
+  return cluster !== undefined || report?.standing.kind === "empty";
+}
+
+/** Whether the member has said that it has no data. */
+export const isEmpty = ({ report }: Answer): boolean => report?.standing.kind === "empty";
+
+/** The history of a member with autopilot. Of Walnut 0.1.0 only its end is known. */
+export function maybeHistoryOf(answer: Answer): MemberHistory | undefined {
+  const peer = runningOf(answer);
+  if (answer.report?.history !== undefined || peer === undefined) return answer.report?.history;
+  const [clusterId, memberId, index] = [memberIdText(peer.clusterId), memberIdText(peer.memberId), peer.storedIndex];
+  return { clusterId, memberId, index, last: { index, term: peer.term }, revision: 0 };
+}
+
+/** These places, and then the members that have other URLs. */
+export function withUnlisted(places: readonly Place[], members: readonly Place[]): Place[] {
+  return [...places, ...members.filter((member) => !places.some((place) => sharesUrl(place, member)))];
+}
+
+export const sharesUrl = (a: Place, b: Place): boolean => a.peerUrls.some((url) => b.peerUrls.includes(url));
+
+/** The names of places, for a sentence. */
+export function namesOf(places: readonly Place[]): string {
+  return places.map(({ name, peerUrls }) => (name === "" ? peerUrls.join(",") : name)).join(", ");
+}
+
+/** @param transport undefined without a peer port: then nothing answers */
+export function survey(
+  transport: PilotTransport | undefined,
+  places: readonly Place[],
+  questionFor: (place: Place) => Question,
+  timeoutMs: number,
+): Promise<Answer[]> {
+  const ask = async (place: Place): Promise<Answer> => {
+    const { name, peerUrls } = place;
+    const found = transport && (await askOne(transport, peerUrls, questionFor(place), timeoutMs));
+    return { name, peerUrls, ...found };
+  };
+  return Promise.all(places.map(ask));
+}
+
+async function askOne(
+  transport: PilotTransport,
+  urls: readonly string[],
+  question: Question,
+  timeoutMs: number,
+): Promise<Omit<Answer, keyof Place> | undefined> {
+  try {
+    const answer = await transport.autopilot.ask(urls, encode(question), timeoutMs);
+    if (answer === undefined) {
+      const tlsFailure = transport.autopilot.maybeTlsFailure?.(urls);
+      return tlsFailure === undefined ? undefined : { tlsFailure };
+    }
+    if (answer === "absent") {
+      const cluster = await transport.fetchCluster(urls, undefined, timeoutMs);
+      return cluster && { cluster };
+    }
+    const report = decodeReport(answer.text);
+    return report.standing.kind === "running" ? { report, cluster: report.standing } : { report };
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return undefined; // whatever is there has not said that it is empty
+  }
+}

@@ -1,0 +1,90 @@
+/** The members that the cluster should have: `--initial-cluster`, or a file with the same pairs that may change at any time. */
+import { CodedError } from "../base/errors.js";
+import { parseInitialCluster } from "../base/initial-cluster.js";
+import { parsePeerUrls } from "../base/peer-urls.js";
+import { MemberError } from "../server/member/index.js";
+import type { Place } from "./survey.js";
+
+export interface WantedList {
+  /** In the order of their names. */
+  readonly places: readonly Place[];
+  /** `--initial-cluster-token`. */
+  readonly token: string;
+  /** Equal for equal lists and tokens, and readable. */
+  readonly text: string;
+}
+
+export function wantedList(urlsByName: ReadonlyMap<string, readonly string[]>, token: string): WantedList {
+  const places = [...urlsByName.keys()].sort().map((name) => ({ name, peerUrls: urlsByName.get(name)!.toSorted() }));
+  const pairs = places.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
+  return { places, token, text: `${pairs.join(",")} (token ${token})` };
+}
+
+/**
+ * Reads `name=URL` pairs, separated by commas or line ends. Lines that begin with `#` are ignored.
+ *
+ * @throws MemberError `OPTIONS_INVALID`
+ */
+export function parseMembersFile(path: string, content: string, token: string): WantedList {
+  const refuse = (why: string): never => {
+    throw new MemberError("OPTIONS_INVALID", `--autopilot-members-file ${path}: ${why}`);
+  };
+  const lines = content.split(/\r\n?|\n/).filter((line) => !line.trimStart().startsWith("#"));
+  const urlsByName = parseInitialCluster(lines.join(","), ({ name, url }, pair) => {
+    if (pair.trim() === "") return undefined;
+    if (name.trim() === "" || url === "") refuse(`${JSON.stringify(pair.slice(0, 100))} is not name=URL`);
+    const parsed = parsePeerUrls([url]);
+    return { name: name.trim(), url: "fault" in parsed ? refuse(parsed.fault) : parsed.urls[0]! };
+  });
+  const urls = [...urlsByName.values()].flat();
+  if (urls.length === 0) refuse("it names no member; write one name=URL for each");
+  const repeated = urls.find((url, at) => urls.indexOf(url) !== at);
+  if (repeated !== undefined) refuse(`it has ${repeated} twice; each member needs its own URL`);
+  return wantedList(urlsByName, token);
+}
+
+/** Whether two mean the same member: by its name, or by one of its URLs. A member that never started has no name. */
+export function isSamePlace(a: Place, b: Place): boolean {
+  return (a.name !== "" && a.name === b.name) || a.peerUrls.some((url) => b.peerUrls.includes(url));
+}
+
+export function isListed(list: WantedList, member: Place): boolean {
+  return list.places.some((place) => isSamePlace(place, member));
+}
+
+/** The list as it is now. A file that has become unreadable leaves it as it was. */
+export class ListSource {
+  readonly #read: () => Promise<WantedList>;
+  #list: WantedList;
+  #fault: string | undefined;
+
+  private constructor(read: () => Promise<WantedList>, list: WantedList) {
+    this.#read = read;
+    this.#list = list;
+  }
+
+  /** @throws what `read` throws */
+  static async open(read: () => Promise<WantedList>): Promise<ListSource> {
+    return new ListSource(read, await read());
+  }
+
+  get list(): WantedList {
+    return this.#list;
+  }
+
+  /** Why the last reading failed; undefined if it did not. */
+  get fault(): string | undefined {
+    return this.#fault;
+  }
+
+  async refresh(): Promise<WantedList> {
+    try {
+      this.#list = await this.#read();
+      this.#fault = undefined;
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      this.#fault = error.detail;
+    }
+    return this.#list;
+  }
+}

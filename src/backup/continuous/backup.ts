@@ -1,0 +1,217 @@
+/** The backup at one URL, for a member or an archiver. */
+import { invariant } from "../../base/errors.js";
+import { formatDuration } from "../../base/go-duration.js";
+import type { Entry } from "../../base/proto/raft.js";
+import { hexOfBytes, hexText } from "../../base/text.js";
+import {
+  BackupError,
+  type BackupComparison,
+  type BackupEnd,
+  type BackupFinding,
+  type BackupService,
+  type BackupSource,
+  type BackupState,
+  type OwnerReply,
+  type RestoreOrder,
+  type StoredMember,
+} from "../service/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import type { BackupDependencies } from "./dependencies.js";
+import type { TimelineRecord } from "./format/records.js";
+import { handOver } from "./hand-over.js";
+import { askOwner, OwnerResponder } from "./owner-check.js";
+import type { RebuildProgress } from "./reading/rebuild.js";
+import { Catalog } from "./reading/catalog.js";
+import { restoreBackup } from "./restore.js";
+import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
+import { compareMember, entriesAfter } from "./writing/attach/compare.js";
+import { CheckedStore } from "./writing/checked-store.js";
+import type { BackupOptions } from "./writing/options.js";
+import { Scratch } from "./writing/scratch.js";
+import { commitSnapshot, describeCopy, FIRST_PLACE, uploadSnapshot } from "./writing/snapshots.js";
+import { commitTimeline, nextRecord } from "./writing/attach/succession.js";
+import { Tasks } from "./writing/tasks.js";
+import { Work } from "./writing/work.js";
+import { Writer, type Totals } from "./writing/writer.js";
+
+const PROGRESS_MS = 5000;
+
+const OFF_DUTY = {
+  duty: "none",
+  timeline: 0,
+  durableIndex: 0,
+  uploadedAt: 0,
+  completeAt: 0,
+  snapshotAt: 0,
+  rehearsal: undefined,
+  rehearsalDueAt: 0,
+} as const;
+
+export class Backup implements BackupService {
+  readonly url: string;
+  readonly #d: BackupDependencies;
+  readonly #options: BackupOptions;
+  readonly #store: CheckedStore;
+  readonly #tasks: Tasks;
+  readonly #scratch: Scratch;
+  readonly #work: Work;
+  readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
+  readonly #responder: OwnerResponder;
+  /** The cluster of a member that has data and does not serve yet. */
+  #waitingClusterId: string | undefined;
+  #writer: Writer | undefined;
+  #prepared: { readonly previous: Newest | undefined; readonly record: TimelineRecord } | undefined;
+
+  /** Checks the store in the background, so that each member reports wrong settings at its start, and not when it first leads. */
+  constructor(d: BackupDependencies, options: BackupOptions) {
+    this.url = d.store.url;
+    this.#store = new CheckedStore(d);
+    this.#d = { ...d, store: this.#store };
+    this.#options = options;
+    this.#tasks = new Tasks(d, options.uploadMs);
+    this.#scratch = new Scratch(d.disk, options.scratch);
+    this.#work = new Work(d.clock, Infinity);
+    this.#responder = new OwnerResponder(d, () => this.#waitingClusterId ?? this.#writer?.maybeOwnerId());
+    if (!d.codec.encrypts) {
+      d.log.warn(
+        "the backup is not encrypted, so whoever can read the store can read all keys and values: add --backup-identity-file or --backup-recipient",
+        { url: this.url },
+      );
+    }
+    if (d.codec.encrypts && !d.codec.canDecrypt) {
+      d.log.warn(
+        "the backup is encrypted and there is no identity file: a rehearsal only compares checksums, and autopilot cannot restore",
+      );
+    }
+    void this.#checkStore();
+  }
+
+  get state(): BackupState {
+    const { problems, failures } = this.#tasks;
+    const { uploadedBytes, gaps } = this.#totals;
+    const { isConditional } = this.#store;
+    return {
+      ...(this.#writer?.state ?? OFF_DUTY),
+      isConditional,
+      isEncrypted: this.#d.codec.encrypts,
+      recipientsId: this.#d.codec.recipientsId,
+      problems: [...problems, ...(this.#writer?.flaws ?? [])],
+      failures: { ...failures },
+      uploadedBytes: { ...uploadedBytes },
+      gaps,
+    };
+  }
+
+  answerFor(clusterId: string): void {
+    this.#waitingClusterId = clusterId;
+  }
+
+  follow(source: BackupSource): void {
+    invariant(this.#writer === undefined, "a backup follows one member at a time");
+    this.#waitingClusterId = undefined;
+    const parts = { options: this.#options, tasks: this.#tasks, scratch: this.#scratch, totals: this.#totals };
+    this.#writer = new Writer({
+      ...this.#d,
+      ...parts,
+      source,
+      isConditional: () => this.#store.isConditional === true,
+    });
+  }
+
+  async unfollow(): Promise<void> {
+    const writer = this.#writer;
+    this.#writer = undefined;
+    this.#waitingClusterId = undefined;
+    await writer?.stop();
+  }
+
+  async find(): Promise<BackupFinding> {
+    const catalog = await Catalog.maybeOpen(this.#d);
+    if (catalog === undefined) return { kind: "empty" };
+    const { index, at, voters } = await catalog.lastPosition();
+    const { clusterId } = catalog.newest.timeline.record;
+    return { kind: "backup", end: catalog.end, clusterId, index, at, voters };
+  }
+
+  askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply> {
+    return askOwner(this.#d, clusterId, questionId);
+  }
+
+  compare(member: StoredMember): Promise<BackupComparison> {
+    return compareMember(this.#d, member);
+  }
+
+  entriesAfter(clusterId: string, index: number): Promise<Entry[]> {
+    return entriesAfter(this.#d, clusterId, index);
+  }
+
+  async handOver(clusterId: string): Promise<void> {
+    await handOver(this.#d, clusterId);
+  }
+
+  async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {
+    const d = this.#d;
+    const began = d.clock.now();
+    const { end, name, peerUrls, dataDir } = order;
+    this.#prepared = undefined;
+    const [previous, catalog] = [await maybeNewest(d), await Catalog.maybeOpen(d)];
+    const isSame = (other: BackupEnd): boolean =>
+      other.timelineId === end.timelineId && other.sequence === end.sequence;
+    if (catalog === undefined || !isSame(catalog.end) || !isSame(previous?.end ?? end))
+      throw new BackupError("BACKUP_OTHER_CLUSTER", `the backup at ${this.url} has changed since it was looked at`);
+    const {
+      clusterId,
+      index,
+      revision,
+      at: stateAt,
+      warnings,
+    } = await restoreBackup(d, catalog, {
+      ...order,
+      initialCluster: peerUrls.map((url) => `${name}=${url}`).join(","),
+      initialAdvertisePeerUrls: peerUrls,
+      initialClusterToken: hexOfBytes(d.random.bytes(8)),
+      onProgress: this.#progressLog(),
+    });
+    for (const warning of warnings) d.log.warn("a part of the backup cannot be used", { warning });
+    d.log.info("uploading the restored database, with which the next timeline begins", { index, revision });
+    const copy = await describeCopy(d, layoutOf(dataDir).dbPath);
+    const start = { index: copy.index, at: copy.at, voters: [peerUrls], logBytes: 0 };
+    const restore = { at: copy.at, stateAt, index };
+    const record = nextRecord(d, previous, { clusterId: hexText(clusterId), cause: "restore", start, restore });
+    await commitSnapshot(d, await uploadSnapshot(d, record, copy, FIRST_PLACE, this.#work.pace));
+    this.#prepared = { previous, record };
+    d.log.info("prepared the restore", { took: formatDuration(d.clock.now() - began) });
+    return { index, revision };
+  }
+
+  completeRestore(): Promise<boolean> {
+    invariant(this.#prepared !== undefined, "a restore is prepared before it is completed");
+    return commitTimeline(this.#d, this.#prepared.previous, this.#prepared.record);
+  }
+
+  async close(): Promise<void> {
+    this.#work.cancel();
+    this.#responder.stop();
+    await this.unfollow();
+    this.#store.close();
+  }
+
+  async #checkStore(): Promise<void> {
+    for (; !this.#work.isCanceled; await this.#work.pause(this.#options.uploadMs)) {
+      this.#tasks.begin("store", async () => void (await this.#store.check()));
+      await this.#tasks.ended("store");
+      if (this.#store.isConditional !== undefined) return this.#tasks.forget("store");
+    }
+  }
+
+  #progressLog(): (progress: RebuildProgress) => void {
+    const { clock, log } = this.#d;
+    let loggedAt = clock.now();
+    return ({ phase, done, total }) => {
+      this.#work.check();
+      if (clock.now() - loggedAt < PROGRESS_MS) return;
+      loggedAt = clock.now();
+      log.info("restoring the backup", { phase, percent: Math.floor((100 * done) / total) });
+    };
+  }
+}

@@ -1,0 +1,14 @@
+/** What all parts of the backup do their I/O through. */
+import type { Log, Random } from "../../base/platform/index.js";
+import type { ReplayDependencies } from "../../recovery/replay/index.js";
+import type { Digest } from "../../recovery/restore/index.js";
+import type { Codec } from "./codec.js";
+import type { ObjectStore } from "./object-store.js";
+
+export interface BackupDependencies extends ReplayDependencies {
+  readonly store: ObjectStore;
+  readonly codec: Codec;
+  readonly log: Log;
+  readonly random: Random;
+  readonly sha256: () => Digest;
+}

@@ -1,0 +1,239 @@
+/** The JSON in a backup. None of it is encrypted, so none has a key, a value or a name from the database. All of it is checked when it is read. */
+import { textFromUtf8, utf8FromText } from "../../../base/text.js";
+import { mebibytes } from "../../../base/units.js";
+import { BackupError, type AutomaticRestore, type Rehearsal } from "../../service/index.js";
+import type { AgeMark } from "../../archive/age-marks.js";
+
+export const FORMAT = 1;
+export const RECORD_BYTES_MAX = mebibytes(1);
+/** The end of the year 9999, so that each time can be printed. */
+export const TIME_MAX = 253_402_300_799_999;
+/** The `clusterId` of a timeline whose record and manifests are all lost. */
+export const UNKNOWN_CLUSTER = "unknown";
+
+/** An entry and the ID of its request, in hexadecimal. Two clusters with the same flags have the same ID, but not the same requests. */
+export interface Mark {
+  readonly index: number;
+  readonly request: string;
+}
+
+/** Where a timeline stands. */
+export interface Position {
+  /** The last entry, and when it had been applied, in milliseconds since 1970. */
+  readonly index: number;
+  readonly at: number;
+  /** The last entry with a request, as far as it is known. */
+  readonly mark?: Mark | undefined;
+  /** The peer URLs of each voter. */
+  readonly voters: readonly (readonly string[])[];
+  /** The IDs of all members and the revision, at that entry or shortly after it, if the writer knew them. */
+  readonly memberIds?: readonly string[] | undefined;
+  readonly revision?: number | undefined;
+  /** Size of all entries since the timeline began. */
+  readonly logBytes: number;
+  /** The last entry of the last frame in which the clock was set back. Readers do not rely on the order of the times up to it. */
+  readonly clockSetBackIndex?: number | undefined;
+  /** All entries after `sinceIndex` were packed by a codec with this `recipientsId`. */
+  readonly recipients?: { readonly id?: string | undefined; readonly sinceIndex: number } | undefined;
+}
+
+export const CAUSES = ["first", "restore", "hand-over", "gap", "damage"] as const;
+
+export interface TimelineRecord {
+  readonly format: number;
+  readonly number: number;
+  /** 32 random hexadecimal digits. */
+  readonly id: string;
+  readonly clusterId: string;
+  readonly cause: (typeof CAUSES)[number];
+  /** The clusters of earlier timelines, which retention may have removed. */
+  readonly ancestors?: readonly string[] | undefined;
+  /** That of its first snapshot. */
+  readonly start: Position;
+  /** Set if autopilot has restored this cluster from the backup. */
+  readonly restore?: AutomaticRestore | undefined;
+}
+
+/** The entries after the previous range up to `last` were applied by `at`, and at most `withinMs` earlier. */
+export type ArrivalRange = readonly [last: number, at: number, withinMs: number];
+
+export interface FrameHeader {
+  readonly timelineId: string;
+  readonly sequence: number;
+  /** The first entry; `position.index + 1` in a frame without entries. */
+  readonly first: number;
+  readonly position: Position;
+  readonly arrivals: readonly ArrivalRange[];
+  readonly isEncrypted: boolean;
+  /** Size of the payload when it is unpacked. */
+  readonly plainBytes: number;
+  /** Set in a seal, which ends the timeline: the ID of the cluster that may begin the next one. */
+  readonly successor?: string | undefined;
+  /** Set in a seal: why the next timeline begins. */
+  readonly cause?: TimelineRecord["cause"] | undefined;
+}
+
+export interface Manifest {
+  /** A copy, which stands in for a record that is lost. */
+  readonly timeline: TimelineRecord;
+  readonly index: number;
+  readonly isEncrypted: boolean;
+  /** See `Codec`. Earlier releases have not written it. */
+  readonly recipientsId?: string | undefined;
+  /** Size and SHA-256 of the object as it is stored. */
+  readonly bytes: number;
+  readonly sha256: string;
+  readonly plainBytes: number;
+  /** About `Position.logBytes` at that entry. */
+  readonly logBytes: number;
+}
+
+type Check = (value: unknown) => boolean;
+
+const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+const isTime: Check = (value) => isCount(value) && (value as number) <= TIME_MAX;
+const isText: Check = (value) => typeof value === "string";
+const isBoolean: Check = (value) => typeof value === "boolean";
+const matching =
+  (pattern: RegExp): Check =>
+  (value) =>
+    typeof value === "string" && pattern.test(value);
+const oneOf =
+  (values: readonly unknown[]): Check =>
+  (value) =>
+    values.includes(value);
+const optional =
+  (check: Check): Check =>
+  (value) =>
+    value === undefined || check(value);
+const listOf =
+  (check: Check): Check =>
+  (value) =>
+    Array.isArray(value) && value.every(check);
+const objectOf =
+  (fields: Readonly<Record<string, Check>>): Check =>
+  (value) =>
+    typeof value === "object" &&
+    value !== null &&
+    Object.entries(fields).every(([name, check]) => check((value as Record<string, unknown>)[name]));
+
+const isId = matching(/^[0-9a-f]{1,16}$/);
+const isTimelineId = matching(/^[0-9a-f]{32}$/);
+const isPosition = objectOf({
+  index: isCount,
+  at: isTime,
+  mark: optional(objectOf({ index: isCount, request: isId })),
+  voters: listOf(listOf(matching(/^\P{Cc}{0,2000}$/u))),
+  memberIds: optional(listOf(isId)),
+  revision: optional(isCount),
+  logBytes: isCount,
+  clockSetBackIndex: optional(isCount),
+  recipients: optional(objectOf({ id: optional(isText), sinceIndex: isCount })),
+});
+
+/** Reads one kind of record. @throws BackupError `BACKUP_DAMAGED`, with a clause as its detail */
+export type Decoder<Record> = (bytes: Uint8Array) => Record;
+
+function decoder<Record>(kind: string, fields: Readonly<{ [Name in keyof Record]-?: Check }>): Decoder<Record> {
+  const check = objectOf(fields);
+  return (bytes) => {
+    const value = maybeJson(bytes);
+    const format = (value as { format?: unknown } | null | undefined)?.format;
+    if (typeof format === "number" && format > FORMAT) {
+      throw new BackupError("BACKUP_SETTING_INVALID", `the backup has the format ${format}: use a newer Walnut`);
+    }
+    if (!check(value)) throw new BackupError("BACKUP_DAMAGED", `it is not ${kind}`);
+    return value as Record;
+  };
+}
+
+function maybeJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(textFromUtf8(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+export const encodeRecord = (record: object): Uint8Array => utf8FromText(`${JSON.stringify(record)}\n`);
+
+const TIMELINE_FIELDS = {
+  format: oneOf([FORMAT]),
+  number: isCount,
+  id: isTimelineId,
+  clusterId: isId,
+  cause: oneOf(CAUSES),
+  ancestors: optional(listOf(isId)),
+  start: isPosition,
+  restore: optional(objectOf({ at: isTime, stateAt: isTime, index: isCount })),
+};
+
+export const decodeTimelineRecord = decoder<TimelineRecord>("the record of a timeline", TIMELINE_FIELDS);
+
+export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
+  timelineId: isTimelineId,
+  sequence: isCount,
+  first: isCount,
+  position: isPosition,
+  arrivals: listOf((range) => Array.isArray(range) && range.length === 3 && range.every(isCount) && isTime(range[1])),
+  isEncrypted: isBoolean,
+  plainBytes: isCount,
+  successor: optional(isId),
+  cause: optional(oneOf(CAUSES)),
+});
+
+export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
+  timeline: objectOf(TIMELINE_FIELDS),
+  index: isCount,
+  isEncrypted: isBoolean,
+  recipientsId: optional(isText),
+  bytes: isCount,
+  sha256: matching(/^[0-9a-f]{64}$/),
+  plainBytes: isCount,
+  logBytes: isCount,
+});
+
+export const decodeRehearsal = decoder<Rehearsal>("the record of a rehearsal", {
+  at: isTime,
+  outcome: oneOf(["restored", "checked", "failed"]),
+  index: isCount,
+});
+
+/** A timeline had a complete snapshot with the entry `index` at least `ageMs` ago. */
+export interface RetentionMark extends AgeMark {
+  readonly timeline: number;
+  readonly timelineId: string;
+}
+
+export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[] }>("the record of retention", {
+  marks: listOf(objectOf({ timeline: isCount, timelineId: isTimelineId, index: isCount, ageMs: isCount })),
+});
+
+/** Asks whether a cluster still runs. The answer is a copy of the question. */
+export interface OwnerQuestion {
+  /** 32 random hexadecimal digits. */
+  readonly id: string;
+  /** `UNKNOWN_CLUSTER` asks any cluster that uses the backup. */
+  readonly clusterId: string;
+}
+
+export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the backup's owner", {
+  id: isTimelineId,
+  clusterId: (value) => value === UNKNOWN_CLUSTER || isId(value),
+});
+
+/** The note that a restore leaves in a data directory: this cluster may continue the backup, if it still ends there. */
+export interface Succession {
+  readonly timelineId: string;
+  readonly sequence: number;
+  readonly clusterId: string;
+}
+
+/** In the folder `member`. */
+export const SUCCESSION_FILE = "restored-from.json";
+
+export const decodeSuccession = decoder<Succession>("the note of a restore", {
+  timelineId: isTimelineId,
+  sequence: isCount,
+  clusterId: isId,
+});

@@ -1,0 +1,31 @@
+/** Gives a backup to another cluster, on a person's word. Nothing is removed. */
+import { BackupError } from "../service/index.js";
+import type { BackupDependencies } from "./dependencies.js";
+import { mustHaveTimeline } from "./reading/timeline.js";
+import { maybeNewest } from "./writing/attach/attach-facts.js";
+import { CheckedStore } from "./writing/checked-store.js";
+import { seal } from "./writing/attach/succession.js";
+
+/** A cluster that runs adds a frame each second, and may be quicker several times. */
+const ATTEMPTS_MAX = 20;
+
+/**
+ * Ends the newest timeline. Its cluster stops writing, and the leader of the other one begins the next.
+ *
+ * @param clusterId in hexadecimal, without leading zeros
+ * @returns the timeline that has ended, and its cluster
+ * @throws BackupError
+ */
+export async function handOver(
+  given: BackupDependencies,
+  clusterId: string,
+): Promise<{ readonly timeline: number; readonly clusterId: string }> {
+  const d = { ...given, store: new CheckedStore(given) };
+  await mustHaveTimeline(d);
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const newest = await maybeNewest(d);
+    if (newest !== undefined && (await seal(d, newest, { clusterId, cause: "hand-over" })))
+      return { timeline: newest.timeline.number, clusterId: newest.timeline.record.clusterId };
+  }
+  throw new BackupError("BACKUP_OTHER_CLUSTER", `a cluster keeps writing to ${d.store.url}: stop it, and try again`);
+}

@@ -1,0 +1,152 @@
+/** Encryption in the format of age. The library's own messages may repeat a key, so they are not passed on. */
+import { createHash } from "node:crypto";
+import { Decrypter, Encrypter, identityToRecipient } from "age-encryption";
+import { kibibytes } from "../../../../base/units.js";
+import { BackupError } from "../../../service/errors.js";
+import { blocksOf, printable, type Parts } from "../stores.js";
+import { readIdentities } from "./identity-file.js";
+
+const BLOCK_BYTES = kibibytes(256);
+/** The library would keep a header of any length in memory. This is enough for a thousand recipients. */
+const HEADER_BYTES_MAX = 4 * BLOCK_BYTES;
+
+export class AgeKeys {
+  readonly identityFile: string | undefined;
+  readonly #recipients = new Set<string>();
+  readonly #encrypter = new Encrypter();
+  readonly #decrypter = new Decrypter();
+
+  private constructor(identityFile: string | undefined) {
+    this.identityFile = identityFile;
+  }
+
+  /** Without recipients, it encrypts for the identities of the file. @throws BackupError `BACKUP_SETTING_INVALID` */
+  static async open(recipients: readonly string[], identityFile: string | undefined): Promise<AgeKeys> {
+    const keys = new AgeKeys(identityFile);
+    for (const [index, recipient] of recipients.entries()) {
+      await checkRecipient(recipient.trim(), recipients.length === 1 ? "the recipient" : `recipient ${index + 1}`);
+      keys.#addRecipient(recipient.trim());
+    }
+    if (identityFile === undefined) return keys;
+    const identities: string[] = [];
+    readIdentities(identityFile, (identity) => {
+      keys.#decrypter.addIdentity(identity);
+      identities.push(identity);
+    });
+    if (recipients.length === 0)
+      for (const identity of identities) keys.#addRecipient(await identityToRecipient(identity));
+    if (recipients.length > 0 && !(await keys.#opensOwnObjects()))
+      throw invalid(
+        `no identity in ${printable(identityFile)} belongs to a recipient, so it could not open the backup: \`age-keygen -y FILE\` prints the recipients of a file`,
+      );
+    return keys;
+  }
+
+  /** A hash, because whoever knows a recipient can encrypt a forged object for it. */
+  get recipientsId(): string {
+    return createHash("sha256")
+      .update([...this.#recipients].sort().join())
+      .digest("hex")
+      .slice(0, 16);
+  }
+
+  async *encrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
+    const source = new Source(parts);
+    try {
+      yield* await this.#encrypter.encrypt(source.stream);
+    } finally {
+      source.close();
+    }
+  }
+
+  /** @throws BackupError `BACKUP_WRONG_KEY`, `BACKUP_DAMAGED`, or the error of `parts` */
+  async *decrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
+    const source = new Source(parts, HEADER_BYTES_MAX);
+    let fault = "it has no valid header of age";
+    try {
+      const stream = await this.#decrypter.decrypt(source.stream);
+      source.bytesMax = Infinity;
+      fault = "its encrypted data was changed or ends early";
+      yield* stream;
+    } catch (error) {
+      if (source.failure !== undefined) throw source.failure.error;
+      if (!isWrongKey(error)) throw new BackupError("BACKUP_DAMAGED", fault);
+      throw new BackupError("BACKUP_WRONG_KEY", `no identity in ${printable(this.identityFile ?? "")} opens it`);
+    } finally {
+      source.close();
+    }
+  }
+
+  #addRecipient(recipient: string): void {
+    this.#recipients.add(recipient);
+    this.#encrypter.addRecipient(recipient);
+  }
+
+  async #opensOwnObjects(): Promise<boolean> {
+    try {
+      await this.#decrypter.decryptHeader(await this.#encrypter.encrypt(""));
+      return true;
+    } catch (error) {
+      if (isWrongKey(error)) return false;
+      throw error;
+    }
+  }
+}
+
+/** Parts as the stream that the library reads. It tells their failure from the library's. */
+class Source {
+  /** The stream ends after this many bytes. */
+  bytesMax: number;
+  failure: { readonly error: unknown } | undefined;
+  readonly stream = new ReadableStream<Uint8Array>({ pull: (queue) => this.#pull(queue) }, { highWaterMark: 0 });
+  readonly #blocks: AsyncGenerator<Uint8Array, void>;
+  #bytes = 0;
+
+  constructor(parts: Parts, bytesMax = Infinity) {
+    this.#blocks = blocksOf(parts, BLOCK_BYTES);
+    this.bytesMax = bytesMax;
+  }
+
+  /** Does not wait: the library reads ahead, and that read may be waiting for the store. */
+  close(): void {
+    this.#blocks.return().catch(() => {});
+  }
+
+  async #pull(queue: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+    if (this.#bytes >= this.bytesMax) return queue.close();
+    const next = await this.#blocks.next().catch((error: unknown) => {
+      this.failure = { error };
+      throw error;
+    });
+    if (next.done === true) return queue.close();
+    this.#bytes += next.value.length;
+    queue.enqueue(next.value);
+  }
+}
+
+/** A wrong text may be a secret, so only what begins like a recipient is repeated. */
+async function checkRecipient(recipient: string, name: string): Promise<void> {
+  if (/AGE-SECRET-KEY-/i.test(recipient))
+    throw invalid(`${name} is a private key: give the public one, age1…, which \`age-keygen -y FILE\` prints`);
+  if (!/^age1[a-z\d]*$/.test(recipient))
+    throw invalid(
+      `${name} is not of the form age1…: \`age-keygen\` makes a pair of keys; SSH keys and files are not supported`,
+    );
+  try {
+    const encrypter = new Encrypter();
+    encrypter.addRecipient(recipient);
+    await encrypter.encrypt("");
+  } catch {
+    throw invalid(
+      `${name}, ${printable(recipient)}, is mistyped or needs a plugin: copy what \`age-keygen -y FILE\` prints`,
+    );
+  }
+}
+
+function isWrongKey(error: unknown): boolean {
+  return error instanceof Error && error.message.startsWith("no identity matched");
+}
+
+function invalid(detail: string): BackupError {
+  return new BackupError("BACKUP_SETTING_INVALID", detail);
+}

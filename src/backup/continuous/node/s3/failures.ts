@@ -1,0 +1,167 @@
+/** What a failed request to an S3 store means: whether to repeat it, and what to tell the user. */
+import { MASK } from "../../../../base/mask.js";
+import { BackupError } from "../../../service/errors.js";
+import { printable } from "../stores.js";
+import type { Sources } from "./sources.js";
+
+/** What is known about a failure. All of it is untrusted. */
+export interface Failure {
+  /** Of the response; undefined if there was none. */
+  readonly status: number | undefined;
+  /** S3's code, such as `NoSuchKey`, or the system's, such as `ECONNRESET`. */
+  readonly code: string;
+  readonly message: string;
+  /** Where the store says that the bucket is. */
+  readonly region: string | undefined;
+  /** The request was not sent, for lack of credentials. */
+  readonly lacksCredentials: boolean;
+}
+
+/** The SDK's errors. */
+interface Thrown {
+  readonly name?: unknown;
+  readonly code?: unknown;
+  readonly message?: unknown;
+  readonly Region?: unknown;
+  readonly $metadata?: { readonly httpStatusCode?: number };
+  readonly $response?: { readonly statusCode?: number; readonly headers?: Readonly<Record<string, unknown>> };
+}
+
+const BAD_CREDENTIALS =
+  /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidSecurity)/;
+/** These come with the status 400 or 409, but another attempt may succeed. */
+const PASSING =
+  /^(?:RequestTimeout|RequestTimeTooSkewed|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|ConditionalRequestConflict|OperationAborted|SlowDown|Throttling|IDPCommunicationError)/;
+const UNSUPPORTED = /^(?:NotImplemented|NotSupported|Unsupported|InvalidArgument|InvalidRequest|MethodNotAllowed)/;
+const BAD_CERTIFICATE = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
+
+const ENCRYPTION_SETTINGS = "AWS_S3_SSE and AWS_S3_SSE_KMS_KEY_ID";
+
+/** @param secrets are masked, in case the store repeats them */
+export function failureOf(error: unknown, secrets: readonly string[], lacksCredentials = false): Failure {
+  const thrown = (error ?? {}) as Thrown;
+  const status = thrown.$metadata?.httpStatusCode ?? thrown.$response?.statusCode;
+  const masked = (text: unknown): string =>
+    secrets.reduce((rest, secret) => rest.replaceAll(secret, MASK), typeof text === "string" ? text : "");
+  const code = masked(status === undefined ? (thrown.code ?? thrown.name) : thrown.name);
+  const region = thrown.$response?.headers?.["x-amz-bucket-region"] ?? thrown.Region;
+  return {
+    status,
+    code: /^(?:Error|Unknown|UnknownError|\d+)$/.test(code) ? "" : code,
+    // The SDK adds advice for programmers, and repeats the command line and the output of a `credential_process`. Node repeats the URL of a proxy.
+    message: masked(thrown.message)
+      .replace(/\s*Deserialization error: .*|^Unknown(?:Error)?$/s, "")
+      .replace(/(?<=:\/\/)[^\s/]*@/g, `${MASK}@`)
+      .replace(/Command failed: .*/s, "the credential_process of the profile failed"),
+    region: typeof region === "string" && /^[a-z\d][a-z\d-]{0,62}$/i.test(region) ? region : undefined,
+    lacksCredentials,
+  };
+}
+
+/** For a response that S3 does not give. */
+export function oddResponse(message: string): Failure {
+  return { status: 200, code: "", message, region: undefined, lacksCredentials: false };
+}
+
+/** Whether the same request may succeed in a moment. */
+export function isPassing({ status, code, lacksCredentials }: Failure): boolean {
+  if (lacksCredentials) return false;
+  if (status === undefined) return ["ECONNRESET", "EPIPE"].includes(code);
+  return PASSING.test(code) || status === 408 || status === 429 || (status >= 500 && status !== 501);
+}
+
+/** Whether other credentials may help. */
+export function isRejection({ status, code, lacksCredentials }: Failure): boolean {
+  return lacksCredentials || BAD_CREDENTIALS.test(code) || ((status === 401 || status === 403) && !PASSING.test(code));
+}
+
+/** Whether the store may lack the operation, or one of its headers. */
+export function isUnsupported({ status, code, lacksCredentials }: Failure): boolean {
+  return !lacksCredentials && (status === 501 || status === 405 || (status === 400 && UNSUPPORTED.test(code)));
+}
+
+/** What a request is for. */
+export interface Purpose {
+  /** Such as `read s3://bucket/key`. */
+  readonly action: string;
+  /** Such as `s3:GetObject`. */
+  readonly permission: string;
+}
+
+/** An error of a store, with what is known about it. The SDK's error is no `cause`: it has the request's token. */
+export class S3Error extends BackupError {
+  readonly #failure: Failure;
+
+  constructor(failure: Failure, { action, permission }: Purpose, sources: Sources) {
+    const [code, advice] = verdictOf(failure, permission, sources);
+    const { status, message } = failure;
+    const name =
+      message.includes(failure.code) || /^(?:Stall|CredentialsProvider)Error$/.test(failure.code) ? "" : failure.code;
+    const head = `${status === undefined || status === 200 ? "" : `HTTP ${status}`} ${name}`.trim();
+    const cause = printable([head, message.replace(/\.$/, "")].filter((text) => text !== "").join(": "));
+    const lack = failure.lacksCredentials ? "no credentials: " : "";
+    super(code, `cannot ${action} at ${sources.endpoint?.origin ?? "AWS"} (${lack}${cause}): ${advice}`);
+    this.#failure = failure;
+  }
+
+  get failure(): Failure {
+    return this.#failure;
+  }
+}
+
+function verdictOf(
+  failure: Failure,
+  permission: string,
+  { endpoint, authorities, proxy, credentials, credentialsAdvice }: Sources,
+): readonly ["BACKUP_DENIED" | "BACKUP_UNREACHABLE", string] {
+  const { status, code, message, lacksCredentials } = failure;
+  const endpointSetting = endpoint?.setting ?? "AWS_ENDPOINT_URL";
+  const orEndpoint = endpoint === undefined ? "; for another store than AWS, set AWS_ENDPOINT_URL" : "";
+  if (lacksCredentials) {
+    if (code === "CredentialsProviderError") return ["BACKUP_DENIED", credentialsAdvice];
+    const isRefused =
+      code === "ENOENT" || code === "EACCES" || (status !== undefined && status < 500 && !PASSING.test(code));
+    return [isRefused ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE", credentialsAdvice];
+  }
+  if (BAD_CERTIFICATE.test(code))
+    return [
+      "BACKUP_UNREACHABLE",
+      `check the store's certificate, and that ${authorities ?? "AWS_CA_BUNDLE"} names a file with its authority`,
+    ];
+  if (proxy !== undefined && (code === "ERR_PROXY_TUNNEL" || status === 407))
+    return ["BACKUP_UNREACHABLE", `check the proxy in ${proxy}, or add the store to NO_PROXY`];
+  if (status === undefined) {
+    const address = endpoint === undefined ? "" : ` in ${endpoint.setting}`;
+    const andProxy = proxy === undefined ? "" : `, and the proxy in ${proxy}`;
+    const hasBucketInHost =
+      code === "ENOTFOUND" && endpoint !== undefined && message.endsWith(`.${new URL(endpoint.origin).hostname}`);
+    const orStyle = hasBucketInHost ? "; if its buckets have no host names, set AWS_S3_FORCE_PATH_STYLE=true" : "";
+    return ["BACKUP_UNREACHABLE", `check the network and the store${address}${andProxy}${orEndpoint}${orStyle}`];
+  }
+  if (code === "RequestTimeTooSkewed") return ["BACKUP_UNREACHABLE", "set the clock of this machine"];
+  if (status === 429 || code === "SlowDown")
+    return ["BACKUP_UNREACHABLE", "the store limits the rate of requests; try again later"];
+  if (isPassing(failure) || code === "NoSuchUpload") return ["BACKUP_UNREACHABLE", "try again later"];
+  if (code === "NoSuchBucket") return ["BACKUP_DENIED", `create the bucket, or correct its name${orEndpoint}`];
+  if (BAD_CREDENTIALS.test(code))
+    return ["BACKUP_DENIED", `renew or correct the credentials from ${credentials}${orEndpoint}`];
+  if (/\bkms[.: ]|server.side.encryption/i.test(`${code} ${message}`))
+    return [
+      "BACKUP_DENIED",
+      `check ${ENCRYPTION_SETTINGS}, and that the credentials from ${credentials} may use the key`,
+    ];
+  if (isRejection(failure)) {
+    // A policy that demands the header rejects a write without saying why.
+    const orHeader = permission === "s3:PutObject" ? "; the bucket may also demand AWS_S3_SSE" : "";
+    return [
+      "BACKUP_DENIED",
+      `check that the credentials from ${credentials} have the permission ${permission}${orHeader}`,
+    ];
+  }
+  if ((status >= 300 && status < 400) || code === "AuthorizationHeaderMalformed")
+    return ["BACKUP_DENIED", `check AWS_REGION and ${endpointSetting}`];
+  return [
+    status === 404 ? "BACKUP_DENIED" : "BACKUP_UNREACHABLE",
+    `check that the endpoint in ${endpointSetting} is that of an S3 API, and the settings of the bucket`,
+  ];
+}

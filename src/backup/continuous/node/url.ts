@@ -1,0 +1,77 @@
+/** The URL of a backup. This file loads no library, so that the parsing of flags can use it. */
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { escapeLine, hasControls } from "../../../base/control-characters.js";
+import { BackupError } from "../../service/errors.js";
+
+/** `url` is the text as it was given, without a last `/`. `prefix` is empty or ends with `/`. */
+export type BackupLocation =
+  | { readonly kind: "s3"; readonly url: string; readonly bucket: string; readonly prefix: string }
+  | { readonly kind: "file"; readonly url: string; readonly path: string };
+
+const FORMS = "use s3://bucket/prefix or file:///path";
+/** Wider than AWS's rule for new buckets: old ones and other stores allow capitals and `_`. */
+const BUCKET = /^[a-z\d][\w.-]{0,253}[a-z\d]$/i;
+/** S3's limit for a key is 1,024 bytes. The rest is for the names of the objects. */
+const PREFIX_BYTES_MAX = 768;
+
+export { isBackupUrl } from "../../../base/url-as-path.js";
+
+/**
+ * As for AWS's own command, the prefix of `s3://` is taken literally. The path of `file://` is percent-encoded.
+ *
+ * @throws BackupError `BACKUP_SETTING_INVALID`; it repeats no text that may contain a secret
+ */
+export function parseBackupUrl(text: string): BackupLocation {
+  const [, scheme = "", host = "", path = ""] = /^([a-z][a-z\d+.-]*):\/\/([^/]*)(.*)$/is.exec(text) ?? [];
+  if (/[:@]/.test(host) || (scheme === "" && text.includes("@")))
+    throw invalid(
+      `the backup URL has credentials or a port: ${FORMS}, and set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL`,
+    );
+  if (/[?#]/.test(text))
+    throw invalid(
+      "the backup URL has a ? or #: give the settings of a store in variables such as AWS_ENDPOINT_URL and AWS_REGION; in file://, write %3F or %23",
+    );
+  if (text === "") throw invalid(`the backup URL is empty: ${FORMS}`);
+  if (hasControls(text) || text !== text.trim())
+    throw invalidUrl(text, "has a control character, or a space at one end: remove it");
+
+  const url = `${scheme}://${host}${path.replace(/\/+$/, "")}`;
+  if (scheme.toLowerCase() === "s3") return bucketOf(url, host, path.replace(/^\/|\/+$/g, ""));
+  if (scheme.toLowerCase() === "file") return folderOf(url, host);
+  if (text.startsWith("/")) throw invalidUrl(text, "is a path: put file:// before it");
+  const advice = scheme === "" ? "" : "; for another store than AWS, set AWS_ENDPOINT_URL to its address";
+  throw invalidUrl(text, `is not supported: ${FORMS}${advice}`);
+}
+
+function bucketOf(url: string, bucket: string, prefix: string): BackupLocation {
+  if (!BUCKET.test(bucket)) throw invalidUrl(url, "has no valid name of a bucket: use s3://bucket/prefix");
+  if (bucket.endsWith("--x-s3"))
+    throw invalidUrl(url, "names a directory bucket, whose listings have no order: use a general purpose bucket");
+  if (prefix !== "" && prefix.split("/").some((part) => /^\.{0,2}$/.test(part)))
+    throw invalidUrl(url, 'has "//", "." or ".." in its prefix, which stores treat differently: remove it');
+  if (Buffer.byteLength(prefix) > PREFIX_BYTES_MAX)
+    throw invalid(`the prefix of the backup URL has more than ${PREFIX_BYTES_MAX} bytes: use a shorter one`);
+  return { kind: "s3", url, bucket, prefix: prefix === "" ? "" : `${prefix}/` };
+}
+
+function folderOf(url: string, host: string): BackupLocation {
+  if (host !== "" && host !== "localhost")
+    throw invalidUrl(url, "names a host: use three slashes and an absolute path, as in file:///mnt/backup");
+  let path: string;
+  try {
+    path = resolve(fileURLToPath(url));
+  } catch {
+    throw invalidUrl(url, "has a % or \\ that is no part of a valid path: write %25 for %");
+  }
+  if (path === "/" || path.includes("\0")) throw invalidUrl(url, "names no folder: use file:///path");
+  return { kind: "file", url, path };
+}
+
+function invalid(detail: string): BackupError {
+  return new BackupError("BACKUP_SETTING_INVALID", detail);
+}
+
+function invalidUrl(url: string, fault: string): BackupError {
+  return invalid(`the backup URL "${escapeLine(url)}" ${fault}`);
+}

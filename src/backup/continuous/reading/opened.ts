@@ -1,0 +1,16 @@
+/** A timeline as the catalog gives it to readers. */
+import type { BackupEnd } from "../../service/index.js";
+import type { Timeline } from "./timeline.js";
+
+/** A timeline, and where it ended when it was opened. */
+export interface Opened {
+  readonly timeline: Timeline;
+  readonly end: BackupEnd;
+}
+
+/** `warnings` are sentences about damage that costs nothing, and about the choice. */
+export interface Chosen extends Opened {
+  readonly warnings: readonly string[];
+  /** The entry for the time that was asked for, if the times are out of order. Readers must then not search by time. */
+  readonly index?: number;
+}

@@ -1,0 +1,237 @@
+/**
+ * Checks each object of a backup, and finds what can be restored. The newest state is restored twice, from two snapshots. The two must have the
+ * same hash: then the log leads exactly from one state of the cluster to the next. An object that no identity opens is compared with its checksum.
+ */
+import { BackupError, isUnreadable, type KeysHash } from "../../service/index.js";
+import type { BackupDependencies } from "../dependencies.js";
+import type { SnapshotName } from "../format/keys.js";
+import type { TimelineRecord } from "../format/records.js";
+import { KEY_ADVICE } from "./advice.js";
+import type { Catalog, Opened } from "./catalog.js";
+import { checkSnapshot, unpackSnapshot } from "./download.js";
+import { noSnapshot, rebuild, type RebuildOptions } from "./rebuild.js";
+import type { StoredFrame } from "./timeline.js";
+import { walk } from "./walk.js";
+
+/** The states after the entries `from` to `to`. Times are in milliseconds since 1970. */
+export interface Restorable {
+  readonly from: number;
+  readonly to: number;
+  readonly fromTime: number;
+  readonly toTime: number;
+}
+
+export interface TimelineReport {
+  readonly record: TimelineRecord;
+  readonly snapshots: readonly (SnapshotName & { readonly isIntact: boolean })[];
+  /** The stretches of entries without a gap. */
+  readonly parts: readonly { readonly first: number; readonly last: number; readonly bytes: number }[];
+  readonly reachable: readonly Restorable[];
+  /** `high` is undefined at the end of the timeline. */
+  readonly missing: readonly { readonly low: number; readonly high: number | undefined }[];
+  /** A sentence for each object that cannot be used. */
+  readonly damage: readonly string[];
+  /** Snapshots and frames that no identity opens. */
+  readonly unopened: number;
+}
+
+export interface TestRestore extends Pick<KeysHash, "hash" | "revision"> {
+  readonly timeline: number;
+  readonly index: number;
+  /** The last entries of the snapshots from which it was made. */
+  readonly bases: readonly number[];
+  readonly agree: boolean;
+}
+
+export interface BackupReport {
+  /** Oldest first. */
+  readonly timelines: readonly TimelineReport[];
+  /** Undefined if nothing can be restored, or an identity is needed and there is none. */
+  readonly recovered: TestRestore | undefined;
+  readonly isComplete: boolean;
+}
+
+export type VerifyOptions = Pick<RebuildOptions, "database" | "onProgress">;
+
+/** @throws BackupError, `BACKUP_WRONG_KEY` if there is an identity and it does not open the newest state; DiskError */
+export async function verifyBackup(
+  d: BackupDependencies,
+  catalog: Catalog,
+  options: VerifyOptions,
+): Promise<BackupReport> {
+  const timelines: TimelineReport[] = [];
+  for (const number of await catalog.numbers())
+    timelines.push(await checkSettled(d, await catalog.timeline(number), options));
+  const last = timelines.findLast(({ reachable }) => reachable.length > 0);
+  const isLocked = last !== undefined && last.unopened > 0 && !d.codec.canDecrypt;
+  const recovered =
+    last === undefined || isLocked
+      ? undefined
+      : await restoreTwice(d, await catalog.timeline(last.record.number), last, options);
+  const isComplete = timelines.every(({ damage }) => damage.length === 0) && recovered?.agree !== false;
+  return { timelines, recovered, isComplete };
+}
+
+/** What retention removes meanwhile is no damage. */
+async function checkSettled(d: BackupDependencies, opened: Opened, options: VerifyOptions): Promise<TimelineReport> {
+  for (;;) {
+    const report = await new TimelineCheck(d, opened, options).run();
+    const [oldest] = report.snapshots;
+    if (report.damage.length === 0 || oldest === undefined) return report;
+    if ((await opened.timeline.snapshots()).some(({ at }) => at === oldest.at)) return report;
+  }
+}
+
+class TimelineCheck {
+  readonly #d: BackupDependencies;
+  readonly #opened: Opened;
+  readonly #onProgress: VerifyOptions["onProgress"];
+  readonly #damage = new Set<string>();
+  readonly #parts: { first: number; last: number; bytes: number; at: number }[] = [];
+  readonly #missing: TimelineReport["missing"][number][] = [];
+  /** The number of frames that were checked, by object. */
+  readonly #checked = new Map<string, number>();
+  #unopened = 0;
+
+  constructor(d: BackupDependencies, opened: Opened, { onProgress }: VerifyOptions) {
+    this.#d = d;
+    this.#opened = opened;
+    this.#onProgress = onProgress;
+  }
+
+  async run(): Promise<TimelineReport> {
+    const { timeline } = this.#opened;
+    const names = await timeline.snapshots();
+    const fault = names.length === 0 ? await noSnapshot(this.#d, timeline) : timeline.fault;
+    if (fault !== undefined) this.#damage.add(fault.detail);
+    const snapshots = [];
+    for (const name of names) snapshots.push({ ...name, isIntact: await this.#passes(this.#checkSnapshot(name)) });
+    if (names.length > 0) await this.#walkLog(names);
+    await this.#checkOtherObjects();
+    return {
+      record: timeline.record,
+      snapshots,
+      parts: this.#parts.map(({ first, last, bytes }) => ({ first, last, bytes })),
+      reachable: this.#reachable(snapshots.filter(({ isIntact }) => isIntact)),
+      missing: this.#missing,
+      damage: [...this.#damage],
+      unopened: this.#unopened,
+    };
+  }
+
+  async #checkSnapshot(name: SnapshotName): Promise<void> {
+    const { timeline } = this.#opened;
+    const onBytes: Parameters<typeof checkSnapshot>[3] = (read) => this.#onProgress?.({ phase: "snapshot", ...read });
+    if (await this.#opens(unpackSnapshot(this.#d, timeline, name, onBytes))) return;
+    await checkSnapshot(this.#d, timeline, name, onBytes);
+    this.#unopened++;
+  }
+
+  async #checkFrame(frame: StoredFrame): Promise<void> {
+    const { first, position } = frame.header;
+    const isOpened = first > position.index || (await this.#opens(this.#opened.timeline.entries(frame)));
+    if (!isOpened) this.#unopened++;
+  }
+
+  #walkLog(snapshots: readonly SnapshotName[]): Promise<void> {
+    const { timeline, end } = this.#opened;
+    const from = snapshots[0]!;
+    return walk(timeline, {
+      from,
+      end,
+      snapshots,
+      onFrame: async (frame) => {
+        await this.#checkFrame(frame);
+        const { key, header, bytes } = frame;
+        this.#checked.set(key, (this.#checked.get(key) ?? 0) + 1);
+        const { index: last, at } = header.position;
+        const part = this.#parts.at(-1);
+        if (part?.last === header.first - 1) Object.assign(part, { last, at, bytes: part.bytes + bytes.length });
+        else this.#parts.push({ first: header.first, last, at, bytes: bytes.length });
+        const [done, total] = [header.sequence + 1 - from.sequence, end.sequence + 1 - from.sequence];
+        await this.#onProgress?.({ phase: "log", done, total, bytes: bytes.length });
+        return false;
+      },
+      onBreak: ({ error, index, next }) => {
+        this.#damage.add(error.detail);
+        this.#missing.push({ low: index + 1, high: next?.index });
+      },
+    });
+  }
+
+  /** Those that the walk has not needed, or not whole. */
+  async #checkOtherObjects(): Promise<void> {
+    const { timeline, end } = this.#opened;
+    const single = (await timeline.unmerged()).map(({ key, name }) => ({ key, name: { first: name, last: name } }));
+    for (const { key, name } of [...(await timeline.merged()), ...single]) {
+      if (name.first > end.sequence || this.#checked.get(key) === name.last + 1 - name.first) continue;
+      const check = async (): Promise<void> => {
+        for await (const frame of timeline.framesOf(key, name)) await this.#checkFrame(frame);
+      };
+      await this.#passes(check());
+    }
+  }
+
+  #reachable(intact: readonly SnapshotName[]): Restorable[] {
+    const ranges: Restorable[] = [];
+    for (const { index, at } of intact) {
+      if (index <= (ranges.at(-1)?.to ?? -1)) continue;
+      const part = this.#parts.find(({ first, last }) => first <= index + 1 && index < last);
+      ranges.push({ from: index, to: part?.last ?? index, fromTime: at, toTime: Math.max(at, part?.at ?? 0) });
+    }
+    return ranges;
+  }
+
+  async #passes(check: Promise<void>): Promise<boolean> {
+    try {
+      await check;
+      return true;
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      this.#damage.add(error.detail);
+      return false;
+    }
+  }
+
+  async #opens(reading: Promise<unknown>): Promise<boolean> {
+    try {
+      await reading;
+      return true;
+    } catch (error) {
+      if (error instanceof BackupError && error.code === "BACKUP_WRONG_KEY") return false;
+      throw error;
+    }
+  }
+}
+
+async function restoreTwice(
+  d: BackupDependencies,
+  { timeline, end }: Opened,
+  { reachable, snapshots }: TimelineReport,
+  options: VerifyOptions,
+): Promise<TestRestore> {
+  const { from, to: index } = reachable.at(-1)!;
+  const bases = snapshots.filter((each) => each.isIntact && from <= each.index && each.index <= index).slice(-2);
+  const results: (KeysHash & { readonly base: number })[] = [];
+  for (const base of bases.toReversed()) {
+    try {
+      await rebuild(d, timeline, {
+        ...options,
+        end,
+        index,
+        candidates: [base],
+        onEnd: async ({ tables: { store } }) => {
+          const { hash, compactRevision } = await store.hashKv(0);
+          results.push({ hash, compactRevision, revision: store.revision, base: base.index });
+        },
+      });
+    } catch (error) {
+      if (!(error instanceof BackupError) || error.code !== "BACKUP_WRONG_KEY") throw error;
+      // The older snapshot may be for an earlier key.
+      if (results.length === 0) throw new BackupError(error.code, `${error.detail.split(KEY_ADVICE)[0]!}${KEY_ADVICE}`);
+    }
+  }
+  const { hash, revision } = results[0]!;
+  const agree = results.every((other) => other.hash === hash && other.revision === revision);
+  return { timeline: timeline.number, index, revision, hash, bases: results.map(({ base }) => base), agree };
+}

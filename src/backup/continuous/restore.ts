@@ -1,0 +1,106 @@
+/**
+ * Makes the data directory of a new cluster from a backup. It only reads the store. A note in the directory lets the new cluster continue the
+ * backup, if that has not grown since.
+ *
+ * All files are made in one folder on the directory's file system, and the complete ones are renamed:
+ *
+ *     DIR.restoring/data                →  DIR
+ *     DIR/member.restoring/data/member  →  DIR/member    if DIR exists: it may be a mount point
+ */
+import { joinPath, parentPath, publishFile, type Disk } from "../../base/platform/index.js";
+import { hexText } from "../../base/text.js";
+import { BackupError } from "../service/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import {
+  checkRestore,
+  makeTemporaryFolder,
+  restoreSnapshot,
+  UNFINISHED,
+  type Restored,
+  type RestoreDependencies,
+  type RestoreOptions,
+} from "../../recovery/restore/index.js";
+import type { BackupDependencies } from "./dependencies.js";
+import { encodeRecord, SUCCESSION_FILE, type Succession } from "./format/records.js";
+import type { Catalog } from "./reading/catalog.js";
+import { rebuildPoint, type PointOptions, type RebuiltPoint } from "./reading/rebuild-point.js";
+
+/** More revisions than a cluster can have made after its backup's end, so that none is seen twice by a client. */
+export const REVISION_BUMP = 1_000_000_000;
+
+export interface BackupRestoreOptions
+  extends Omit<RestoreOptions, "snapshot" | "skipHashCheck" | "bumpRevision">, Omit<PointOptions, "database"> {
+  /** The revision is raised by at least this. */
+  readonly bumpRevisionMin?: number;
+  /** Is told each temporary folder that this restore has made or will make, so that a process that is interrupted can remove them. */
+  readonly onFolder?: (path: string) => void;
+}
+
+/** `revision` is the raised one. */
+export type BackupRestored = Restored & RebuiltPoint & { readonly raisedBy: number };
+
+/**
+ * The IDs of the new cluster depend on the state, so members that were restored to different ones reject each other.
+ *
+ * @throws BackupError, RestoreError, DiskError; no files are left then
+ */
+export async function restoreBackup(
+  d: BackupDependencies & RestoreDependencies,
+  catalog: Catalog,
+  options: BackupRestoreOptions,
+): Promise<BackupRestored> {
+  const { disk } = d;
+  const { dataDir, walDir } = options;
+  await checkRestore(d, options); // before the long part
+  const exists = (await disk.stat(dataDir)) !== undefined;
+  const partOf = (folder: string): string => (exists ? layoutOf(folder).memberDir : folder);
+  const final = partOf(dataDir);
+  const work = await makeTemporaryFolder(disk, final, []);
+  options.onFolder?.(work);
+  const made: string[] = [];
+  try {
+    const [database, staged] = [joinPath(work, "db"), joinPath(work, "data")];
+    const rebuilt = await rebuildPoint(d, catalog, { ...options, database });
+    const raisedBy = Math.max(options.bumpRevisionMin ?? 0, await bumpFor(catalog, rebuilt));
+    const revision = rebuilt.revision + raisedBy;
+    if (!Number.isSafeInteger(2 * revision))
+      throw new BackupError("BACKUP_SETTING_INVALID", `the revision cannot be raised by ${raisedBy}: choose less`);
+    const { timelineId, sequence } = catalog.end;
+    const state = [timelineId, sequence, rebuilt.timeline, rebuilt.index, revision];
+    if (walDir !== undefined && (await disk.stat(walDir + UNFINISHED)) === undefined)
+      options.onFolder?.(walDir + UNFINISHED);
+    const restored = await restoreSnapshot(d, {
+      ...options,
+      dataDir: staged,
+      initialClusterToken: [options.initialClusterToken, ...state].join(" "),
+      snapshot: database,
+      skipHashCheck: true,
+      bumpRevision: raisedBy,
+    });
+    if (walDir !== undefined) made.push(walDir);
+    await writeNote(disk, staged, { timelineId, sequence, clusterId: hexText(restored.clusterId) });
+    await disk.rename(partOf(staged), final);
+    made.push(final);
+    await disk.removeTree(work);
+    await disk.syncFolder(parentPath(final));
+    return { ...restored, ...rebuilt, revision, raisedBy };
+  } catch (error) {
+    for (const path of [work, ...made]) await disk.removeTree(path).catch(() => undefined); // the first failure is the one to report
+    throw error;
+  }
+}
+
+/** Clients have also seen the revisions after an earlier point. A timeline that has lost its snapshots may have begun with a restore. */
+async function bumpFor(catalog: Catalog, { timeline: restored, revision }: RebuiltPoint): Promise<number> {
+  let seen = revision;
+  for (const number of (await catalog.numbers()).filter((each) => each >= restored)) {
+    const last = (await (await catalog.timeline(number)).timeline.snapshots()).at(-1);
+    seen = Math.max(seen, last?.revision ?? seen + REVISION_BUMP);
+  }
+  return REVISION_BUMP + seen - revision;
+}
+
+function writeNote(disk: Disk, dataDir: string, note: Succession): Promise<void> {
+  const path = joinPath(layoutOf(dataDir).memberDir, SUCCESSION_FILE);
+  return publishFile(disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
+}

@@ -1,0 +1,46 @@
+/** What the member's thread and the backup's thread ask of each other. Sources and snapshots are known by numbers. */
+import type { LogLine } from "../../../base/platform/node/forwarded-log.js";
+import type {
+  BackupService,
+  BackupSetup,
+  BackupSource,
+  BackupState,
+  KeysHash,
+  SourceStatus,
+} from "../../service/index.js";
+
+/** Time between two reports of the state, which also show that the backup's thread is alive. */
+export const REPORT_MS = 250;
+
+export type SourcePaths = Pick<BackupSource, "walDir" | "memberDir">;
+
+/** Served by the backup's thread. */
+export interface BackupCalls extends Pick<
+  BackupService,
+  | "unfollow"
+  | "find"
+  | "askOwner"
+  | "answerFor"
+  | "compare"
+  | "entriesAfter"
+  | "handOver"
+  | "prepareRestore"
+  | "completeRestore"
+  | "close"
+> {
+  /** The first call. Checks the settings, and returns the URL. */
+  open(setup: BackupSetup): Promise<string>;
+  follow(source: number, paths: SourcePaths): void;
+}
+
+/** Served by the member's thread. */
+export interface MemberCalls {
+  log(line: LogLine): void;
+  /** @param state undefined until the backup is first used */
+  report(state: BackupState | undefined): void;
+  status(source: number): Promise<SourceStatus>;
+  hash(source: number): Promise<KeysHash>;
+  /** The first call with a number begins that snapshot. Undefined at its end. */
+  nextPart(source: number, snapshot: number): Promise<Uint8Array | undefined>;
+  release(source: number, snapshot: number): void;
+}

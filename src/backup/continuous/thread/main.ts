@@ -1,0 +1,116 @@
+/** The program of the backup's thread. It runs until the member's thread ends it. */
+import { parentPort } from "node:worker_threads";
+import { NodeClock } from "../../../base/platform/node/clock.js";
+import { NodeDisk } from "../../../base/platform/node/disk.js";
+import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
+import { NodeRandom } from "../../../base/platform/node/random.js";
+import type { BackupFinding, BackupSetup, BackupSource, RestoreOrder, StoredMember } from "../../service/index.js";
+import { layoutOf } from "../../../storage/data-directory/index.js";
+import { Backup } from "../backup.js";
+import { openBackupDependencies, scratchFolder } from "../node/index.js";
+import { DEFAULT_TIMING } from "../writing/options.js";
+import { REPORT_MS, type BackupCalls, type MemberCalls, type SourcePaths } from "./calls.js";
+import { Link } from "./link.js";
+import { QueuedDisk } from "./queued-disk.js";
+
+class Service implements BackupCalls {
+  readonly #member = new Link<MemberCalls>(parentPort!, this);
+  readonly #log = forwardedLog((line) => this.#member.tell("log", line));
+  readonly #clock = new NodeClock();
+  /** A `Backup` writes from its start, so it is made only when the member has passed its own checks. */
+  #create: (() => Backup) | undefined;
+  #created: Backup | undefined;
+  #snapshots = 0;
+
+  start(): void {
+    this.#clock.every(REPORT_MS, () => this.#member.tell("report", this.#created?.state));
+    // By default they are text on standard error, where the log may be.
+    process.removeAllListeners("warning").on("warning", ({ message, name }) => this.#log.warn(message, { name }));
+  }
+
+  async open(setup: BackupSetup): Promise<string> {
+    const { member, scratchDir } = setup;
+    const { retentionMs = DEFAULT_TIMING.keepMs, rehearsalIntervalMs = DEFAULT_TIMING.rehearsalMs } = setup;
+    const { dataDir, memberDir, walDir } = layoutOf(member.dataDir, member.walDir);
+    const scratch = scratchFolder({
+      ...setup,
+      parent: scratchDir ?? dataDir,
+      owner: scratchDir === undefined ? undefined : `${member.name} ${dataDir}`,
+      serverFolders: [memberDir, walDir],
+    });
+    const disk = new QueuedDisk(new NodeDisk(), walDir);
+    const d = await openBackupDependencies(setup, {
+      disk,
+      clock: this.#clock,
+      log: this.#log,
+      random: new NodeRandom(),
+    });
+    const keepMs = retentionMs === Infinity ? undefined : retentionMs;
+    const rehearsalMs = rehearsalIntervalMs === 0 ? undefined : rehearsalIntervalMs;
+    this.#create = () => new Backup(d, { ...DEFAULT_TIMING, keepMs, rehearsalMs, scratch });
+    return d.store.url;
+  }
+
+  get #backup(): Backup {
+    return (this.#created ??= this.#create!());
+  }
+
+  answerFor(clusterId: string): void {
+    this.#backup.answerFor(clusterId);
+  }
+
+  follow(source: number, paths: SourcePaths): void {
+    this.#backup.follow({
+      ...paths,
+      status: () => this.#member.call("status", source),
+      hash: () => this.#member.call("hash", source),
+      snapshot: () => this.#snapshot(source, ++this.#snapshots),
+    } satisfies BackupSource);
+  }
+
+  async unfollow(): Promise<void> {
+    await this.#created?.unfollow();
+  }
+
+  find(): Promise<BackupFinding> {
+    return this.#backup.find();
+  }
+
+  askOwner(clusterId: string, questionId: string | undefined): ReturnType<Backup["askOwner"]> {
+    return this.#backup.askOwner(clusterId, questionId);
+  }
+
+  compare(member: StoredMember): ReturnType<Backup["compare"]> {
+    return this.#backup.compare(member);
+  }
+
+  entriesAfter(clusterId: string, index: number): ReturnType<Backup["entriesAfter"]> {
+    return this.#backup.entriesAfter(clusterId, index);
+  }
+
+  handOver(clusterId: string): ReturnType<Backup["handOver"]> {
+    return this.#backup.handOver(clusterId);
+  }
+
+  prepareRestore(order: RestoreOrder): ReturnType<Backup["prepareRestore"]> {
+    return this.#backup.prepareRestore(order);
+  }
+
+  completeRestore(): Promise<boolean> {
+    return this.#backup.completeRestore();
+  }
+
+  async close(): Promise<void> {
+    await this.#created?.close();
+  }
+
+  async *#snapshot(source: number, snapshot: number): AsyncGenerator<Uint8Array> {
+    try {
+      for (let part; (part = await this.#member.call("nextPart", source, snapshot)) !== undefined;) yield part;
+    } finally {
+      this.#member.tell("release", source, snapshot);
+    }
+  }
+}
+
+new Service().start();

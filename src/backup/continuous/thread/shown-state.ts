@@ -1,0 +1,93 @@
+/**
+ * The state of a backup across its threads.
+ *
+ * Invariants: the totals never fall; the lag grows until a thread has got further than the last one, however often that has failed.
+ */
+import type { BackupState, BackupTask, Duty } from "../../service/index.js";
+
+type Problem = BackupState["problems"][number];
+type Totals = Pick<BackupState, "uploadedBytes" | "failures" | "gaps">;
+
+const UNKNOWN: BackupState = {
+  duty: "none",
+  isConditional: undefined,
+  timeline: 0,
+  durableIndex: 0,
+  uploadedAt: 0,
+  completeAt: 0,
+  snapshotAt: 0,
+  rehearsal: undefined,
+  rehearsalDueAt: 0,
+  problems: [],
+  uploadedBytes: { log: 0, snapshot: 0 },
+  failures: { store: 0, log: 0, snapshot: 0, upkeep: 0, rehearsal: 0 },
+  gaps: 0,
+};
+
+export class ShownState {
+  #reported = UNKNOWN;
+  /** Those of the threads that have ended. */
+  #before: Totals = UNKNOWN;
+  readonly #problems = new Map<BackupTask, Problem>();
+  /** A new thread counts the lag from its own start. `first` is what it has reported as that. */
+  #behind: { readonly completeAt: number; first?: number } | undefined;
+
+  get state(): BackupState {
+    const reported = this.#reported;
+    const others = reported.problems.filter(({ task }) => !this.#problems.has(task));
+    return {
+      ...reported,
+      ...sum(this.#before, reported),
+      completeAt: this.#behind?.completeAt ?? reported.completeAt,
+      problems: [...this.#problems.values(), ...others],
+    };
+  }
+
+  onReport(state: BackupState): void {
+    // A new thread does not know the duty at once.
+    this.#reported = this.isBehind && state.duty === "none" ? { ...state, duty: this.#reported.duty } : state;
+    this.#problems.delete("log");
+    if (this.#behind === undefined || state.duty === "none") return;
+    this.#behind.first ??= state.completeAt;
+    if (state.completeAt > this.#behind.first) this.#behind = undefined;
+  }
+
+  /** The member's duty while the backup is behind, or no thread reports it. @param now in milliseconds since 1970 */
+  onDuty(duty: Duty, now: number): void {
+    if (duty === "none") {
+      this.#behind = undefined;
+      const { isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps } = this.#reported;
+      if (this.#reported.duty !== "none")
+        this.#reported = { ...UNKNOWN, isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps };
+    } else if (this.#reported.duty !== duty) {
+      this.#behind ??= { completeAt: this.#reported.completeAt || now };
+      this.#reported = { ...this.#reported, duty };
+    }
+  }
+
+  get isBehind(): boolean {
+    return this.#behind !== undefined;
+  }
+
+  /** That of the log lasts until the next report, others for ever. */
+  onProblem(problem: Problem): void {
+    this.#problems.set(problem.task, problem);
+  }
+
+  onThreadEnded(): void {
+    const { duty, completeAt, uploadedBytes, failures, gaps } = this.state;
+    this.#before = { uploadedBytes, failures: { ...failures, log: failures.log + 1 }, gaps };
+    this.#reported = { ...this.#reported, uploadedBytes: UNKNOWN.uploadedBytes, failures: UNKNOWN.failures, gaps: 0 };
+    this.#behind = duty === "none" ? undefined : { completeAt };
+  }
+}
+
+function sum(a: Totals, b: Totals): Totals {
+  const added = <Key extends string>(x: Readonly<Record<Key, number>>, y: typeof x): typeof x =>
+    Object.fromEntries((Object.keys(x) as Key[]).map((key) => [key, x[key] + y[key]])) as typeof x;
+  return {
+    uploadedBytes: added(a.uploadedBytes, b.uploadedBytes),
+    failures: added(a.failures, b.failures),
+    gaps: a.gaps + b.gaps,
+  };
+}

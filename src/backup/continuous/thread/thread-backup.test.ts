@@ -1,0 +1,132 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test, { type TestContext } from "node:test";
+import type { Clock, Disk, Log } from "../../../base/platform/index.js";
+import { silentLog } from "../../../base/platform/log.js";
+import { NodeClock } from "../../../base/platform/node/clock.js";
+import { until } from "../../../base/testing/until.js";
+import { BackupError, type BackupSetup, type BackupSource } from "../../service/index.js";
+import { scratchFolder } from "../node/index.js";
+import { QueuedDisk } from "./queued-disk.js";
+import { ThreadBackup } from "./thread-backup.js";
+import { THREAD_CODE } from "./thread-code.js";
+
+function setupFor(t: TestContext): BackupSetup & { readonly folder: string } {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-thread-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  mkdirSync(join(folder, "store"));
+  return { folder, url: `file://${folder}/store`, member: { name: "m", dataDir: `${folder}/data`, walDir: undefined } };
+}
+
+/** Pauses are short, and the checks of the thread are made by the test. */
+class TestClock extends NodeClock {
+  check = (): void => undefined;
+
+  override every(_intervalMs: number, run: () => void): ReturnType<Clock["every"]> {
+    this.check = run;
+    return { cancel: () => undefined };
+  }
+
+  override after(delayMs: number, run: () => void, holds?: "process"): ReturnType<Clock["after"]> {
+    return super.after(delayMs / 20, run, holds);
+  }
+}
+
+for (const [fault, code, reason] of [
+  ["fails", 'throw new Error("a bug")', /has failed.*a bug/],
+  ["hangs", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)", /has not responded for 1m0s/],
+] as const) {
+  test(`a thread that ${fault} is replaced: its snapshot is released, and the lag keeps growing`, async (t) => {
+    const setup = setupFor(t);
+    const snapshots = { begun: 0, released: 0 };
+    const source: BackupSource = {
+      walDir: `${setup.folder}/wal`,
+      memberDir: `${setup.folder}/member`,
+      status: () =>
+        Promise.resolve({ clusterId: "c1", duty: "leader", appliedIndex: 5, term: 1, voters: [], databaseBytes: 1 }),
+      hash: () => Promise.reject(new Error("not asked")),
+      async *snapshot() {
+        snapshots.begun++;
+        try {
+          if (snapshots.begun === 1) yield Uint8Array.of(1, 2, 3);
+          await Promise.resolve();
+          throw new BackupError("BACKUP_SOURCE_FAILED", "no snapshot today");
+        } finally {
+          snapshots.released++;
+        }
+      },
+    };
+    // The fault strikes when the first part arrives.
+    const threadCode = `${THREAD_CODE}.then(() => require("node:worker_threads").parentPort.on("message", ({ value }) => {
+      if (value instanceof Uint8Array) { ${code}; }
+    }))`;
+    const errors: string[] = [];
+    const log: Log = {
+      ...silentLog,
+      error: (message, fields) => void errors.push(`${message}: ${String(fields?.["error"])}`),
+    };
+    const clock = new TestClock();
+    const backup = await ThreadBackup.open(setup, { clock, log, threadCode });
+    t.after(() => backup.close());
+    backup.follow(source);
+    await until(() => snapshots.begun === 1);
+    if (fault === "hangs") for (let check = 0; check < 60; check++) clock.check();
+    await until(() => snapshots.released === 1);
+    assert.match(errors[0]!, reason);
+    assert.deepEqual([backup.state.problems[0]?.code, backup.state.failures.log], ["BACKUP_THREAD_ENDED", 1]);
+    clock.check();
+    await until(() => backup.state.duty === "leader");
+    const { completeAt } = backup.state;
+    assert.ok(completeAt > 0);
+
+    const problem = await until(() => backup.state.problems.find((each) => each.code === "BACKUP_SOURCE_FAILED"));
+    assert.equal(problem.reason, "no snapshot today");
+    assert.equal(backup.state.completeAt, completeAt);
+    assert.ok(backup.state.failures.log >= 2);
+    assert.match(errors[1]!, /^the backup failed.*no snapshot today/);
+    assert.equal(await backup.completeRestore(), false);
+  });
+}
+
+test("a wrong setting keeps its class and code, and nothing is written", async (t) => {
+  const setup = setupFor(t);
+  const opening = ThreadBackup.open({ ...setup, recipients: ["age1"] }, { clock: new NodeClock(), log: silentLog });
+  await assert.rejects(opening, (error) => error instanceof BackupError && error.code === "BACKUP_SETTING_INVALID");
+  assert.deepEqual(readdirSync(setup.folder, { recursive: true }), ["store"]);
+});
+
+test("the scratch folder is a subfolder for each owner, with nothing of value in it", (t) => {
+  const { folder, url } = setupFor(t);
+  const settings = { url, parent: folder, owner: "a", serverFolders: [`${folder}/data/member`] };
+  const scratch = scratchFolder(settings);
+  assert.match(scratch.slice(folder.length), /^\/walnut-backup-\w+\.tmp$/);
+  assert.notEqual(scratchFolder({ ...settings, owner: "b" }), scratch);
+  writeFileSync(`${folder}/file`, "");
+  mkdirSync(scratch);
+  symlinkSync(scratch, `${folder}/link`);
+  for (const [change, message] of [
+    [{ identityFile: `${folder}/link/key` }, /which the backup empties/],
+    [{ url: `file://${scratch}/store` }, /which the backup empties/],
+    [{ serverFolders: [scratch] }, /which the backup empties/],
+    [{ parent: `${folder}/data/member/snap` }, /scratch folder .* is inside/],
+    [{ parent: `${folder}/store` }, /scratch folder .* is inside/],
+    [{ url: `file://${folder}/data/member/backup` }, /be lost with it/],
+    [{ parent: `${folder}/file/below` }, /cannot create a folder/],
+  ] as const)
+    assert.throws(() => scratchFolder({ ...settings, ...change }), { code: "BACKUP_SETTING_INVALID", message });
+});
+
+test("a scratch disk that hangs gets one call, and the log is still read", async () => {
+  const calls: string[] = [];
+  const stat: Disk["stat"] = (path) => {
+    calls.push(path);
+    return path.startsWith("/wal/") ? Promise.resolve(undefined) : new Promise(() => undefined);
+  };
+  const disk = new QueuedDisk({ stat } as Required<Disk>, "/wal");
+  for (const path of ["/scratch/a", "/scratch/b", "/wal.restored/c"]) void disk.stat(path);
+  await disk.stat("/wal/1");
+  await disk.stat("/wal/2");
+  assert.deepEqual(calls, ["/scratch/a", "/wal/1", "/wal/2"]);
+});

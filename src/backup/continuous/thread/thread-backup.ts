@@ -1,0 +1,241 @@
+/**
+ * In the member's thread: the backup, whose work a worker thread does. One that fails or hangs is replaced, and the member goes on.
+ *
+ * Invariant: a thread is started only when the last one has exited, so a disk that hangs never takes more of libuv's pool.
+ */
+import { describeError } from "../../../base/errors.js";
+import { formatDuration } from "../../../base/go-duration.js";
+import type { Platform, Timer } from "../../../base/platform/index.js";
+import { BackupError } from "../../service/errors.js";
+import type {
+  BackupFinding,
+  BackupService,
+  BackupSetup,
+  BackupSource,
+  BackupState,
+  RestoreOrder,
+  StoredMember,
+} from "../../service/index.js";
+import { Retry } from "../../archive/retry.js";
+import { BackupThread, isOutOfMemory } from "./backup-thread.js";
+import { ShownState } from "./shown-state.js";
+import { THREAD_CODE } from "./thread-code.js";
+
+const CHECK_MS = 1000;
+/** In checks, which do not add up while the whole process is suspended: a silent thread is a problem, and later it is ended. */
+const SILENT_CHECKS = 5;
+const HUNG_CHECKS = 60;
+const PAUSE_MS_MIN = 1000;
+const PAUSE_MS_MAX = 30_000;
+/** After this time, the failure of a thread is no repetition. */
+const STEADY_MS = 60_000;
+/** The thread gives the last upload 3 s. */
+const UNFOLLOW_MS_MAX = 4000;
+const CLOSE_MS_MAX = 1000;
+
+export interface ThreadDependencies extends Pick<Platform, "clock" | "log"> {
+  /** Replaces the script of the thread. For tests. */
+  readonly threadCode?: string;
+}
+
+export class ThreadBackup implements BackupService {
+  url = "";
+  readonly #d: ThreadDependencies;
+  readonly #shown = new ShownState();
+  readonly #pauses = new Retry(PAUSE_MS_MIN, PAUSE_MS_MAX);
+  #setup: BackupSetup;
+  #thread: BackupThread;
+  /** A failed thread's calls reject. `closed` also holds during the first start, whose failure is final. */
+  #phase: "opening" | "running" | "failed" | "closed" = "closed";
+  #startedAt = 0;
+  #silentChecks = 0;
+  #checks: Timer | undefined;
+  #source: BackupSource | undefined;
+  /** That of `answerFor`, for the next thread. */
+  #waitingClusterId: string | undefined;
+  /** The thread that has prepared a restore. */
+  #restoring: BackupThread | undefined;
+
+  /** Checks the settings. Nothing is written before the first other call. @throws BackupError */
+  static async open(setup: BackupSetup, dependencies: ThreadDependencies): Promise<ThreadBackup> {
+    const backup = new ThreadBackup(setup, dependencies);
+    try {
+      backup.url = await backup.#thread.link.call("open", setup);
+      backup.#phase = "running";
+      backup.#thread.unref();
+      return backup;
+    } catch (error) {
+      await backup.close();
+      throw error;
+    }
+  }
+
+  private constructor(setup: BackupSetup, dependencies: ThreadDependencies) {
+    this.#setup = setup;
+    this.#d = dependencies;
+    this.#thread = this.#startThread();
+    this.#checks = dependencies.clock.every(CHECK_MS, () => this.#check());
+  }
+
+  get state(): BackupState {
+    return this.#shown.state;
+  }
+
+  answerFor(clusterId: string): void {
+    this.#waitingClusterId = clusterId;
+    if (this.#phase === "running") this.#thread.link.tell("answerFor", clusterId);
+  }
+
+  follow(source: BackupSource): void {
+    this.#waitingClusterId = undefined;
+    this.#source = source;
+    if (this.#phase === "running") this.#thread.follow(source);
+  }
+
+  async unfollow(): Promise<void> {
+    const thread = this.#thread;
+    const isFollowed = (this.#source ?? this.#waitingClusterId) !== undefined && this.#phase === "running";
+    this.#source = undefined;
+    this.#waitingClusterId = undefined;
+    if (isFollowed) await this.#within(UNFOLLOW_MS_MAX, thread.unfollow());
+    thread.takeSourcesBack();
+    this.#shown.onDuty("none", 0);
+  }
+
+  async find(): Promise<BackupFinding> {
+    return this.#running().link.call("find");
+  }
+
+  async askOwner(clusterId: string, questionId: string | undefined): ReturnType<BackupService["askOwner"]> {
+    return this.#running().link.call("askOwner", clusterId, questionId);
+  }
+
+  async compare(member: StoredMember): ReturnType<BackupService["compare"]> {
+    return this.#running().link.call("compare", member);
+  }
+
+  async entriesAfter(clusterId: string, index: number): ReturnType<BackupService["entriesAfter"]> {
+    return this.#running().link.call("entriesAfter", clusterId, index);
+  }
+
+  async handOver(clusterId: string): ReturnType<BackupService["handOver"]> {
+    return this.#running().link.call("handOver", clusterId);
+  }
+
+  async prepareRestore(order: RestoreOrder): ReturnType<BackupService["prepareRestore"]> {
+    this.#restoring = this.#running();
+    return this.#restoring.link.call("prepareRestore", order);
+  }
+
+  /** Another thread does not know what was prepared, so the restore begins again. */
+  async completeRestore(): Promise<boolean> {
+    const thread = this.#running();
+    return thread === this.#restoring && thread.link.call("completeRestore");
+  }
+
+  async close(): Promise<void> {
+    await this.unfollow();
+    const thread = this.#thread;
+    this.#phase = "closed";
+    this.#checks?.cancel();
+    await this.#within(CLOSE_MS_MAX, thread.link.call("close"));
+    thread.end(new BackupError("BACKUP_STOPPED", "the backup was closed"));
+    await this.#within(CLOSE_MS_MAX, thread.exited);
+  }
+
+  #running(): BackupThread {
+    if (this.#phase !== "opening") return this.#thread;
+    throw new BackupError("BACKUP_THREAD_ENDED", "the backup's thread is being started again");
+  }
+
+  #startThread(): BackupThread {
+    const { clock, log, threadCode = THREAD_CODE } = this.#d;
+    this.#startedAt = clock.now();
+    this.#silentChecks = 0;
+    return new BackupThread(threadCode, {
+      clock,
+      log,
+      onReport: (state) => {
+        this.#silentChecks = 0;
+        if (state !== undefined) this.#shown.onReport(state);
+      },
+      onFailure: (error) => this.#onFailure(error),
+    });
+  }
+
+  #check(): void {
+    const { clock, log } = this.#d;
+    const source = this.#source;
+    const silent = this.#phase === "failed" ? 0 : ++this.#silentChecks;
+    if (silent === SILENT_CHECKS && this.#phase === "running") {
+      log.warn("the backup's thread does not respond");
+      this.#shown.onProblem({
+        task: "log",
+        code: "BACKUP_THREAD_ENDED",
+        reason: "the backup's thread does not respond",
+      });
+    }
+    if (silent === HUNG_CHECKS) this.#thread.fail(`has not responded for ${formatDuration(HUNG_CHECKS * CHECK_MS)}`);
+    if (this.#phase === "running" && silent <= 1 && !this.#shown.isBehind) return;
+    // The member may begin or cease to lead meanwhile.
+    void source?.status().then(
+      ({ duty }) => source === this.#source && this.#shown.onDuty(duty, clock.wallNow()),
+      () => undefined, // the next thread reports that
+    );
+  }
+
+  #onFailure(error: BackupError): void {
+    const { clock, log } = this.#d;
+    if (this.#phase === "closed") return;
+    this.#phase = "failed";
+    if (clock.now() - this.#startedAt >= STEADY_MS) this.#pauses.succeeded();
+    const pause = this.#pauses.failed(clock.now());
+    this.#shown.onThreadEnded();
+    this.#shown.onProblem({ task: "log", code: error.code, reason: error.detail });
+    log.error("the backup's thread is started again", { error: error.message, after: formatDuration(pause) });
+    if (isOutOfMemory(error.cause) && this.#source !== undefined) this.#giveUpRehearsals(error);
+    void this.#restart(pause);
+  }
+
+  /** Nothing else needs much heap, and the next thread would begin with the same rehearsal. */
+  #giveUpRehearsals({ code, detail }: BackupError): void {
+    if (this.#setup.rehearsalIntervalMs === 0) return;
+    this.#setup = { ...this.#setup, rehearsalIntervalMs: 0 };
+    const reason = `${detail}, so there are no rehearsals until the member is restarted: run \`walnut archive verify\` instead`;
+    this.#shown.onProblem({ task: "rehearsal", code, reason });
+    this.#d.log.error("the backup is no longer rehearsed", { reason });
+  }
+
+  async #restart(pauseMs: number): Promise<void> {
+    await this.#thread.exited;
+    await new Promise<void>((resolve) => void this.#d.clock.after(pauseMs, resolve));
+    if (this.#phase !== "failed") return;
+    let thread: BackupThread | undefined;
+    try {
+      this.#thread = thread = this.#startThread();
+      thread.unref();
+      this.#phase = "opening";
+      await thread.link.call("open", this.#setup);
+    } catch (cause) {
+      const what = `cannot start: ${describeError(cause)}`;
+      if (thread === undefined) this.#onFailure(new BackupError("BACKUP_THREAD_ENDED", `the backup's thread ${what}`));
+      return thread?.fail(what);
+    }
+    if (this.#phase !== "opening") return;
+    this.#phase = "running";
+    if (this.#waitingClusterId !== undefined) this.answerFor(this.#waitingClusterId);
+    if (this.#source !== undefined) thread.follow(this.#source);
+  }
+
+  /** Waits for the end of the work, however it ends, but not longer than this. */
+  #within(ms: number, work: Promise<unknown>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#d.clock.after(ms, resolve, "process");
+      const end = (): void => {
+        timer.cancel();
+        resolve();
+      };
+      work.then(end, end);
+    });
+  }
+}

@@ -1,0 +1,60 @@
+/** Compares the files of a member with the backup before the member starts. It only reads. */
+import type { Entry } from "../../../../base/proto/raft.js";
+import { mebibytes } from "../../../../base/units.js";
+import type { BackupComparison, StoredMember } from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
+import { skipEarly } from "../../reading/walk.js";
+import { compareWithNewest, maybeNewest, maybeSuccession } from "./attach-facts.js";
+import { relationToBackup } from "./decide-attach.js";
+
+const BATCH_BYTES = mebibytes(32);
+
+/** @throws BackupError, DiskError */
+export async function compareMember(d: BackupDependencies, member: StoredMember): Promise<BackupComparison> {
+  const newest = await maybeNewest(d);
+  if (newest === undefined) return { relation: "ahead", end: undefined, replaced: [] };
+  const { clusterId, last, uncheckedAfter } = member;
+  const status = { clusterId, appliedIndex: last.index, term: last.term, uncheckedAfter };
+  const compared = await compareWithNewest(d, member.walDir, status, newest);
+  await compared?.log?.close();
+  const record = { ...newest.timeline.record, ancestors: await ancestorsOf(d, newest.timeline) };
+  const relation = relationToBackup({
+    status,
+    newest: { ...newest, record },
+    comparison: compared?.comparison,
+    succession: await maybeSuccession(d, member),
+  });
+  const isOwn = relation === "same" || relation === "behind" || relation === "ahead";
+  const replaced = isOwn ? [...record.ancestors, record.clusterId].filter((id) => id !== clusterId) : [];
+  const { index, at, revision, voters, memberIds } = newest.head?.position ?? record.start;
+  return { relation, replaced, end: { clusterId: record.clusterId, index, at, revision, voters, memberIds } };
+}
+
+/** Records of 0.1.0 do not name the earlier clusters, so the timelines that are still there are read, too. */
+async function ancestorsOf(d: BackupDependencies, { record }: Timeline): Promise<string[]> {
+  const ancestors = new Set(record.ancestors);
+  for (const number of (await Timeline.numbers(d)).filter((each) => each < record.number)) {
+    const earlier = (await Timeline.open(d, number)).record;
+    ancestors.add(earlier.clusterId);
+    if (earlier.ancestors !== undefined) break;
+  }
+  return [...ancestors];
+}
+
+/** See `BackupService.entriesAfter`. @throws BackupError */
+export async function entriesAfter(d: BackupDependencies, clusterId: string, index: number): Promise<Entry[]> {
+  const timeline = await mustHaveTimeline(d);
+  const snapshots = await timeline.snapshots();
+  const snapshot = snapshots.findLast((each) => each.index <= index) ?? snapshots[0];
+  if (snapshot === undefined || timeline.record.clusterId !== clusterId) return [];
+  const from = await skipEarly(timeline, snapshot, ({ first }) => first <= index + 1);
+  const cursor = { sequence: from.sequence, index: Math.max(from.index, index) };
+  const batches: Entry[][] = [];
+  let bytes = 0;
+  for await (const frame of timeline.frames(cursor, await timeline.end())) {
+    batches.push(await timeline.entries(frame));
+    if ((bytes += frame.header.plainBytes) >= BATCH_BYTES) break;
+  }
+  return batches.flat().filter((entry) => entry.index > index);
+}

@@ -1,0 +1,236 @@
+/** What only the leader does for the timeline that it writes: snapshots, audits, upkeep and rehearsals. */
+import { formatDuration } from "../../../../base/go-duration.js";
+import {
+  BackupError,
+  isUnreadable,
+  type BackupSource,
+  type Rehearsal,
+  type SourceStatus,
+} from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { rehearsalKey, timelineKey } from "../../format/keys.js";
+import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../format/records.js";
+import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
+import { Timeline } from "../../reading/timeline.js";
+import type { Chain } from "../log/chain.js";
+import { audit, maybeOtherRecipients } from "./audit.js";
+import { listTimeline, manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
+import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
+import type { BackupOptions } from "../options.js";
+import { rehearse } from "./rehearsal.js";
+import type { Scratch } from "../scratch.js";
+import { SnapshotTaker } from "./snapshot-taker.js";
+import type { Tasks } from "../tasks.js";
+import { Upkeep } from "./upkeep.js";
+import { Work } from "../work.js";
+
+/** The writer of the log. */
+export interface ChainHolder {
+  /** Undefined while it attaches. */
+  readonly chain: Chain | undefined;
+  /** The store is not as it thinks. */
+  attachAgain(): void;
+  onSnapshotUploaded(bytes: number): void;
+}
+
+export interface KeeperDependencies extends BackupDependencies {
+  readonly options: BackupOptions;
+  readonly source: BackupSource;
+  readonly tasks: Tasks;
+  readonly scratch: Scratch;
+  readonly holder: ChainHolder;
+}
+
+export class Keeper {
+  readonly timeline: Timeline;
+  /** Undefined before it was read; `null` if there is none that can be relied on. */
+  snapshot: LastSnapshot | null | undefined;
+  rehearsal: Rehearsal | undefined;
+  /** Why the newest state may not be restorable until the next snapshot is complete. */
+  flaw: BackupError | undefined;
+  readonly #d: KeeperDependencies;
+  readonly #work: Work;
+  readonly #upkeep: Upkeep;
+  readonly #taker: SnapshotTaker;
+  /** The last pass and the last sweep, on the monotonic clock. */
+  #pass = { at: -Infinity, sweptAt: -Infinity };
+  /** The frame before the newest snapshot whose loss was logged last. */
+  #loggedLoss: number | undefined;
+  /** A rehearsal that the store does not know of yet. */
+  #unsaved: Rehearsal | undefined;
+  #failedRehearsals = 0;
+
+  constructor(d: KeeperDependencies, timeline: Timeline) {
+    this.#d = d;
+    this.timeline = timeline;
+    this.#work = new Work(d.clock, d.options.bytesPerSecondMax);
+    this.#upkeep = new Upkeep(d, d.options);
+    const untilDurable = (index: number): Promise<Chain> => this.#untilDurable(index);
+    this.#taker = new SnapshotTaker({ ...d, work: this.#work, untilDurable }, timeline.record);
+  }
+
+  /** 0 without rehearsals, and before the last one was read. */
+  get rehearsalDueAt(): number {
+    const pause = rehearsalPause(this.rehearsal, this.#failedRehearsals, this.#d.options);
+    if (pause === undefined || this.snapshot === undefined) return 0;
+    return (this.rehearsal?.at ?? this.timeline.record.start.at) + pause;
+  }
+
+  /** Begins what is due. */
+  onTick(status: SourceStatus, { head }: Chain): void {
+    const { clock, codec, options, tasks } = this.#d;
+    if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
+    const flaw = this.snapshot && maybeOtherRecipients(codec, this.snapshot, head.position);
+    if (flaw) this.#onFlaw(flaw);
+    // They share the room for one copy of `db`.
+    if (this.snapshot === undefined || tasks.isRunning("snapshot") || tasks.isRunning("rehearsal")) return;
+    const now = clock.wallNow();
+    if (this.#taker.isUnfinished || isSnapshotDue(this.snapshot, head.position, status.databaseBytes, now, options))
+      return tasks.begin("snapshot", () => this.#takeSnapshot(status));
+    tasks.forget("snapshot"); // that of an earlier leader may have arrived since a failure
+    if (isRehearsalDue(this.rehearsal, this.#failedRehearsals, this.timeline.record.start.at, now, options))
+      tasks.begin("rehearsal", () => this.#rehearse(status));
+  }
+
+  /** Cancels its tasks. */
+  end(): void {
+    const { tasks } = this.#d;
+    this.#work.cancel();
+    for (const task of ["snapshot", "upkeep", "rehearsal"] as const) tasks.forget(task);
+    void this.#taker.dropCopy();
+  }
+
+  async #keepUp(sequence: number): Promise<void> {
+    const { clock, options, holder, log, store } = this.#d;
+    if (!(await this.#checkRecord())) return holder.attachAgain(); // the objects are not this cluster's to change
+    const known = this.snapshot;
+    const listing = await listTimeline(store, this.timeline);
+    const listed = listing.unmerged.at(-1)?.name ?? 0;
+    // The newest frames are lost, or there is a seal, which an idle writer would not notice.
+    if (listed < sequence || (listed > sequence && holder.chain?.head.sequence === sequence)) holder.attachAgain();
+    await this.#audit(listing, Math.min(listed, sequence), known);
+    await this.#saveRehearsal();
+    const damage = await this.#upkeep.run(this.timeline, listing, this.#work.pace);
+    for (const { sequence: at, error } of damage) {
+      log.warn("an object of the backup cannot be merged", { error: error.message });
+      if (this.snapshot && this.snapshot.sequence <= at) this.#onFlaw(error); // only a later one leads past it
+    }
+    let { sweptAt } = this.#pass;
+    if (clock.now() - sweptAt >= Math.min(options.snapshotMsMax, options.keepMs ?? Infinity)) {
+      await this.#upkeep.sweep();
+      sweptAt = clock.now();
+    }
+    this.#pass = { at: clock.now(), sweptAt };
+  }
+
+  /** Writes the timeline's record again if it was lost. Returns false if the store has another backup or a later timeline in its place. */
+  async #checkRecord(): Promise<boolean> {
+    const { store, log } = this.#d;
+    const { record } = this.timeline;
+    const key = timelineKey(record.number);
+    const found = await maybeRecord(store, key, decodeTimelineRecord).catch((error: unknown) => {
+      if (isUnreadable(error)) return "damaged" as const;
+      throw error;
+    });
+    if (typeof found === "object") return found.id === record.id;
+    if ((await Timeline.numbers(this.#d)).some((number) => number > record.number)) return false;
+    log.warn("the record of the backup's timeline is missing or damaged, and is written again", {
+      timeline: record.number,
+    });
+    const bytes = encodeRecord(record);
+    if (found === undefined) return store.create(key, bytes);
+    await store.write(key, [bytes], bytes.length);
+    return true;
+  }
+
+  /** Also learns what an earlier leader has done. @param known the snapshot from before the listing */
+  async #audit(listing: Listing, lastSequence: number, known: Keeper["snapshot"]): Promise<void> {
+    const { timeline } = this;
+    this.#taker.onListed(manifestsOf(listing).at(-1)?.name);
+    if (known === null) return;
+    const found = await audit(this.#d, timeline, listing, lastSequence).catch((error: unknown) => {
+      if (isUnreadable(error)) return error;
+      throw error;
+    });
+    if (known === undefined)
+      this.rehearsal = await maybeRecord(this.#d.store, rehearsalKey(timeline.number), decodeRehearsal).catch(
+        undefinedIfUnreadable,
+      );
+    if (this.snapshot !== known) return; // one was committed meanwhile
+    if (found instanceof BackupError) return this.#onFlaw(found);
+    this.snapshot = found;
+    const lost = maybeMissingFrame(listing, manifestsOf(listing)[0]!.name.sequence, lastSequence);
+    if (lost !== undefined && lost !== this.#loggedLoss) {
+      this.#d.log.warn(
+        "an older part of the backup's log is missing: the newest state can be restored, and `walnut archive verify` shows which earlier ones",
+        { timeline: timeline.number, frame: lost },
+      );
+    }
+    this.#loggedLoss = lost;
+  }
+
+  #onFlaw(flaw: BackupError): void {
+    this.#d.log.warn("the backup needs a new snapshot, which is uploaded now", { reason: flaw.detail });
+    this.flaw = flaw;
+    this.snapshot = null;
+  }
+
+  async #takeSnapshot({ databaseBytes }: SourceStatus): Promise<void> {
+    const { name, manifest } = await this.#taker.take(databaseBytes);
+    this.snapshot = { ...name, logBytes: manifest.logBytes };
+    this.flaw = undefined;
+    this.#d.holder.onSnapshotUploaded(manifest.bytes);
+  }
+
+  async #rehearse({ databaseBytes }: SourceStatus): Promise<void> {
+    const { clock, log, scratch, source } = this.#d;
+    const began = clock.now();
+    const database = await scratch.pathFor(databaseBytes);
+    const untilDurable = async (index: number): Promise<void> => void (await this.#untilDurable(index));
+    try {
+      const result = await rehearse(this.#d, {
+        source,
+        timeline: this.timeline,
+        database,
+        untilDurable,
+        pace: this.#work.pace,
+      });
+      this.#failedRehearsals = 0;
+      log.info("rehearsed a restore", { ...result, took: formatDuration(clock.now() - began) });
+      await this.#noteRehearsal(result);
+    } catch (error) {
+      if (!isUnreadable(error) && !(error instanceof BackupError && error.code === "BACKUP_DIFFERS")) throw error;
+      this.#failedRehearsals++;
+      this.snapshot = null;
+      await this.#noteRehearsal({ outcome: "failed", index: 0 });
+      error.addAdvice("A new snapshot is uploaded");
+      throw error;
+    } finally {
+      await scratch.remove(database);
+    }
+  }
+
+  /** Upkeep saves it if that fails, and reports why. */
+  async #noteRehearsal(result: Omit<Rehearsal, "at">): Promise<void> {
+    this.#work.check();
+    this.#unsaved = this.rehearsal = { ...result, at: Math.floor(this.#d.clock.wallNow()) };
+    await this.#saveRehearsal().catch((error: unknown) => {
+      if (!(error instanceof BackupError)) throw error;
+    });
+  }
+
+  async #saveRehearsal(): Promise<void> {
+    const rehearsal = this.#unsaved;
+    if (rehearsal === undefined) return;
+    await writeRecord(this.#d.store, rehearsalKey(this.timeline.number), rehearsal);
+    if (this.#unsaved === rehearsal) this.#unsaved = undefined;
+  }
+
+  async #untilDurable(index: number): Promise<Chain> {
+    for (const { holder, options } = this.#d; ; await this.#work.pause(options.uploadMs / 4)) {
+      this.#work.check();
+      const { chain } = holder;
+      if (chain !== undefined && chain.head.position.index >= index) return chain;
+    }
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * Takes the later snapshots of a timeline. After a failure it goes on from the last step that has succeeded.
+ *
+ * No name is written twice: an upload that has failed may still arrive, and encrypting the same file again gives other bytes.
+ */
+import { formatDuration } from "../../../../base/go-duration.js";
+import type { BackupSource } from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import type { SnapshotName } from "../../format/keys.js";
+import type { TimelineRecord } from "../../format/records.js";
+import type { Chain } from "../log/chain.js";
+import type { BackupOptions } from "../options.js";
+import type { Scratch } from "../scratch.js";
+import {
+  commitSnapshot,
+  copySource,
+  uploadSnapshot,
+  type DatabaseCopy,
+  type Place,
+  type UploadedSnapshot,
+} from "../snapshots.js";
+import type { Work } from "../work.js";
+
+export interface SnapshotTakerDependencies extends BackupDependencies {
+  readonly options: BackupOptions;
+  readonly source: BackupSource;
+  readonly scratch: Scratch;
+  readonly work: Work;
+  /** Resolves when the backup has this entry. */
+  readonly untilDurable: (index: number) => Promise<Chain>;
+}
+
+export class SnapshotTaker {
+  readonly #d: SnapshotTakerDependencies;
+  readonly #record: TimelineRecord;
+  /** A copy whose upload has failed, and an upload whose manifest has. */
+  #copy: (DatabaseCopy & { readonly place: Place }) | undefined;
+  #uploaded: UploadedSnapshot | undefined;
+  #newest: SnapshotName | undefined;
+  /** When the last copy was made, on the monotonic clock. */
+  #copiedAt = -Infinity;
+
+  constructor(d: SnapshotTakerDependencies, record: TimelineRecord) {
+    this.#d = d;
+    this.#record = record;
+  }
+
+  /** Whether `take` must be called again, even if no snapshot is due any more. */
+  get isUnfinished(): boolean {
+    return this.#copy !== undefined || this.#uploaded !== undefined;
+  }
+
+  /** Tells it the newest snapshot in the store. */
+  onListed(newest: SnapshotName | undefined): void {
+    this.#newest = newest;
+  }
+
+  /** Call it once at a time. @throws BackupError, DiskError; errors of the source */
+  async take(databaseBytes: number): Promise<UploadedSnapshot> {
+    const { clock, log, untilDurable } = this.#d;
+    const began = clock.now();
+    if (this.#uploaded === undefined || !this.#isFresh()) this.#uploaded = await this.#upload(databaseBytes);
+    const uploaded = this.#uploaded;
+    const { index, revision } = uploaded.name;
+    // The log vouches for the snapshot: it could not have been written by another cluster with this ID.
+    await untilDurable(index);
+    await commitSnapshot(this.#d, uploaded);
+    this.#uploaded = undefined;
+    const took = formatDuration(clock.now() - began);
+    log.info("uploaded a snapshot", { index, revision, bytes: uploaded.manifest.bytes, took });
+    return uploaded;
+  }
+
+  async dropCopy(): Promise<void> {
+    const copy = this.#copy;
+    this.#copy = undefined;
+    if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+  }
+
+  #isFresh(): boolean {
+    return this.#d.clock.now() - this.#copiedAt < this.#d.options.snapshotMsMin;
+  }
+
+  async #upload(databaseBytes: number): Promise<UploadedSnapshot> {
+    if (this.#copy !== undefined && !this.#isFresh()) await this.dropCopy();
+    // A millisecond later, for a new name.
+    const copy = this.#copy ? { ...this.#copy, at: this.#copy.at + 1 } : await this.#makeCopy(databaseBytes);
+    this.#copy = copy;
+    try {
+      this.#d.work.check();
+      const uploaded = await uploadSnapshot(this.#d, this.#record, copy, copy.place, this.#d.work.pace);
+      await this.dropCopy();
+      return uploaded;
+    } finally {
+      if (this.#d.work.isCanceled) await this.dropCopy();
+    }
+  }
+
+  async #makeCopy(databaseBytes: number): Promise<DatabaseCopy & { readonly place: Place }> {
+    const { scratch, source, work, untilDurable } = this.#d;
+    const path = await scratch.pathFor(databaseBytes);
+    try {
+      const copy = await copySource(this.#d, source, path, work.pace);
+      this.#copiedAt = this.#d.clock.now();
+      // One that replaces a snapshot of the same state must sort after it, whatever the clock says.
+      const at = this.#newest?.index === copy.index ? Math.max(copy.at, this.#newest.at + 1) : copy.at;
+      return { ...copy, at, place: await (await untilDurable(0)).placeAfter(copy.index) };
+    } catch (error) {
+      await scratch.remove(path);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,318 @@
+/**
+ * Backs up one run of one member: watches its status, and uploads its log while it is on duty.
+ *
+ * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and `keeper/` is what only the leader does besides.
+ */
+import { describeError } from "../../../base/errors.js";
+import { BackupError, type BackupSource, type BackupState, type Duty, type SourceStatus } from "../../service/index.js";
+import { Retry } from "../../archive/retry.js";
+import type { BackupDependencies } from "../dependencies.js";
+import { Arrivals } from "./log/arrivals.js";
+import { Attacher, type Attached } from "./attach/attacher.js";
+import type { Chain } from "./log/chain.js";
+import { Keeper, type ChainHolder } from "./keeper/keeper.js";
+import type { BackupOptions } from "./options.js";
+import type { Scratch } from "./scratch.js";
+import type { Tasks } from "./tasks.js";
+import { Work } from "./work.js";
+
+/** All in intervals between uploads. */
+const TICK = 1 / 8;
+const WAIT_MAX = 30;
+/** After this time, an entry that was applied must be in the files of the log. */
+const UNREADABLE_MAX = 10;
+/** At a stop, entries that are this new may not have been uploaded by another member. */
+const RECENT = 5;
+const STOP_MAX = 3;
+
+/** They outlive a writer. */
+export interface Totals {
+  readonly uploadedBytes: Record<"log" | "snapshot", number>;
+  gaps: number;
+}
+
+export interface WriterDependencies extends BackupDependencies {
+  readonly options: BackupOptions;
+  readonly source: BackupSource;
+  readonly tasks: Tasks;
+  readonly scratch: Scratch;
+  readonly totals: Totals;
+  /** Whether the store keeps two writers apart. */
+  readonly isConditional: () => boolean;
+}
+
+export class Writer implements ChainHolder {
+  chain: Chain | undefined;
+  readonly #d: WriterDependencies;
+  readonly #work: Work;
+  readonly #attacher: Attacher;
+  readonly #arrivals = new Arrivals();
+  /** Paces attempts that end with waiting for another member. */
+  readonly #waits: Retry;
+  readonly #running: Promise<void>;
+  #keeper: Keeper | undefined;
+  #status: SourceStatus | undefined;
+  #restore: BackupState["restore"];
+  #mustAttach = false;
+  #isStopping = false;
+  /** What `stop` reports if it ends now; undefined once nothing is left to upload. */
+  #stopProblem: string | undefined = "the store has not answered in time";
+  /** On the monotonic clock: the last new entry, the beginning of the last upload, and since when the log has not shown an applied entry. */
+  #appliedAt = -Infinity;
+  #sentAt = -Infinity;
+  #unreadableSince: number | undefined;
+  /** What the store was last seen to have, and since when this member is on duty, in milliseconds since 1970. */
+  #durable = { timeline: 0, index: 0, at: 0 };
+  #dutySince = 0;
+
+  constructor(d: WriterDependencies) {
+    const { uploadMs, bytesPerSecondMax } = d.options;
+    this.#d = d;
+    this.#work = new Work(d.clock, bytesPerSecondMax);
+    this.#attacher = new Attacher({ ...d, work: this.#work });
+    this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
+    this.#running = this.#run();
+  }
+
+  get state(): Pick<
+    BackupState,
+    | "duty"
+    | "timeline"
+    | "durableIndex"
+    | "uploadedAt"
+    | "completeAt"
+    | "snapshotAt"
+    | "rehearsal"
+    | "rehearsalDueAt"
+    | "restore"
+  > {
+    const duty = this.#status?.duty ?? "none";
+    const { timeline, index, at } = this.#durable;
+    const completeAt = (timeline > 0 ? this.#arrivals.completeAt(index) : 0) || this.#dutySince;
+    const { snapshot, rehearsal } = this.#keeper ?? {};
+    return {
+      duty,
+      timeline,
+      durableIndex: index,
+      uploadedAt: at,
+      completeAt,
+      snapshotAt: snapshot?.at ?? 0,
+      rehearsal,
+      rehearsalDueAt: this.#keeper?.rehearsalDueAt ?? 0,
+      restore: this.#restore,
+    };
+  }
+
+  /** What the leader's last audit has found, until a new snapshot has healed it. */
+  get flaws(): BackupState["problems"] {
+    const flaw = this.#keeper?.flaw;
+    return flaw === undefined
+      ? []
+      : [{ task: "snapshot", code: flaw.code, reason: `${flaw.detail}. A new snapshot is being uploaded` }];
+  }
+
+  attachAgain(): void {
+    this.#mustAttach = true;
+  }
+
+  onSnapshotUploaded(bytes: number): void {
+    this.#d.totals.uploadedBytes.snapshot += bytes;
+  }
+
+  /** Uploads the last entries, unless that takes long. */
+  async stop(): Promise<void> {
+    const { clock, options, log } = this.#d;
+    this.#isStopping = true;
+    this.#work.cancel();
+    this.#endKeeper();
+    const patience = new Work(clock, Infinity);
+    await Promise.race([this.#finish(patience), patience.pause(STOP_MAX * options.uploadMs)]);
+    patience.cancel();
+    if (this.#stopProblem !== undefined)
+      log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
+  }
+
+  /** The cluster for which this member answers questions to the backup's owner. Followers leave that to their leader. */
+  maybeOwnerId(): string | undefined {
+    const isRejected = this.#d.tasks.problems.some(({ code }) => code === "BACKUP_OTHER_CLUSTER");
+    return isRejected || this.#status?.duty === "none" ? undefined : this.#status?.clusterId;
+  }
+
+  async #finish(patience: Work): Promise<void> {
+    const { tasks, clock, options } = this.#d;
+    await this.#running;
+    await tasks.ended("log");
+    try {
+      const { duty } = await this.#look();
+      // All members may be stopping, each with another one for its leader.
+      const isNeeded = duty !== "none" || clock.now() - this.#appliedAt < RECENT * options.uploadMs;
+      if (isNeeded && (duty === "leader" || this.#d.isConditional())) await this.#uploadLast(duty, patience);
+      else this.#stopProblem = undefined;
+    } catch (error) {
+      this.#stopProblem = describeError(error);
+    }
+    await this.#release();
+  }
+
+  /** Nobody may come after this member, so it repeats an upload that has failed, or has lost its number to a member that is behind. */
+  async #uploadLast(duty: Duty, patience: Work): Promise<void> {
+    const statusNow = async (): Promise<SourceStatus> => ({ ...(await this.#look()), duty: "stand-in" });
+    for (; !patience.isCanceled; await patience.pause(TICK * this.#d.options.uploadMs)) {
+      try {
+        if (this.#mustAttach) await this.#detach();
+        const chain = this.chain ?? (await this.#attach(statusNow));
+        if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
+        // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
+        const needsSnapshot = chain === undefined && duty === "leader";
+        this.#stopProblem = needsSnapshot ? "the backup has no timeline that the log continues" : undefined;
+        return;
+      } catch (error) {
+        if (!(error instanceof BackupError && error.code === "BACKUP_UNREACHABLE")) throw error;
+        this.#stopProblem = describeError(error);
+      }
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { options, tasks } = this.#d;
+    for (; !this.#isStopping; await this.#work.pause(TICK * options.uploadMs)) {
+      try {
+        this.#onTick(await this.#look());
+      } catch (error) {
+        this.#mustAttach = true; // so that the next attempt ends the problem, even without a new entry
+        tasks.fail("log", error);
+      }
+    }
+  }
+
+  async #look(): Promise<SourceStatus> {
+    const { clock, source } = this.#d;
+    const askedAt = Math.floor(clock.wallNow());
+    const status = await source.status();
+    const before = this.#status;
+    this.#status = status;
+    this.#arrivals.note(status.appliedIndex, askedAt, Math.ceil(clock.wallNow()));
+    if (status.appliedIndex !== before?.appliedIndex) this.#appliedAt = clock.now();
+    if (status.duty !== before?.duty) this.#onDuty(status, askedAt);
+    return status;
+  }
+
+  #onDuty({ duty }: SourceStatus, at: number): void {
+    this.#waits.succeeded();
+    this.#d.tasks.forget("log");
+    this.#mustAttach = true; // another member may have written meanwhile
+    if (duty !== "leader") this.#endKeeper();
+    if (duty === "none") [this.#durable, this.#dutySince] = [{ timeline: 0, index: 0, at: 0 }, 0];
+    else this.#dutySince ||= at;
+  }
+
+  #onTick(status: SourceStatus): void {
+    const { clock, options, tasks } = this.#d;
+    const { chain } = this;
+    if (this.#isStopping) return;
+    if (status.duty === "none" || (status.duty === "stand-in" && !this.#d.isConditional())) {
+      if (chain !== undefined || this.#attacher.hasCopy) tasks.begin("log", () => this.#release());
+      return;
+    }
+    if (chain === undefined || this.#mustAttach) {
+      if (this.#waits.isDue(clock.now())) tasks.begin("log", () => this.#upload(() => this.#look()));
+      return;
+    }
+    const isDue = clock.now() - this.#sentAt >= (1 - TICK / 2) * options.uploadMs || status.duty === "stand-in";
+    if (isDue && status.appliedIndex > chain.head.position.index)
+      tasks.begin("log", () => this.#upload(() => Promise.resolve(status)));
+    if (status.duty !== "leader") return;
+    this.#keeper ??= new Keeper({ ...this.#d, holder: this }, chain.timeline);
+    this.#keeper.onTick(status, chain);
+  }
+
+  /** Uploads all that was applied, and attaches first if that is needed. */
+  async #upload(statusNow: () => Promise<SourceStatus>): Promise<"unfinished" | void> {
+    if (this.#mustAttach) await this.#detach();
+    const chain = this.chain ?? (await this.#attach(statusNow));
+    if (chain === undefined) return "unfinished";
+    const status = await statusNow();
+    while (chain.head.position.index < status.appliedIndex) {
+      this.#sentAt = this.#d.clock.now();
+      const appended = await chain.append(status, this.#arrivals);
+      if (appended.kind === "uploaded") this.#onUploaded(chain, appended.bytes);
+      else if (appended.kind === "none") return this.#onUnreadable(chain);
+      else return this.#detach().then(() => "unfinished");
+    }
+    return undefined;
+  }
+
+  async #attach(statusNow: () => Promise<SourceStatus>): Promise<Chain | undefined> {
+    const { clock } = this.#d;
+    const attached = await this.#attacher.attach(statusNow).catch((error: unknown) => {
+      if (error instanceof BackupError && error.code === "BACKUP_OTHER_CLUSTER") {
+        this.#endKeeper();
+        this.#waits.failed(clock.now());
+      }
+      throw error;
+    });
+    if (attached === undefined) this.#waits.failed(clock.now());
+    else this.#onAttached(attached);
+    return attached?.chain;
+  }
+
+  #onAttached({ chain, began }: Attached): void {
+    const { log, store, totals } = this.#d;
+    const { number: timeline, id } = chain.timeline.record;
+    const { index, at } = chain.head.position;
+    if (this.#keeper?.timeline.record.id !== id) this.#endKeeper();
+    const fields = { url: store.url, timeline, index };
+    if (began?.cause === "gap" || began?.cause === "damage") {
+      totals.gaps++;
+      log.warn("began a new timeline of the backup: the moments since the end of the last one cannot be restored", {
+        ...fields,
+        cause: began.cause,
+      });
+    } else if (began !== undefined) log.info("began a timeline of the backup", { ...fields, cause: began.cause });
+    else if (this.#durable.timeline !== timeline) log.info("continuing the backup", fields);
+    totals.uploadedBytes.snapshot += began?.snapshotBytes ?? 0;
+    this.chain = chain;
+    this.#restore = chain.timeline.record.restore;
+    this.#durable = { timeline, index, at };
+    this.#waits.succeeded();
+  }
+
+  #onUploaded({ timeline, head }: Chain, bytes: number): void {
+    const { index } = head.position;
+    this.#d.totals.uploadedBytes.log += bytes;
+    this.#durable = { timeline: timeline.number, index, at: Math.floor(this.#d.clock.wallNow()) };
+    this.#unreadableSince = undefined;
+    this.#arrivals.forgetUpTo(index);
+  }
+
+  /** A follower of etcd applies entries before it has written them. */
+  async #onUnreadable({ head }: Chain): Promise<"unfinished"> {
+    const { clock, options, source } = this.#d;
+    this.#sentAt = -Infinity;
+    this.#unreadableSince ??= clock.now();
+    if (clock.now() - this.#unreadableSince < UNREADABLE_MAX * options.uploadMs) return "unfinished";
+    await this.#detach();
+    throw new BackupError(
+      "BACKUP_SOURCE_FAILED",
+      `the member has applied entry ${head.position.index + 1}, but it cannot be read from ${source.walDir}: ` +
+        "check that this is the member's log, and run `walnut doctor` on it",
+    );
+  }
+
+  async #release(): Promise<void> {
+    await this.#detach();
+    await this.#attacher.dropCopy();
+  }
+
+  async #detach(): Promise<void> {
+    const { chain } = this;
+    this.chain = undefined;
+    this.#mustAttach = false;
+    await chain?.close();
+  }
+
+  #endKeeper(): void {
+    this.#keeper?.end();
+    this.#keeper = undefined;
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Connects a member's backup: checks its options, and shows its state in the metrics and at `GET /walnut/backup`.
+ *
+ * Invariant: the URL and the reasons of problems go only to a client that may read the member list.
+ */
+import { ThreadBackup } from "../backup/continuous/thread/index.js";
+import type { Clock, Platform } from "../base/platform/index.js";
+import { absolutePath } from "../base/platform/node/systems.js";
+import type { HttpHandler } from "../net/grpc/index.js";
+import { onlyGet, type PrometheusMetrics } from "../server/api/index.js";
+import {
+  backupSamples,
+  lagMsOf,
+  sourceOfMember,
+  type BackupOptions,
+  type BackupService,
+} from "../backup/service/index.js";
+import { defaultOptions, type Member, type MemberOptions } from "../server/member/index.js";
+import { isUser } from "./journal-page.js";
+import type { ServerOptions } from "./options.js";
+import { throwInvalidOptions } from "./tls.js";
+
+const BACKUP_PATH = "/walnut/backup";
+/** How long the page shows an automatic restore. */
+const RESTORE_SHOWN_MS = 24 * 3600 * 1000;
+
+/** The backup of a member, and what its ports show of it. */
+export interface HostedBackup {
+  readonly service: BackupService;
+  showIn(metrics: PrometheusMetrics): void;
+  endpoints(member: Member): ReadonlyMap<string, HttpHandler>;
+  /** For a member without autopilot. */
+  follow(member: Member, options: MemberOptions): void;
+}
+
+/** Checks the settings; nothing is written before the first call of the service. @throws MemberError `OPTIONS_INVALID`; BackupError */
+export async function openBackup(
+  backup: BackupOptions,
+  options: ServerOptions,
+  platform: Platform,
+): Promise<HostedBackup> {
+  checkOptions(backup);
+  if (options.platform !== undefined)
+    throwInvalidOptions('a backup reads the log from the real disk: leave out the option "backup" or "platform"');
+  const { name, dataDir, walDir } = { ...defaultOptions(absolutePath(options.dataDir)), ...options.member };
+  const service = await ThreadBackup.open({ ...backup, member: { name, dataDir, walDir } }, platform);
+  return {
+    service,
+    showIn: (metrics) => showBackup(service, metrics, platform.clock),
+    endpoints: (member) => backupEndpoints(service, member, platform.clock),
+    follow: (member, paths) => service.follow(sourceOfMember(member, paths)),
+  };
+}
+
+function checkOptions({
+  url,
+  identityFile,
+  scratchDir,
+  retentionMs = 1,
+  rehearsalIntervalMs = 0,
+}: BackupOptions): void {
+  const check = (isValid: boolean, name: keyof BackupOptions, what: string): void => {
+    if (!isValid) throwInvalidOptions(`the option "backup.${name}" must be ${what}`);
+  };
+  check(typeof url === "string", "url", "s3://bucket/prefix or file:///path");
+  check(typeof (identityFile ?? "") === "string", "identityFile", "a path");
+  check(typeof (scratchDir ?? "") === "string", "scratchDir", "a path");
+  check(typeof retentionMs === "number" && retentionMs > 0, "retentionMs", "milliseconds above 0, or Infinity");
+  const isInterval = Number.isFinite(rehearsalIntervalMs) && rehearsalIntervalMs >= 0;
+  check(isInterval, "rehearsalIntervalMs", "milliseconds, or 0 for no rehearsals");
+}
+
+function showBackup(backup: BackupService, metrics: PrometheusMetrics, clock: Clock): void {
+  metrics.beforeScrape(() => {
+    for (const sample of backupSamples(backup.state, clock.wallNow())) metrics.set(...sample);
+  });
+}
+
+function backupEndpoints(backup: BackupService, member: Member, clock: Clock): ReadonlyMap<string, HttpHandler> {
+  const page = onlyGet(async (request) => {
+    const mayRead = await isUser(member, request);
+    const body = JSON.stringify(contentOf(backup, mayRead, clock.wallNow()));
+    return { status: 200, headers: { "content-type": "application/json" }, body };
+  });
+  return new Map([[BACKUP_PATH, page]]);
+}
+
+/** It has ages, so that the reader's clock does not matter. What is unknown is left out. */
+function contentOf({ url, state }: BackupService, mayRead: boolean, now: number): object {
+  const { duty, isConditional, timeline, durableIndex, rehearsal, restore } = state;
+  const age = (at: number): number | undefined => (at === 0 ? undefined : Math.max(0, now - at) / 1000);
+  return {
+    url: mayRead ? url : undefined,
+    duty,
+    isConditional,
+    isEncrypted: state.isEncrypted,
+    recipientsId: state.recipientsId,
+    timeline,
+    lastIndex: durableIndex,
+    lagSeconds: lagMsOf(state, now) / 1000,
+    uploadAgeSeconds: age(state.uploadedAt),
+    snapshotAgeSeconds: age(state.snapshotAt),
+    rehearsalAgeSeconds: age(rehearsal?.at ?? 0),
+    rehearsalOutcome: rehearsal?.outcome,
+    rehearsalOverdueSeconds: age(state.rehearsalDueAt),
+    restore: restore && Math.abs(now - restore.at) < RESTORE_SHOWN_MS ? restore : undefined,
+    problems: state.problems.map(({ task, code, reason }) => ({ task, code, reason: mayRead ? reason : undefined })),
+  };
+}

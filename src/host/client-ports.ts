@@ -1,0 +1,349 @@
+/**
+ * The client ports of a member in this process: gRPC and HTTP on the same URLs or on separate ones, and additional URLs for metrics, each with or
+ * without TLS. All options are checked before anything is opened. The ports are bound before the member starts; connections wait until it serves.
+ *
+ * Invariant: URLs with the same host and port share one port. If it has an http and an https URL, the first byte of a connection decides.
+ */
+import {
+  type ClientHttpOptions,
+  type ClientPortDependencies,
+  type ClientPortOptions,
+  type ClientTraffic,
+  serveClientPort,
+  serveMetricsPort,
+  serveStandIn,
+  type ServablePort,
+  type StandInDependencies,
+} from "../server/api/index.js";
+import { RESERVED_FILE_DESCRIPTORS, PEER_CONNECTIONS_MAX } from "../base/limits.js";
+import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../net/grpc/index.js";
+import type { Address, Log, Platform } from "../base/platform/index.js";
+import { openFilesMax } from "../base/platform/node/index.js";
+import { loadTls, logRejectedConnection, type TlsSettings, http2CipherProblem } from "../net/tls/index.js";
+import { checkTlsOptions, type ClientTls, usesGeneratedCertificate, throwInvalidOptions, tlsSettings } from "./tls.js";
+
+/** Limits of client connections, as in etcd's flags of these names. */
+export interface ClientLimits {
+  /** Maximum number of concurrent calls on a connection; 100,000 by default. */
+  readonly maxConcurrentStreams?: number | undefined;
+  /** Minimum interval between the keepalive pings of a client; 0 selects gRPC's default of five minutes. */
+  readonly keepAliveMinMs?: number | undefined;
+  /** Idle time before a keepalive ping is sent. Where this or the timeout is 0, both have their defaults. */
+  readonly keepAliveIntervalMs?: number | undefined;
+  /** Time to wait for the answer to a ping before the connection is closed. */
+  readonly keepAliveTimeoutMs?: number | undefined;
+}
+
+/** Where clients are served, and how. */
+export interface ClientPortsOptions {
+  /** `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` or `unixs://PATH`. */
+  readonly listenClientUrls: readonly string[];
+  /** If there are any, HTTP is served only at these, and `listenClientUrls` serve only gRPC. */
+  readonly listenClientHttpUrls: readonly string[];
+  readonly listenMetricsUrls: readonly string[];
+  readonly clientTls: ClientTls | undefined;
+  readonly clientLimits: ClientLimits | undefined;
+  /** The JSON gateway, and the access rules for HTTP. */
+  readonly http: Partial<ClientHttpOptions> | undefined;
+  /** Whether there is a peer port, too, which needs some of the connections. */
+  readonly servesPeers: boolean;
+}
+
+/** A port with all of its URLs. */
+interface PlannedPort {
+  readonly address: Address;
+  readonly urls: readonly ClientUrl[];
+  readonly traffic: ClientTraffic | "metrics";
+}
+
+interface ClientUrl {
+  readonly flag: string;
+  readonly text: string;
+  readonly secure: boolean;
+  /** Host and port, or the path. URLs with the same one share a port. */
+  readonly endpoint: string;
+  /** Without the port and IPv6's brackets; empty for a unix socket. */
+  readonly host: string;
+  readonly address: Address;
+}
+
+/**
+ * Rejects the options that etcd rejects at startup.
+ *
+ * @throws MemberError `OPTIONS_INVALID`, TlsError `TLS_INVALID`
+ */
+export function checkClientPorts(options: ClientPortsOptions): void {
+  const { clientTls = {} } = options;
+  const { certFile, keyFile, clientCertFile, clientKeyFile, cipherSuites = [] } = clientTls;
+  const ports = plannedPorts(options);
+  const urls = ports.flatMap((planned) => planned.urls);
+  checkTlsOptions(clientTls);
+  const secure = urls.find((url) => url.secure);
+  if (secure === undefined) return; // etcd ignores the files then
+  if (!usesGeneratedCertificate(clientTls) && certFile === undefined && keyFile === undefined) {
+    throwInvalidOptions(
+      secure.flag === "--listen-metrics-urls"
+        ? `${secure.flag}=${secure.text}: client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url`
+        : `${secure.flag}: TLS key/cert (--cert-file, --key-file) must be provided for client url ${secure.text} with HTTPS scheme (or --auto-tls)`,
+    );
+  }
+  if ((certFile === undefined) !== (keyFile === undefined)) {
+    throwInvalidOptions("--cert-file and --key-file must be set together");
+  }
+  if ((clientCertFile === undefined) !== (clientKeyFile === undefined)) {
+    throwInvalidOptions("--client-cert-file and --client-key-file must be set together");
+  }
+  // Go's servers for gRPC alone and for metrics do not check this.
+  const servesHttp = ports.some((planned) => isSecure(planned) && /http/.test(planned.traffic));
+  const why = servesHttp ? http2CipherProblem(cipherSuites) : undefined;
+  if (why !== undefined) throwInvalidOptions(`--cipher-suites: ${why}`);
+}
+
+/** @throws MemberError `OPTIONS_INVALID` for a URL that cannot be served */
+function plannedPorts(options: ClientPortsOptions): PlannedPort[] {
+  const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = options;
+  const split = listenClientHttpUrls.length > 0;
+  const clients = group("--listen-client-urls", listenClientUrls, split ? "grpc" : "grpc+http");
+  const http = group("--listen-client-http-urls", listenClientHttpUrls, "http");
+  const both = http.find((one) => clients.some((other) => isSamePort(one, other)));
+  if (both !== undefined) {
+    throwInvalidOptions(
+      `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${both.urls[0]!.text}: use a separate port for HTTP`,
+    );
+  }
+  return [...clients, ...http, ...group("--listen-metrics-urls", listenMetricsUrls, "metrics")];
+}
+
+/** Port 0 is a different port each time. */
+function isSamePort(one: PlannedPort, other: PlannedPort): boolean {
+  return one.urls[0]!.endpoint === other.urls[0]!.endpoint && !(one.address.kind === "tcp" && one.address.port === 0);
+}
+
+function group(flag: string, texts: readonly string[], traffic: PlannedPort["traffic"]): PlannedPort[] {
+  const byEndpoint = new Map<string, ClientUrl[]>();
+  for (const url of texts.map((text) => parse(flag, text))) {
+    byEndpoint.set(url.endpoint, [...(byEndpoint.get(url.endpoint) ?? []), url]);
+  }
+  return [...byEndpoint.values()].map((urls) => ({ address: urls[0]!.address, urls, traffic }));
+}
+
+/** The address for localhost, since Go resolves it to IPv4 first. */
+const LOCALHOST = "127.0.0.1";
+
+function parse(flag: string, text: string): ClientUrl {
+  const unix = /^(unixs?):\/\/(.+)$/.exec(text);
+  if (unix !== null) {
+    const [, scheme, path] = unix as unknown as [string, string, string];
+    return { flag, text, secure: scheme === "unixs", endpoint: path, host: "", address: { kind: "unix", path } };
+  }
+  const match = /^(https?):\/\/(\[[^\]]+\]|[^/:]*):(\d+)\/?$/.exec(text);
+  if (match === null) {
+    throwInvalidOptions(`${flag}: "${text}" is not supported; use http(s)://HOST:PORT or unix(s)://PATH`);
+  }
+  const [, scheme, shown, port] = match as unknown as [string, string, string, string];
+  const host = shown.replace(/^\[|\]$/g, "");
+  const bound = host === "localhost" ? LOCALHOST : host === "" ? "::" : host;
+  return {
+    flag,
+    text,
+    secure: scheme === "https",
+    endpoint: `${shown}:${port}`,
+    host,
+    address: { kind: "tcp", host: bound, port: Number(port) },
+  };
+}
+
+/** The address as in the log. */
+function addressText(address: Address): string {
+  if (address.kind === "unix") return address.path;
+  return `${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
+}
+
+function urlText({ secure }: ClientUrl, address: Address): string {
+  const scheme = address.kind === "unix" ? "unix" : "http";
+  return `${scheme}${secure ? "s" : ""}://${addressText(address)}`;
+}
+
+interface BoundClientPort extends PlannedPort {
+  readonly port: BoundPort;
+}
+
+/** Bound ports, which do not serve yet. */
+export class BoundClientPorts {
+  /** The URLs for gRPC, with the ports that the system chose. */
+  readonly clientUrls: readonly string[];
+  readonly httpUrls: readonly string[];
+  readonly metricsUrls: readonly string[];
+  readonly #ports: readonly BoundClientPort[];
+  readonly #clientTls: PortTls | undefined;
+  readonly #metricsTls: PortTls | undefined;
+  readonly #options: ClientPortsOptions;
+  readonly #log: Log;
+  #isLent = false;
+
+  private constructor(
+    options: ClientPortsOptions,
+    ports: readonly BoundClientPort[],
+    tls: TlsSettings | undefined,
+    log: Log,
+  ) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#log = log;
+    if (tls !== undefined) {
+      // A client's certificate may be for any address, but not on the metrics port, where it is checked like that of a member.
+      this.#clientTls = portTls({ ...tls, anyClientAddress: true }, log);
+      if (ports.some((planned) => planned.traffic === "metrics" && isSecure(planned)))
+        this.#metricsTls = portTls(tls, log);
+    }
+    const urlsOf = (traffics: readonly PlannedPort["traffic"][]): string[] =>
+      ports
+        .filter(({ traffic }) => traffics.includes(traffic))
+        .flatMap(({ urls, port }) => urls.map((url) => urlText(url, port.address)));
+    this.clientUrls = urlsOf(["grpc+http", "grpc"]);
+    this.httpUrls = urlsOf(["http"]);
+    this.metricsUrls = urlsOf(["metrics"]);
+  }
+
+  /** Binds all ports. @throws PortError, TlsError, DiskError; nothing is left open then */
+  static async bind(options: ClientPortsOptions, dataDir: string, platform: Platform): Promise<BoundClientPorts> {
+    const bound: BoundClientPort[] = [];
+    try {
+      const ports = plannedPorts(options);
+      const limits = connectionLimits(ports.length, options.servesPeers, platform);
+      for (const planned of ports) bound.push({ ...planned, port: await BoundPort.bind(planned.address, limits) });
+      const tls = await settingsOf(options, dataDir, platform);
+      return new BoundClientPorts(options, bound, tls, platform.log);
+    } catch (error) {
+      await closeAll(bound);
+      throw error;
+    }
+  }
+
+  /** Serves the waiting and all further connections. It can be called only once, or once after each `standIn`. */
+  serve(dependencies: ClientPortDependencies): SharedPort[] {
+    const { http, clientLimits } = this.#options;
+    const limits = limitsOf(clientLimits);
+    return this.#ports.map((planned) => {
+      const { urls, traffic } = planned;
+      const port = this.#servable(planned);
+      const { tls, allowPlaintext } = this.#securityOf(planned);
+      if (traffic === "metrics") {
+        for (const { text } of urls) this.#log.info("serving metrics", { address: text });
+        return serveMetricsPort(port, dependencies, { tls, allowPlaintext });
+      }
+      const served = serveClientPort(port, dependencies, { ...limits, traffic, http, tls, allowPlaintext });
+      this.#log.info("ready to serve client requests");
+      const where = { traffic, address: addressText(served.address) };
+      if (allowPlaintext) this.#log.info("serving client traffic insecurely; this is strongly discouraged!", where);
+      if (tls !== undefined) this.#log.info("serving client traffic securely", where);
+      return served;
+    });
+  }
+
+  /** Answers in place of a member until the next `serve`. From now on the addresses stay bound until `close`. */
+  standIn(dependencies: StandInDependencies): SharedPort[] {
+    this.#isLent = true;
+    return this.#ports.map((planned) => {
+      const http = planned.traffic === "metrics" ? undefined : this.#options.http;
+      return serveStandIn(this.#servable(planned), dependencies, { http, ...this.#securityOf(planned) });
+    });
+  }
+
+  #servable({ port }: BoundClientPort): ServablePort {
+    return this.#isLent ? { serve: (dependencies) => port.lend(dependencies) } : port;
+  }
+
+  #securityOf(planned: PlannedPort): { readonly tls: PortTls | undefined; readonly allowPlaintext: boolean } {
+    const tls = planned.traffic === "metrics" ? this.#metricsTls : this.#clientTls;
+    return { tls: isSecure(planned) ? tls : undefined, allowPlaintext: planned.urls.some((url) => !url.secure) };
+  }
+
+  /** Closes the ports of a member that did not start, or those that had a stand-in. */
+  async close(): Promise<void> {
+    await closeAll(this.#ports);
+  }
+}
+
+/** Minimum interval between warnings that connections are rejected. */
+const WARNING_INTERVAL_MS = 60_000;
+/** The least share of the allowed open files for clients, even if the reserve needs more. */
+const SHARE_MIN = 1 / 4;
+
+/** Limits the connections of each port, so that enough open files are left for the log and for other members. */
+function connectionLimits(ports: number, servesPeers: boolean, { clock, log }: Platform): PortLimits {
+  const filesMax = openFilesMax();
+  if (filesMax === undefined) return {};
+  const reserved = RESERVED_FILE_DESCRIPTORS + (servesPeers ? PEER_CONNECTIONS_MAX : 0);
+  const connectionsMax = Math.max(1, Math.floor(Math.max(filesMax - reserved, filesMax * SHARE_MIN) / ports));
+  let warnedAt = -Infinity;
+  const onFull = (): void => {
+    if (clock.now() - warnedAt < WARNING_INTERVAL_MS) return;
+    warnedAt = clock.now();
+    log.warn("client connections are rejected: the limit of open files is reached (ulimit -n)", {
+      "max-connections": connectionsMax,
+    });
+  };
+  return { connectionsMax, onFull };
+}
+
+const isSecure = ({ urls }: PlannedPort): boolean => urls.some((url) => url.secure);
+
+async function closeAll(ports: readonly BoundClientPort[]): Promise<void> {
+  await Promise.all(ports.map(({ port }) => port.close()));
+}
+
+/** The settings for TLS; undefined where no URL uses it. Certificates are not read then, as in etcd. */
+async function settingsOf(
+  options: ClientPortsOptions,
+  dataDir: string,
+  platform: Platform,
+): Promise<TlsSettings | undefined> {
+  const { clientTls = {} } = options;
+  const urls = plannedPorts(options).flatMap((planned) => planned.urls);
+  const given = clientTls.certFile !== undefined || clientTls.keyFile !== undefined;
+  for (const { text } of urls.filter(({ secure, flag }) => !secure && flag !== "--listen-metrics-urls")) {
+    const fields = { "client-url": text };
+    if (given) platform.log.warn(`${PLAIN} while key and cert files are present; ignoring key and cert files`, fields);
+    if (clientTls.clientCertAuth === true) {
+      platform.log.warn(`${PLAIN} while --client-cert-auth is enabled; ignoring client cert auth for this URL`, fields);
+    }
+  }
+  if (!urls.some(({ secure }) => secure)) return undefined;
+  if (given && clientTls.auto === true) platform.log.warn("ignoring client auto TLS since certs given");
+  const hosts = urls.map(({ host }) => host).filter((host) => host !== "");
+  return tlsSettings(clientTls, { dataDir, port: "client", hosts }, platform);
+}
+
+const PLAIN = "scheme is http or unix";
+
+function portTls(settings: TlsSettings, log: Log): PortTls {
+  const { server } = loadTls(settings, log);
+  return {
+    options: () => server.options(),
+    refresh: (listening) => server.refresh(listening),
+    rejectionReason: (socket) => server.rejectionReason(socket),
+    commonName: (socket) => server.commonName(socket),
+    refused: (socket, why) => logRejectedConnection(log, "rejected connection on client endpoint", socket, why),
+  };
+}
+
+/** gRPC's default, which applies where etcd sets none. */
+const KEEP_ALIVE_MIN_MS = 300_000;
+
+/** Where a time is 0, etcd uses gRPC's defaults. */
+function limitsOf({
+  maxConcurrentStreams,
+  keepAliveMinMs,
+  keepAliveIntervalMs,
+  keepAliveTimeoutMs,
+}: ClientLimits = {}): ClientPortOptions {
+  const isSet = keepAliveIntervalMs !== undefined && keepAliveTimeoutMs !== undefined;
+  return {
+    ...(maxConcurrentStreams === undefined ? {} : { streamsMax: maxConcurrentStreams }),
+    ...(keepAliveMinMs === undefined ? {} : { pingGapMsMin: keepAliveMinMs > 0 ? keepAliveMinMs : KEEP_ALIVE_MIN_MS }),
+    ...(isSet && keepAliveIntervalMs > 0 && keepAliveTimeoutMs > 0
+      ? { keepAliveMs: keepAliveIntervalMs, keepAliveTimeoutMs }
+      : {}),
+  };
+}

@@ -1,0 +1,104 @@
+/**
+ * Autopilot's journal for clients: `GET /walnut/autopilot`, and the reason why a member does not serve.
+ *
+ * Invariant: names of members, URLs and paths go only to a client that may read the member list. Anybody else gets the fixed words that
+ * `/metrics` has, too, and the times.
+ */
+import { CodedError } from "../base/errors.js";
+import type { ClientSecurity } from "../net/grpc/handler.js";
+import type { HttpHandler, HttpRequest } from "../net/grpc/index.js";
+import { onlyGet } from "../server/api/index.js";
+import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";
+import type { Member } from "../server/member/index.js";
+
+const JOURNAL_PATH = "/walnut/autopilot";
+
+export interface JournalPageOptions {
+  readonly name: string;
+  readonly settings: AutopilotSettings;
+  /** Whether the common name of a client's certificate is a user. */
+  readonly clientCertAuth: boolean;
+}
+
+export class JournalPage {
+  readonly #options: JournalPageOptions;
+  readonly #journal: Journal;
+  /** The newest one that has read its data. */
+  #booted: Member | undefined;
+
+  constructor(options: JournalPageOptions, journal: Journal) {
+    this.#options = options;
+    this.#journal = journal;
+  }
+
+  onBooted(member: Member): void {
+    this.#booted = member;
+  }
+
+  /** @param member undefined while none serves */
+  endpoints(member: Member | undefined): ReadonlyMap<string, HttpHandler> {
+    return new Map([
+      [
+        JOURNAL_PATH,
+        onlyGet(async (request) => {
+          const mayRead = member === undefined ? this.#mayReadNow(request.security) : await isUser(member, request);
+          const body = JSON.stringify(this.#content(member !== undefined, mayRead));
+          return { status: 200, headers: { "content-type": "application/json" }, body };
+        }),
+      ],
+    ]);
+  }
+
+  /** Why no member serves. */
+  reason(security: ClientSecurity | undefined): string {
+    const { waits } = this.#journal.content();
+    const wait = waits.find(({ needsPerson }) => needsPerson) ?? waits[0];
+    if (wait === undefined) return "the member is starting or stopping";
+    const reason = this.#mayReadNow(security) ? wait.reason : "its log has the reason";
+    return `the member waits (${wait.name}): ${reason}`;
+  }
+
+  #content(isServing: boolean, mayRead: boolean): object {
+    const { name, settings } = this.#options;
+    const { actions, waits } = this.#journal.content();
+    const shown = (row: JournalRow): object => ({
+      ...row,
+      at: new Date(row.at).toISOString(),
+      reason: mayRead ? row.reason : undefined,
+    });
+    return {
+      name: mayRead ? name : undefined,
+      parts: settings.parts,
+      isServing,
+      actions: actions.map(shown),
+      waits: waits.map((wait) => ({
+        ...shown(wait),
+        choices: wait.choices?.map(({ kind, command, effect }) => (mayRead ? { kind, command, effect } : { kind })),
+      })),
+    };
+  }
+
+  /**
+   * Without a member no token can be checked, and without data it is unknown whether authentication is on. It is taken to be on if this member
+   * is set up to join such a cluster.
+   */
+  #mayReadNow(security: ClientSecurity | undefined): boolean {
+    const { settings, clientCertAuth } = this.#options;
+    if (clientCertAuth && security?.commonName !== undefined) return true;
+    const couldJoin = settings.checksPeerCertificates || settings.rootPasswordFile !== undefined;
+    return !couldJoin && this.#booted?.steering.isAuthEnabled !== true;
+  }
+}
+
+/** The check of `MemberList`. */
+export async function isUser({ access }: Member, request: HttpRequest): Promise<boolean> {
+  const token = request.header("authorization");
+  const { signal, security } = request;
+  try {
+    await access.requireUser({ signal, commonName: security?.commonName, ...(token === undefined ? {} : { token }) });
+    return true;
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,156 @@
+/** A member with its ports, in this thread: what the command runs, and what `Walnut.start` runs for a program. Autopilot and the backup are loaded only for a member that has them. */
+import { mustSupportDataDirectories } from "../base/platform/node/systems.js";
+import type { Member } from "../server/member/index.js";
+import type { BoundClientPorts } from "./client-ports.js";
+import { EmbeddedMember } from "./embedded-member.js";
+import type { AutopilotOptions, ServerOptions } from "./options.js";
+import type { PilotControl, PilotedDependencies } from "./piloted-server.js";
+import { stopServing } from "./stop-serving.js";
+import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
+
+/** A member that serves. */
+interface Started {
+  readonly member: EmbeddedMember;
+  readonly urls: Pick<BoundClientPorts, "clientUrls" | "httpUrls" | "metricsUrls">;
+  parts(): Member;
+  stop(): Promise<void>;
+}
+
+type StartDependencies = Omit<PilotedDependencies, "onFailure">;
+
+/** A running member with its ports. */
+export class MemberServer {
+  /** The member, for calls without a network connection. It stays the same object when autopilot starts the member again. */
+  readonly member: EmbeddedMember;
+  /** The URLs for clients, with the ports that the system chose. */
+  readonly clientUrls: readonly string[];
+  /** The URLs for HTTP only; none where HTTP shares the client URLs. */
+  readonly clientHttpUrls: readonly string[];
+  /** The additional URLs for metrics. */
+  readonly metricsUrls: readonly string[];
+  readonly #started: Started;
+  #stopping: Promise<void> | undefined;
+
+  private constructor(started: Started) {
+    const { member, urls } = started;
+    this.#started = started;
+    this.member = member;
+    this.clientUrls = urls.clientUrls;
+    this.clientHttpUrls = urls.httpUrls;
+    this.metricsUrls = urls.metricsUrls;
+  }
+
+  /**
+   * Starts a member. Resolves when clients are served.
+   *
+   * @throws MemberError, the error of the module that failed, or the reason of the signal; nothing is left open then
+   */
+  static start(options: ServerOptions, control: PilotControl = {}): Promise<MemberServer> {
+    return keepingAlive(async () => new MemberServer(await start(options, control)));
+  }
+
+  /** The newest member with its parts, for Walnut's own code. */
+  get parts(): Member {
+    return this.#started.parts();
+  }
+
+  /** Waits for calls in progress, commits, and closes everything. A second call waits for the first. */
+  stop(): Promise<void> {
+    this.#stopping ??= keepingAlive(() => this.#started.stop());
+    return this.#stopping;
+  }
+}
+
+async function start(options: ServerOptions, control: PilotControl): Promise<Started> {
+  if (options.platform === undefined) mustSupportDataDirectories(options.dataDir);
+  const platform = options.platform ?? platformOf(options.log, options.unsafeNoFsync ?? false);
+  if (options.unsafeNoFsync === true) {
+    platform.log.warn("nothing is synced to the disk: acknowledged writes are lost when the power fails", {
+      flag: "unsafe-no-fsync",
+    });
+  }
+  const { autopilot } = options;
+  const backup = options.backup && (await (await import("./backup.js")).openBackup(options.backup, options, platform));
+  try {
+    const started = await (autopilot === undefined
+      ? startOnce(options, { platform, control, backup })
+      : startPiloted(autopilot, options, { platform, control, backup }));
+    return { ...started, stop: () => inTurn(started.stop(), () => backup?.service.close()) };
+  } catch (error) {
+    await backup?.service.close();
+    throw error;
+  }
+}
+
+async function startOnce(options: ServerOptions, { platform, control, backup }: StartDependencies): Promise<Started> {
+  const surroundings = await Surroundings.open(options, platform);
+  try {
+    const member = await surroundings.startMember(platform, {}, undefined, {
+      ...control,
+      onBooted: ({ clusterId }) => Promise.resolve(backup?.service.answerFor(clusterId.toString(16))),
+    });
+    backup?.showIn(surroundings.metrics);
+    const ports = surroundings.serve(member, undefined, backup?.endpoints(member));
+    backup?.follow(member, surroundings.memberOptions());
+    control.onMember?.(member);
+    return {
+      member: new EmbeddedMember(member),
+      urls: surroundings.ports,
+      parts: () => member,
+      stop: () => {
+        const stopped = inTurn(stopServing(member, ports), () => backup?.service.unfollow());
+        return inTurn(stopped, () => surroundings.requestLog?.close());
+      },
+    };
+  } catch (error) {
+    await surroundings.close();
+    throw error;
+  }
+}
+
+async function startPiloted(
+  autopilot: AutopilotOptions,
+  options: ServerOptions,
+  { platform, control, backup }: StartDependencies,
+): Promise<Started> {
+  const { autopilotSettingsOf } = await import("./autopilot-options.js");
+  const { PilotedServer } = await import("./piloted-server.js");
+  const settings = autopilotSettingsOf(autopilot, options);
+  const surroundings = await Surroundings.open(options, platform);
+  let newest: Member | undefined;
+  let embedded: EmbeddedMember | undefined;
+  const onMember = (member: Member | undefined): void => {
+    if (member !== undefined) {
+      newest = member;
+      EmbeddedMember.follow((embedded ??= new EmbeddedMember(member)), member);
+    }
+    control.onMember?.(member);
+  };
+  const { onFailure } = options;
+  const server = new PilotedServer(settings, surroundings, {
+    platform,
+    control: { ...control, onMember },
+    backup,
+    onFailure,
+  });
+  const closeLog = (): Promise<void> | undefined => surroundings.requestLog?.close();
+  await server.start().catch(async (error: unknown) => {
+    await closeLog();
+    throw error;
+  });
+  return {
+    member: embedded!,
+    urls: surroundings.ports,
+    parts: () => newest!,
+    stop: () => inTurn(server.stop(), closeLog),
+  };
+}
+
+/** The second step is also taken if the first fails. */
+async function inTurn(first: Promise<void>, second: () => Promise<void> | undefined): Promise<void> {
+  try {
+    await first;
+  } finally {
+    await second();
+  }
+}

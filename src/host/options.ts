@@ -1,0 +1,81 @@
+/** The options of a member in this process. */
+import type { ClientHttpOptions } from "../server/api/index.js";
+import type { AutopilotPart } from "../autopilot/index.js";
+import type { BackupOptions } from "../backup/service/contract.js";
+import type { CredentialsOptions } from "../server/credentials/index.js";
+import type { Log, Platform } from "../base/platform/index.js";
+import type { NodePlatformOptions } from "../base/platform/node/index.js";
+import type { BootProgress, MemberOptions } from "../server/member/index.js";
+import type { ClientLimits } from "./client-ports.js";
+import type { PeerTimeouts } from "./peer-port.js";
+import type { ClientTls, PeerTls } from "./tls.js";
+
+/** What autopilot looks after, and how (docs/autopilot.md). */
+export interface AutopilotOptions {
+  /** All by default. */
+  readonly parts?: readonly AutopilotPart[] | undefined;
+  /** A whole number, 0 or more; 1 by default. A leader hands over to a working voter with a higher one. */
+  readonly leaderPriority?: number | undefined;
+  /** Path of a file with one `name=URL` for each member. It replaces `initialCluster`, and is read again while the member runs. */
+  readonly membersFile?: string | undefined;
+  /** Path of a file with the password of root. A member needs it to join where authentication is on and members have no certificates. */
+  readonly rootPasswordFile?: string | undefined;
+}
+
+/** The options of a member in this process. Only `dataDir` is required. */
+export interface ServerOptions {
+  /** Path of the data directory, which is created if it is missing. Every member needs its own. */
+  readonly dataDir: string;
+  /** URLs to listen on for clients: `http://HOST:PORT` or `unix://PATH`, with TLS `https` or `unixs`. Port 0 selects a free port. `http://127.0.0.1:0` by default. */
+  readonly listenClientUrls?: readonly string[];
+  /** URLs to listen on for HTTP only. `listenClientUrls` then serve only gRPC. */
+  readonly listenClientHttpUrls?: readonly string[];
+  /** Additional URLs to listen on for metrics and health. */
+  readonly listenMetricsUrls?: readonly string[];
+  /** TLS for clients: for https and unixs URLs. */
+  readonly clientTls?: ClientTls | undefined;
+  /** Limits of client connections. */
+  readonly clientLimits?: ClientLimits | undefined;
+  /** Client URLs to advertise; those that the member listens on by default. */
+  readonly advertiseClientUrls?: readonly string[];
+  /** URLs to listen on for other members, `http://HOST:PORT` or `https://HOST:PORT`; no peer port by default. */
+  readonly listenPeerUrls?: readonly string[];
+  /** TLS between members: for https peer URLs. */
+  readonly peerTls?: PeerTls | undefined;
+  /** Timeouts of connections between members. */
+  readonly peerTimeouts?: PeerTimeouts;
+  /** Connect to other members from the first advertised IP address that is not a loopback address (etcd's feature gate `SetMemberLocalAddr`). */
+  readonly dialFromAdvertisedAddress?: boolean;
+  /** Tokens and password hashes: etcd's `--auth-token`, `--auth-token-ttl` and `--bcrypt-cost`, with its defaults. */
+  readonly auth?: Partial<CredentialsOptions>;
+  /** The JSON gateway and the access rules for HTTP: etcd's `--enable-grpc-gateway`, `--cors` and `--host-whitelist`, with its defaults. */
+  readonly http?: Partial<ClientHttpOptions>;
+  /** All other options of the member, as in etcd's flags. */
+  readonly member?: Partial<Omit<MemberOptions, "dataDir" | "advertiseClientUrls">>;
+  /** Turns autopilot on. */
+  readonly autopilot?: AutopilotOptions | undefined;
+  /** Backs the cluster up continuously to a URL. */
+  readonly backup?: BackupOptions | undefined;
+  /** `"silent"` (the default), the format and outputs of the log, or a custom logger. */
+  readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log };
+  /** Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's `--unsafe-no-fsync`). For tests. */
+  readonly unsafeNoFsync?: boolean;
+  /** Path of a file or named pipe that gets a JSON line for each request (docs/request-log.md). */
+  readonly requestLog?: string | undefined;
+  /** Serve profiles of this process below `/debug/pprof/` on the client URLs (etcd's `--enable-pprof`). */
+  readonly enablePprof?: boolean;
+  /** Report NOT_SERVING in the health service while the member defragments (etcd's feature gate `StopGRPCServiceOnDefrag`). */
+  readonly stopServiceOnDefragmentation?: boolean;
+  /** Milliseconds after which a unary call is logged as slow (etcd's `--warning-unary-request-duration`); 300 by default. */
+  readonly slowCallMs?: number;
+  /** Replaces Node's disk, clock, network and random numbers. For tests. */
+  readonly platform?: Platform;
+  /** Include metrics of the whole process, such as its memory. For a process that only runs the member. */
+  readonly processMetrics?: boolean;
+  /** Include the duration of every call in the metrics (etcd's `--metrics extensive`). */
+  readonly extensiveMetrics?: boolean;
+  /** Called during a long start. */
+  readonly onBootProgress?: (progress: BootProgress) => void;
+  /** Called when the member has failed, because of a disk error or a bug. It acknowledges no further writes: stop it, and end the process. */
+  readonly onFailure?: (error: unknown) => void;
+}

@@ -1,0 +1,188 @@
+/**
+ * Connects autopilot to real ports. Each start of the member has a new peer port, new tokens and new metrics, like a new process. The client
+ * ports stay bound all the time, so that no probe fails and no other program takes a port that the system chose.
+ *
+ * Invariant: the client ports are served either by the member or by the stand-in.
+ */
+import type { Platform, Timer } from "../base/platform/index.js";
+import { serverVersionOf } from "../base/versions/index.js";
+import type { SharedPort } from "../net/grpc/index.js";
+import { Autopilot, Journal, type AutopilotSettings, type Ports } from "../autopilot/index.js";
+import type { Member, MemberHooks, MemberOptions } from "../server/member/index.js";
+import { WAITING_ELECTIONS, type StartControl } from "../server/member/member.js";
+import type { HostedBackup } from "./backup.js";
+import { JournalPage } from "./journal-page.js";
+import { GRACE_MS, stopServing } from "./stop-serving.js";
+import type { Surroundings } from "./surroundings.js";
+
+/** For a caller that follows the member through its starts. */
+export interface PilotControl extends StartControl {
+  /** Called when a member begins to serve, and with undefined when it stops. */
+  readonly onMember?: (member: Member | undefined) => void;
+  /** Called at intervals while autopilot keeps the member from serving. */
+  readonly onAutopilotWait?: (reason: string) => void;
+  /** Whether a learner counts as waiting until it is promoted, also without the part `members`. For a program that has no other member to turn to. */
+  readonly awaitsPromotion?: boolean;
+}
+
+export interface PilotedDependencies {
+  readonly platform: Platform;
+  readonly control: PilotControl;
+  readonly backup: HostedBackup | undefined;
+  readonly onFailure: ((error: unknown) => void) | undefined;
+}
+
+export class PilotedServer {
+  readonly #d: PilotedDependencies;
+  readonly #options: MemberOptions;
+  readonly #journal: Journal;
+  readonly #page: JournalPage;
+  readonly #autopilot: Autopilot;
+  readonly #managesMembers: boolean;
+  #surroundings: Surroundings;
+  #standIn: { readonly ports: readonly SharedPort[]; readonly reports: Timer } | undefined;
+  #closing: Promise<unknown> | undefined;
+
+  constructor(settings: AutopilotSettings, surroundings: Surroundings, dependencies: PilotedDependencies) {
+    const { platform } = dependencies;
+    const options = surroundings.memberOptions();
+    this.#d = dependencies;
+    this.#options = options;
+    this.#managesMembers = settings.parts.includes("members");
+    this.#surroundings = surroundings;
+    this.#journal = new Journal(platform);
+    this.#page = new JournalPage({ ...options, settings }, this.#journal);
+    this.#autopilot = new Autopilot(settings, options, {
+      platform,
+      journal: this.#journal,
+      loadDoctor: async () => (await import("../autopilot/repair/examine.js")).autopilotDoctor,
+      backup: dependencies.backup?.service,
+      reopen: () => this.#reopen(),
+      onFailure: (error) => void this.#fail(error),
+    });
+  }
+
+  /** Resolves when a member serves. @throws as `Autopilot.start`, or the reason of the signal; nothing is left open then */
+  async start(): Promise<void> {
+    const { signal } = this.#d.control;
+    const cancel = (): void => void this.#autopilot.stop().catch(() => undefined); // the start reports the outcome
+    signal?.addEventListener("abort", cancel);
+    try {
+      const started = this.#autopilot.start(this.#portsOfRun());
+      if (signal?.aborted === true) cancel();
+      await started;
+      signal?.throwIfAborted();
+    } catch (error) {
+      await this.stop().catch(() => undefined); // the first failure is the one to report
+      signal?.throwIfAborted();
+      throw error;
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+    }
+  }
+
+  async stop(): Promise<void> {
+    try {
+      await this.#autopilot.stop();
+    } finally {
+      await this.#closeClientPorts();
+    }
+  }
+
+  async #fail(cause: unknown): Promise<void> {
+    await this.#closeClientPorts();
+    this.#d.onFailure?.(cause);
+  }
+
+  async #reopen(): Promise<Ports> {
+    this.#surroundings = await this.#surroundings.next();
+    return this.#portsOfRun();
+  }
+
+  #portsOfRun(): Ports {
+    const surroundings = this.#surroundings;
+    const { metrics } = surroundings;
+    const { backup } = this.#d;
+    const { onMember } = this.#d.control;
+    let served: readonly SharedPort[] = [];
+    metrics.beforeScrape(() => this.#journal.writeTo(metrics));
+    backup?.showIn(metrics);
+    this.#beginStandIn();
+    return {
+      transport: surroundings.peers,
+      startMember: (options, hooks) => this.#startMember(options, hooks),
+      serve: (member) => {
+        const pages = new Map([...this.#page.endpoints(member), ...(backup?.endpoints(member) ?? [])]);
+        served = surroundings.serve(member, undefined, pages);
+        void this.#endStandIn();
+        onMember?.(member);
+      },
+      close: async (member) => {
+        try {
+          if (member === undefined) return;
+          onMember?.(undefined);
+          await stopServing(member, served, () => this.#beginStandIn());
+        } finally {
+          await surroundings.disconnect();
+        }
+      },
+    };
+  }
+
+  async #startMember(options: MemberOptions, hooks: MemberHooks): Promise<Member> {
+    const { platform, control } = this.#d;
+    const { onWaiting, initialRootPassword, awaitsPromotion = false } = control;
+    const member = await this.#surroundings.startMember(platform, options, undefined, {
+      ...hooks,
+      initialRootPassword,
+      ...(onWaiting === undefined ? {} : { onWaiting }),
+      onBooted: async (booted) => {
+        this.#page.onBooted(booted);
+        await hooks.onBooted?.(booted);
+      },
+    });
+    // Clients of etcd 3.5 give up at a learner, but go on to another member at the stand-in.
+    if (awaitsPromotion || this.#managesMembers) await this.#untilVoter(member, hooks);
+    return member;
+  }
+
+  /** @throws the cause of the run's end; the member is stopped then */
+  async #untilVoter(member: Member, { signal }: MemberHooks): Promise<void> {
+    const { clock } = this.#d.platform;
+    const hasEnded = (): boolean => signal?.aborted === true;
+    while (member.cluster.isLearner() && !hasEnded())
+      await new Promise<void>((resolve) => void clock.after(this.#options.heartbeatMs, resolve));
+    if (!hasEnded()) return;
+    await member.stop();
+    signal?.throwIfAborted();
+  }
+
+  #beginStandIn(): void {
+    if (this.#standIn !== undefined) return;
+    const { clock } = this.#d.platform;
+    const { emulate, electionMs } = this.#options;
+    const ports = this.#surroundings.ports.standIn({
+      clock,
+      reason: (security) => this.#page.reason(security),
+      metricsPage: () => this.#surroundings.metrics.exposition(serverVersionOf(emulate, undefined)),
+      monitoringEndpoints: this.#page.endpoints(undefined),
+    });
+    const reports = clock.every(WAITING_ELECTIONS * electionMs, () => {
+      for (const { reason } of this.#journal.content().waits) this.#d.control.onAutopilotWait?.(reason);
+    });
+    this.#standIn = { ports, reports };
+  }
+
+  /** Its clients are told to connect again. */
+  async #endStandIn(): Promise<void> {
+    const standIn = this.#standIn;
+    this.#standIn = undefined;
+    standIn?.reports.cancel();
+    await Promise.all(standIn?.ports.map((port) => port.stop(GRACE_MS)) ?? []);
+  }
+
+  #closeClientPorts(): Promise<unknown> {
+    this.#closing ??= Promise.all([this.#surroundings.ports.close(), this.#endStandIn()]);
+    return this.#closing;
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * Everything around a member in this process: its open ports, its credentials and its metrics. The ports are bound before the member starts, and
+ * serve when there is one.
+ */
+import { urlAsPathFault } from "../base/url-as-path.js";
+import { ClientUsage, profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../server/api/index.js";
+import type { Credentials } from "../server/auth/index.js";
+import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../server/credentials/index.js";
+import type { HandlerTable, HttpHandler, SharedPort } from "../net/grpc/index.js";
+import { PEER_METRICS } from "../server/peer/index.js";
+import type { Platform } from "../base/platform/index.js";
+import { silentLog } from "../base/platform/log.js";
+import { nodePlatform } from "../base/platform/node/index.js";
+import { clearInterval, setInterval } from "../base/platform/node/real-time.js";
+import { absolutePath } from "../base/platform/node/systems.js";
+import {
+  defaultOptions,
+  Member,
+  METRICS,
+  type MemberHooks,
+  type MemberOptions,
+  type MemberServices,
+  type Metrics,
+  type PeerTransport,
+} from "../server/member/index.js";
+import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
+import type { ServerOptions } from "./options.js";
+import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
+import { RequestLogFile } from "./request-log-file.js";
+import { throwInvalidOptions, usesGeneratedCertificate } from "./tls.js";
+
+const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
+
+export class Surroundings {
+  readonly #options: ServerOptions;
+  readonly #platform: Platform;
+  readonly #metrics: PrometheusMetrics;
+  readonly #credentials: Credentials;
+  #peerPort: OpenPeerPort | undefined;
+  /** Updates the metrics that are read from the state of a replaced member. */
+  #refresh: (() => void) | undefined;
+  /** The client ports, with the URLs that the system chose. */
+  readonly ports: BoundClientPorts;
+  /** Shared with the next surroundings. Close it after the last member has stopped. */
+  readonly requestLog: RequestLogFile | undefined;
+
+  private constructor(
+    options: ServerOptions,
+    platform: Platform,
+    parts: Pick<Surroundings, "ports" | "requestLog"> & {
+      readonly metrics: PrometheusMetrics;
+      readonly credentials: Credentials;
+      readonly peerPort: OpenPeerPort | undefined;
+    },
+  ) {
+    this.#options = options;
+    this.#platform = platform;
+    this.#metrics = parts.metrics;
+    this.#credentials = parts.credentials;
+    this.#peerPort = parts.peerPort;
+    this.ports = parts.ports;
+    this.requestLog = parts.requestLog;
+  }
+
+  /**
+   * Checks the options and binds the ports: first, as in etcd, so that nothing is created on the disk if one is in use.
+   *
+   * @param former whose client ports are taken over
+   * @throws MemberError, PortError, PeerError, TlsError, DiskError; nothing is left open then
+   */
+  static async open(options: ServerOptions, platform: Platform, former?: Surroundings): Promise<Surroundings> {
+    const {
+      listenPeerUrls = [],
+      peerTls,
+      peerTimeouts,
+      dialFromAdvertisedAddress,
+      stopServiceOnDefragmentation,
+    } = options;
+    const clientOptions = {
+      listenClientUrls: options.listenClientUrls ?? ["http://127.0.0.1:0"],
+      listenClientHttpUrls: options.listenClientHttpUrls ?? [],
+      listenMetricsUrls: options.listenMetricsUrls ?? [],
+      clientTls: options.clientTls,
+      clientLimits: options.clientLimits,
+      http: options.http,
+      servesPeers: listenPeerUrls.length > 0,
+    };
+    checkClientPorts(clientOptions);
+    checkPeerPort({ listenPeerUrls, peerTls });
+    for (const path of [options.dataDir, options.member?.walDir ?? "", options.requestLog ?? ""]) {
+      const fault = urlAsPathFault(path, "give dataDir, walDir and requestLog as paths on this machine");
+      if (fault !== undefined) throwInvalidOptions(fault);
+    }
+    const dataDir = absolutePath(options.dataDir);
+    const metrics = new PrometheusMetrics({
+      features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },
+      processFigures: options.processMetrics ?? false,
+      extensive: options.extensiveMetrics ?? false,
+      figures: {
+        ...METRICS,
+        ...PEER_METRICS,
+        ...(options.autopilot && (await import("../autopilot/index.js")).AUTOPILOT_METRICS),
+        ...(options.backup && (await import("../backup/service/index.js")).BACKUP_METRICS),
+      },
+      replaces: former?.metrics,
+    });
+    const credentials = await credentialsOf(options, platform);
+    const peerPort = await openPeerPort(
+      {
+        listenPeerUrls,
+        peerTls,
+        peerTimeouts,
+        dialFromAdvertisedAddress,
+        dataDir,
+        electionMs: options.member?.electionMs,
+      },
+      options.member?.initialAdvertisePeerUrls,
+      { ...platform, metrics },
+    );
+    let requestLog = former?.requestLog;
+    try {
+      if (options.requestLog !== undefined)
+        requestLog ??= await RequestLogFile.open(options.requestLog, platform.clock);
+      const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
+      return new Surroundings(options, platform, { metrics, credentials, peerPort, ports, requestLog });
+    } catch (error) {
+      await requestLog?.close();
+      await peerPort?.peers.close();
+      throw error;
+    }
+  }
+
+  /** For a further start after `disconnect`: the same client ports, a new peer port at the same URLs, new tokens and metrics. @throws as `open` */
+  next(): Promise<Surroundings> {
+    return Surroundings.open({ ...this.#options, listenPeerUrls: this.peerUrls }, this.#platform, this);
+  }
+
+  get metrics(): PrometheusMetrics {
+    return this.#metrics;
+  }
+
+  /** The connections to other members; undefined without a peer port. */
+  get peers(): OpenPeerPort["peers"] | undefined {
+    return this.#peerPort?.peers;
+  }
+
+  /** The URLs for other members; none without a peer port. */
+  get peerUrls(): readonly string[] {
+    return this.#peerPort?.urls ?? [];
+  }
+
+  /**
+   * Starts a member. Another one may be started when this one has stopped; with a peer port, after `reopenPeerPort`.
+   *
+   * @param platform may have another disk and clock than the ports
+   * @param more options that are known only when the ports are open
+   * @param wrapPeers may replace the connections to other members
+   * @throws MemberError, or the error of the module that failed; the ports are still open then
+   */
+  async startMember(
+    platform = this.#platform,
+    more: Partial<MemberOptions> = {},
+    wrapPeers = (peers: PeerTransport): PeerTransport => peers,
+    hooks: Partial<MemberHooks> = {},
+  ): Promise<Member> {
+    const options = this.#options;
+    const peerPort = this.#peerPort;
+    const peers = peerPort === undefined ? {} : { peers: wrapPeers(peerPort.peers) };
+    const isOwn = platform === this.#platform;
+    const credentials = isOwn ? this.#credentials : await credentialsOf(options, platform); // tokens expire by the member's clock
+    const metrics = isOwn ? this.#metrics : this.#metricsOfNext();
+    const dependencies = { platform, metrics, credentials, ...peers };
+    return Member.start(dependencies, this.memberOptions(more), {
+      onFailure: (error) => options.onFailure?.(error),
+      ...hooks,
+      ...(options.onBootProgress === undefined ? {} : { onBootProgress: options.onBootProgress }),
+    });
+  }
+
+  /** With the defaults, and the URLs of these ports. */
+  memberOptions(more: Partial<MemberOptions> = {}): MemberOptions {
+    const options = this.#options;
+    const defaults = defaultOptions(absolutePath(options.dataDir));
+    const name = options.member?.name ?? defaults.name;
+    const peerUrls =
+      options.member?.initialAdvertisePeerUrls ?? this.#peerPort?.urls ?? defaults.initialAdvertisePeerUrls;
+    return {
+      ...defaults,
+      initialCluster: new Map([[name, peerUrls]]),
+      initialAdvertisePeerUrls: peerUrls,
+      ...options.member,
+      ...more,
+      clientCertAuth: authenticatesByCertificate(options),
+      advertiseClientUrls: options.advertiseClientUrls ?? this.ports.clientUrls,
+    };
+  }
+
+  /** The same metrics, which read their state only from the newest member. */
+  #metricsOfNext(): Metrics {
+    const metrics = this.#metrics;
+    if (this.#refresh === undefined) metrics.beforeScrape(() => this.#refresh?.());
+    return {
+      tally: (...series) => metrics.tally(...series),
+      observations: (...series) => metrics.observations(...series),
+      count: (...change) => metrics.count(...change),
+      set: (...change) => metrics.set(...change),
+      observe: (...change) => metrics.observe(...change),
+      beforeScrape: (refresh) => void (this.#refresh = refresh),
+    };
+  }
+
+  /**
+   * Serves the waiting and all further connections. Call it only once.
+   *
+   * @param wrap may replace the handlers of calls
+   * @param monitoringEndpoints for the client and the metrics ports
+   */
+  serve(
+    member: MemberServices,
+    wrap?: (handlers: HandlerTable) => HandlerTable,
+    monitoringEndpoints?: ReadonlyMap<string, HttpHandler>,
+  ): SharedPort[] {
+    const platform = this.#platform;
+    const metrics = this.#metrics;
+    return this.ports.serve({
+      clock: platform.clock,
+      member,
+      metrics,
+      exposition: (version) => metrics.exposition(version),
+      observer: new SlowCalls(metrics, platform, this.#options.slowCallMs),
+      usage: new ClientUsage({ clock: platform.clock, member, log: this.requestLog }),
+      log: platform.log,
+      showTraffic: metrics.show.bind(metrics),
+      serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
+      moreEndpoints: this.#options.enablePprof === true ? profileEndpoints() : new Map<string, HttpHandler>(),
+      monitoringEndpoints,
+      ...(wrap === undefined ? {} : { wrap }),
+    });
+  }
+
+  /** Closes the ports of a member that did not start. */
+  async close(): Promise<void> {
+    await this.ports.close();
+    await this.requestLog?.close();
+    await this.disconnect();
+  }
+
+  /** Closes the connections to other members. */
+  async disconnect(): Promise<void> {
+    await this.#peerPort?.peers.close();
+  }
+
+  /** Binds the peer port again after `disconnect`, at the same URLs. @throws PeerError */
+  async reopenPeerPort(): Promise<void> {
+    const { member } = this.#options;
+    const options = { ...this.#options, listenPeerUrls: this.peerUrls, electionMs: member?.electionMs };
+    const dependencies = { ...this.#platform, metrics: this.#metrics };
+    this.#peerPort = await openPeerPort(options, member?.initialAdvertisePeerUrls, dependencies);
+  }
+}
+
+const credentialsOf = ({ auth }: ServerOptions, platform: Platform): Promise<Credentials> =>
+  openCredentials(platform, { ...AUTH_DEFAULTS, ...auth });
+
+/** Whether clients log in with their certificates. With a generated server certificate they cannot. */
+function authenticatesByCertificate({ clientTls, member }: ServerOptions): boolean {
+  if (clientTls?.clientCertAuth !== true) return member?.clientCertAuth ?? false;
+  return !usesGeneratedCertificate(clientTls);
+}
+
+/** Node's platform, with the log of the options. */
+export function platformOf(log: ServerOptions["log"], unsafeNoFsync: boolean): Platform {
+  if (log === undefined || log === "silent") return { ...nodePlatform({ unsafeNoFsync }), log: silentLog };
+  if ("custom" in log) return { ...nodePlatform({ unsafeNoFsync }), log: log.custom };
+  return nodePlatform({ log, unsafeNoFsync });
+}
+
+/** The longest timer that Node supports. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Keeps the process running until `run` has finished: a member that starts or stops may have no open port, and nothing else does. */
+export async function keepingAlive<Result>(run: () => Promise<Result>): Promise<Result> {
+  const alive = setInterval(() => undefined, TIMER_MS_MAX);
+  try {
+    return await run();
+  } finally {
+    clearInterval(alive);
+  }
+}

@@ -1,0 +1,241 @@
+/** Reads the facts of a data directory without changing it. Memory use does not grow with the directory. */
+import { CodedError } from "../../base/errors.js";
+import { DiskError, silentLog, type Disk, type Platform } from "../../base/platform/index.js";
+import { memberIdText, type Member } from "../../storage/membership/member.js";
+import { parseSnapshotName } from "../../storage/snap/format.js";
+import { SnapshotError, SnapshotStore } from "../../storage/snap/index.js";
+import { readHistory, salvageHistory, type LogDamage, type LogHistory } from "../../storage/wal/history.js";
+import { walExists, WalError, type ScanOptions } from "../../storage/wal/index.js";
+import { readDamagedEnd } from "../../server/member/start/damaged-end.js";
+import { memberIds } from "../../server/member/start/force-new-cluster.js";
+import { layoutOf, maybeDataDirAround, type Layout } from "../../storage/data-directory/index.js";
+import { gatherStartFacts } from "../../server/member/start/start-facts.js";
+import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/member/start/start-plan.js";
+import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
+import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { Place } from "./other-place.js";
+import { readAlarms } from "./read-alarms.js";
+import { withHeldLog } from "../replay/held-log.js";
+import type { SalvageReport } from "../salvage/index.js";
+import { readDatabase, type DatabaseContent, type DatabaseReading, type Refusal } from "./read-database.js";
+import { readFileSystem, type FileSystemFacts } from "./read-file-system.js";
+import { readLoggedMembers } from "./read-members.js";
+
+/** The state of the log. A corrupted one is described by what is left of it. */
+export type LogReading =
+  | { readonly state: "missing" }
+  /** `salvage` includes the segments before a missing one, which a start ignores. */
+  | { readonly state: "ok"; readonly history: LogHistory; readonly salvage: LogHistory }
+  | {
+      readonly state: "damaged";
+      readonly refusal: Refusal;
+      readonly history: LogHistory;
+      readonly damage: readonly LogDamage[];
+    };
+
+/** A `.snap` file. */
+export interface SnapshotReading {
+  readonly name: string;
+  readonly index: number;
+  readonly term: number;
+  /** `unrecorded`: the log has no record of it, so it is not used. */
+  readonly state: "usable" | "damaged" | "unrecorded" | "of another cluster" | "not readable by this user";
+  /** IDs of the members in hexadecimal; empty if the file cannot be read. */
+  readonly members: readonly string[];
+  /** Whether a leader sent it, with a database that was not installed yet. Any other snapshot was made from entries of this member. */
+  readonly isReceived: boolean;
+}
+
+/** The state of a damaged `db` before its newest transaction: whole, and of this log. */
+export interface PreviousReading {
+  readonly txid: number;
+  readonly content: DatabaseContent;
+  /** What a start from it decides with. */
+  readonly start: StartFacts;
+}
+
+/** Everything that `judge` decides with. */
+export interface DirectoryFacts {
+  /** As the user named it. */
+  readonly directory: string;
+  /** The folder of the log if it is not in the directory. */
+  readonly walDir: string | undefined;
+  readonly layout: Layout;
+  readonly log: LogReading;
+  /** Whether the folder of the log exists, even if it is empty. */
+  readonly hasLogFolder: boolean;
+  readonly snapshots: readonly SnapshotReading[];
+  readonly db: DatabaseReading;
+  readonly previous: PreviousReading | undefined;
+  /** The alarms that are active after the last entry of the log. */
+  readonly alarms: readonly AlarmMember[];
+  readonly fileSystem: FileSystemFacts;
+  /** The members according to the log. Read only for a cluster whose members are in no other file. */
+  readonly loggedMembers: readonly Member[];
+  /** What a start decides with; undefined when it fails before. */
+  readonly start: StartFacts | undefined;
+  /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
+  readonly salvage?: { readonly report: SalvageReport; readonly sources: readonly string[] };
+  /** The places near the directory that have what it lacks; never empty. Added by `readWithSurroundings`. */
+  readonly elsewhere?: readonly Place[];
+  /** Whether the user has turned the search for them off. The printed commands then do so, too. */
+  readonly skipsSearch?: true;
+  /** An unreadable file `damaged-end`. */
+  readonly marker: Refusal | undefined;
+}
+
+/** Options of `readDirectory`. */
+export interface ReadDirectoryOptions {
+  /** Separate folder of the log, as in `--wal-dir` of the server. */
+  readonly walDir?: string | undefined;
+  /** Called regularly; `total` is 0 when it is not known. */
+  readonly onProgress?: (what: "log" | "db", done: number, total: number) => void;
+  /** Size of a full segment, if the server was started with another than the default. */
+  readonly segmentBytes?: number;
+}
+
+/** `DIRECTORY_NOT_FOUND`: the path is no data directory. */
+export class DirectoryError extends CodedError<"DIRECTORY_NOT_FOUND"> {
+  override readonly name = "DirectoryError";
+}
+
+/**
+ * @param path absolute path of a data directory, or of a part of it
+ * @throws DirectoryError; DiskError when a file cannot be read
+ */
+export async function readDirectory(
+  platform: Pick<Platform, "disk" | "clock">,
+  path: string,
+  options: ReadDirectoryOptions = {},
+): Promise<DirectoryFacts> {
+  const directory = await findDirectory(platform.disk, path, options.walDir);
+  return readLayout(platform, layoutOf(directory, options.walDir), options);
+}
+
+/** The same for parts at any paths. */
+export async function readLayout(
+  { disk, clock }: Pick<Platform, "disk" | "clock">,
+  layout: Layout,
+  { walDir, onProgress, segmentBytes }: ReadDirectoryOptions = {},
+): Promise<DirectoryFacts> {
+  const platform = { disk, clock, log: silentLog };
+  const db = await readDatabase(platform, layout.dbPath, (done) => onProgress?.("db", done, 0));
+  const report: OnLogProgress = ({ bytesRead, bytesTotal }) => onProgress?.("log", bytesRead, bytesTotal);
+  const log = await withHeldLog(platform, db.state === "locked" ? layout.walDir : undefined, (held) =>
+    readLog(held, layout.walDir, segmentBytes, report),
+  );
+  const content = db.state === "ok" || db.state === "damaged" ? db.content : undefined;
+  const start =
+    log.state === "missing" ? undefined : await gatherStartFacts(platform, layout, log.history, content?.facts);
+  const whole = log.state === "ok" ? log.salvage : start?.facts.log;
+  const mayFallBack = log.state !== "missing" && db.state === "damaged" && isDatabaseDamage(db.refusal.code);
+  const previous = mayFallBack ? await readPrevious(platform, layout, log.history) : undefined;
+  const loggedMembers =
+    whole !== undefined && hasMembersOnlyInLog(whole, start!.facts)
+      ? await readLoggedMembers(platform, layout.walDir, whole, { onProgress: report })
+      : [];
+  return {
+    directory: layout.dataDir,
+    walDir,
+    layout,
+    log,
+    hasLogFolder: (await disk.stat(layout.walDir)) !== undefined,
+    snapshots: await readSnapshots(platform, layout.snapDir, log.state === "missing" ? undefined : log.history),
+    db,
+    previous,
+    alarms:
+      db.state === "locked"
+        ? []
+        : await readAlarms(platform, layout.walDir, whole, db.state === "ok" ? db.content : previous?.content),
+    fileSystem: await readFileSystem(disk, layout, segmentBytes),
+    loggedMembers,
+    start: start?.facts,
+    marker: await readDamagedEnd(disk, layout).then(() => undefined, refusalOf),
+  };
+}
+
+async function readPrevious(
+  platform: Pick<Platform, "disk" | "clock" | "log">,
+  layout: Layout,
+  log: LogHistory,
+): Promise<PreviousReading | undefined> {
+  const state = await readPreviousState(platform, layout, log);
+  if (state === undefined) return undefined;
+  const db = await readDatabase(platform, layout.dbPath, undefined, state.txid);
+  if (db.state !== "ok") return undefined;
+  return { txid: state.txid, content: db.content, start: await startFactsWith(platform, layout, log, state) };
+}
+
+function hasMembersOnlyInLog(log: LogHistory, { snapshots, db }: StartFacts): boolean {
+  const ids = loggedMemberIds(log).map(memberIdText);
+  return ids.length > 1 && snapshots.length === 0 && !ids.some((id) => db?.members.includes(id));
+}
+
+async function findDirectory(disk: Disk, path: string, walDir: string | undefined): Promise<string> {
+  const found = await maybeDataDirAround(disk, path);
+  if (found !== undefined) return found;
+  if (walDir !== undefined && (await disk.stat(path))?.kind === "folder" && (await walExists(disk, walDir)))
+    return path;
+  throw new DirectoryError(
+    "DIRECTORY_NOT_FOUND",
+    `${path} is no data directory: it has no folder "member". Name the directory in --data-dir of the server`,
+  );
+}
+
+type OnLogProgress = NonNullable<ScanOptions["onProgress"]>;
+
+async function readLog(
+  platform: Pick<Platform, "disk" | "clock">,
+  folder: string,
+  segmentBytes: number | undefined,
+  report: OnLogProgress,
+): Promise<LogReading> {
+  if (!(await walExists(platform.disk, folder))) return { state: "missing" };
+  try {
+    const history = await readHistory(platform, folder, { segmentBytes, onProgress: report });
+    const hasGap = history.segments.length < history.allSegments.length;
+    const salvage = hasGap ? (await salvageHistory(platform, folder, report)).history : history;
+    return { state: "ok", history, salvage };
+  } catch (error) {
+    if (!(error instanceof WalError) || error.code === "WAL_READ_IO") throw error;
+    const { history, damage } = await salvageHistory(platform, folder, report);
+    const place = { segment: error.segment ?? "", offset: error.offset ?? 0, reason: error.detail };
+    return { state: "damaged", refusal: refusalOf(error), history, damage: damage.length > 0 ? damage : [place] };
+  }
+}
+
+async function readSnapshots(
+  platform: Pick<Platform, "disk" | "log">,
+  folder: string,
+  history: LogHistory | undefined,
+): Promise<SnapshotReading[]> {
+  if ((await platform.disk.stat(folder))?.kind !== "folder") return [];
+  const store = new SnapshotStore(platform, folder, { readOnly: true });
+  const found: SnapshotReading[] = [];
+  for (const { name } of await platform.disk.list(folder)) {
+    const parsed = parseSnapshotName(name);
+    if (parsed === undefined) continue;
+    const { index, term } = parsed;
+    const isRecorded = history?.snapshots.some((record) => record.index === index && record.term === term) ?? false;
+    let state: SnapshotReading["state"] = isRecorded ? "usable" : "unrecorded";
+    let members: readonly string[] = [];
+    try {
+      const { metadata } = await store.read(name);
+      members = memberIds(metadata.confState, []).map(memberIdText);
+      if (history !== undefined && compareMembers(history, metadata, name) !== undefined) state = "of another cluster";
+    } catch (error) {
+      // A start does not read all of them, so what it may not read is no reason to fail here.
+      if (error instanceof DiskError && error.code === "DISK_DENIED") state = "not readable by this user";
+      else if (error instanceof SnapshotError) state = "damaged";
+      else throw error;
+    }
+    found.push({ name, index, term, state, members, isReceived: (await store.findDatabase(index)) !== undefined });
+  }
+  return found.sort((a, b) => a.index - b.index);
+}
+
+/** The code and the sentence of an error. @throws the error, if it is none of the environment */
+export function refusalOf(error: unknown): Refusal {
+  if (!(error instanceof CodedError)) throw error;
+  return { code: String(error.code), detail: error.detail };
+}

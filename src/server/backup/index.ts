@@ -1,8 +1,0 @@
-/** A member's side of its continuous backup (docs/backup.md). `tools/backup` does the work. */
-export type * from "./contract.js";
-export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
-export { isContained, maybeForkFrom, relate, type History, type Relation } from "./histories.js";
-export { sourceOfMember } from "./member-source.js";
-export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
-export { restoreCommand } from "./restore-command.js";
-export { OWNER_POLL_MS } from "./contract.js";

@@ -31,7 +31,7 @@ import { OpenStreams } from "./watches/open-streams.js";
 import { requestTimeoutMs, type MemberOptions } from "./options.js";
 import { PeerLinks } from "./peers/peer-links.js";
 import { PeerMessages } from "./peers/peer-messages.js";
-import type { PeerTransport } from "../../storage/membership/peer-transport.js";
+import type { LocalIdentity, PeerTransport } from "../../storage/membership/peer-transport.js";
 import { Proposals } from "./log/proposals.js";
 import { Publication } from "./cluster/publication.js";
 import { LinearizableReads } from "./keys/linearizable-reads.js";
@@ -64,194 +64,119 @@ export interface PartsDependencies {
   readonly member: FailureHandler;
 }
 
-export interface MemberParts {
-  readonly lifecycle: Lifecycle;
-  readonly own: OwnVersion;
-  readonly current: CurrentTables;
-  readonly leadership: Leadership;
-  readonly abstention: Abstention;
-  readonly stall: DiskStall;
-  readonly ticks: Ticks;
-  readonly links: PeerLinks;
-  readonly messages: PeerMessages;
-  readonly loop: ReadyLoop;
-  readonly proposals: Proposals;
-  readonly confirmations: LinearizableReads;
-  readonly access: Access;
-  readonly requests: LoggedRequests;
-  readonly reads: KeyReads;
-  readonly writes: KeyWrites;
-  readonly leases: LeaseRequests;
-  readonly cluster: ClusterRequests;
-  readonly steering: Steering;
-  readonly space: Space;
-  readonly maintenance: MaintenanceRequests;
-  readonly auth: LoggedAuthCalls;
-  readonly leaseKeeper: LeaseKeeper;
-  readonly versions: ClusterVersionMonitor;
-  readonly publication: Publication;
-  readonly corruption: CorruptionCheck;
-  readonly watches: WatchStreams;
-  readonly streams: OpenStreams;
-  readonly exchange: SnapshotExchange;
-  readonly snapshotter: Snapshotter;
+/** What exists before any part, under the names that the parts' dependencies have. */
+interface Given
+  extends
+    Omit<PartsDependencies, "tables">,
+    Pick<Platform, "clock" | "log">,
+    Pick<Booted, "node" | "storage" | "membership" | "wal" | "snapshots" | "memberId" | "aloneAt"> {
+  readonly local: LocalIdentity;
+  readonly dataDir: string;
+  readonly data: Booted["snapshotData"];
 }
 
-export function connectParts(d: PartsDependencies): MemberParts {
-  const { platform, metrics, transport, credentials, options, booted, bootHooks, member } = d;
-  const { clock, log } = platform;
-  const { node, storage, membership, wal, snapshots, snapshotData: data, memberId, clusterId, aloneAt } = booted;
-  const { dataDir } = options;
-  const local = { memberId, clusterId };
-  const timeoutMs = requestTimeoutMs(options);
+/** Each layer is given all below it. The dependencies of a part say which of them it uses. */
+export function connectParts({ tables, ...d }: PartsDependencies): MemberParts {
+  const { clock, log } = d.platform;
+  const { node, storage, membership, wal, snapshots, snapshotData: data, memberId, clusterId, aloneAt } = d.booted;
+  const opened = { node, storage, membership, wal, snapshots, data, memberId, aloneAt };
+  const given = { ...d, ...opened, clock, log, local: { memberId, clusterId }, dataDir: d.options.dataDir };
+  return withReactions(withUpkeep(withLeasesAndWatches(withRequests(withConsensus(withState(given, tables))))));
+}
 
-  // ---- the member's state and its tables ---------------------------------------------------------------------------
+/** The member's state and its tables. */
+interface State extends Given {
+  readonly lifecycle: Lifecycle;
+  readonly own: OwnVersion;
+  readonly ids: RequestIds;
+  readonly appliedRequests: AppliedRequests;
+  readonly leadership: Leadership;
+  readonly current: CurrentTables;
+}
 
+function withState(below: Given, tables: Tables): State {
+  const { options, membership, booted, memberId, clock, storage, metrics } = below;
   const lifecycle = new Lifecycle();
   const own = new OwnVersion(options.emulate, membership, booted.version);
   const ids = new RequestIds(memberId, clock, storage.entries(storage.firstIndex(), storage.lastIndex() + 1, Infinity));
-  const times = new RequestTimes({ clock, metrics, own });
   const appliedRequests = new AppliedRequests(metrics);
-  const slow = new SlowRequests({ clock, log, metrics }, options.slowApplyMs);
-  const leadership = new Leadership({ memberId, clock, metrics, options });
-  const current = new CurrentTables(
-    { platform, options, booted, bootHooks, metrics, credentials, lifecycle, appliedRequests, own },
-    d.tables,
-  );
+  const leadership = new Leadership(below);
+  const current = new CurrentTables({ ...below, lifecycle, appliedRequests, own }, tables);
+  return { ...below, lifecycle, own, ids, appliedRequests, leadership, current };
+}
 
-  // ---- raft and the other members ----------------------------------------------------------------------------------
+/** Raft and the other members. */
+interface Consensus extends State {
+  readonly abstention: Abstention;
+  readonly stall: DiskStall;
+  readonly handover: Handover;
+  readonly links: PeerLinks;
+  readonly ticks: Ticks;
+  readonly loop: ReadyLoop;
+  readonly proposals: Proposals;
+  readonly confirmations: LinearizableReads;
+}
 
-  const abstention = new Abstention(
-    {
-      disk: platform.disk,
-      layout: booted.layout,
-      log,
-      electionTicks: Math.floor(options.electionMs / options.heartbeatMs),
-      preVote: options.preVote,
-      term: node.basicStatus().term,
-    },
-    booted.damagedEnd,
-  );
-  const stall = new DiskStall({ clock, log, options });
-  const handover = new Handover({ log, options, node, leadership, stall });
-  const links = new PeerLinks({ local, transport, clock, membership, abstention, stall, current, aloneAt });
-  const ticks = new Ticks({
-    memberId,
-    clock,
-    log,
-    metrics,
-    options,
-    node,
-    storage,
-    membership,
-    current,
-    leadership,
-    abstention,
-    links,
-    wal,
-    stall,
-    handover,
-  });
-  const loop = new ReadyLoop({ memberId, node, storage, wal, snapshots, links, clock, options, member });
-  const timeouts = new RequestTimeouts({ options, leadership, links });
-  const proposals = new Proposals({ node, clock, metrics, leadership, loop, timeouts });
-  const confirmations = new LinearizableReads({ node, loop, ids, current, clock, metrics, member }, timeoutMs);
+function withConsensus(below: State): Consensus {
+  const { platform, options, booted, node, log } = below;
+  const electionTicks = Math.floor(options.electionMs / options.heartbeatMs);
+  const voting = { electionTicks, preVote: options.preVote, term: node.basicStatus().term };
+  const abstention = new Abstention({ disk: platform.disk, layout: booted.layout, log, ...voting }, booted.damagedEnd);
+  const stall = new DiskStall(below);
+  const handover = new Handover({ ...below, stall });
+  const links = new PeerLinks({ ...below, abstention, stall });
+  const ticks = new Ticks({ ...below, abstention, links, stall, handover });
+  const loop = new ReadyLoop({ ...below, links });
+  const proposals = new Proposals({ ...below, loop, timeouts: new RequestTimeouts({ ...below, links }) });
+  const confirmations = new LinearizableReads({ ...below, loop }, requestTimeoutMs(options));
+  return { ...below, abstention, stall, handover, links, ticks, loop, proposals, confirmations };
+}
 
-  // ---- requests ----------------------------------------------------------------------------------------------------
+/** The requests of clients, and of autopilot. */
+interface Requests extends Consensus {
+  readonly slow: SlowRequests;
+  readonly access: Access;
+  readonly requests: LoggedRequests;
+  readonly reads: KeyReads;
+  readonly maintenance: MaintenanceRequests;
+  readonly writes: KeyWrites;
+  readonly cluster: ClusterRequests;
+  readonly steering: Steering;
+  readonly auth: LoggedAuthCalls;
+}
 
-  const access = new Access(
-    { current, tokens: credentials.tokens, own, confirmations, clock, log },
-    { timeoutMs, clientCertAuth: options.clientCertAuth },
-  );
-  const requests = new LoggedRequests({
-    local,
-    options,
-    membership,
-    lifecycle,
-    current,
-    access,
-    ids,
-    proposals,
-    times,
-  });
-  const reads = new KeyReads({ clock, lifecycle, current, access, confirmations, stall, slow, times, requests, own });
-  const maintenance = new MaintenanceRequests({
-    local,
-    clock,
-    log,
-    metrics,
-    options,
-    membership,
-    own,
-    lifecycle,
-    leadership,
-    stall,
-    current,
-    requests,
-  });
-  const writes = new KeyWrites({ current, membership, access, requests, reads, maintenance });
-  const cluster = new ClusterRequests({
-    local,
-    transport,
-    clock,
-    log,
-    metrics,
-    options,
-    node,
-    membership,
-    own,
-    lifecycle,
-    leadership,
-    links,
-    handover,
-    reads,
-    requests,
-    proposals,
-    ids,
-    loop,
-  });
-  const steering = new Steering({
-    clock,
-    node,
-    storage,
-    membership,
-    lifecycle,
-    leadership,
-    current,
-    links,
-    handover,
-    reads,
-    proposals,
-    ids,
-    loop,
-  });
-  const auth = new LoggedAuthCalls({ current, credentials, access, own, reads, requests, log });
+function withRequests(below: Consensus): Requests {
+  const { options, credentials } = below;
+  const times = new RequestTimes(below);
+  const slow = new SlowRequests(below, options.slowApplyMs);
+  const checks = { timeoutMs: requestTimeoutMs(options), clientCertAuth: options.clientCertAuth };
+  const access = new Access({ ...below, tokens: credentials.tokens }, checks);
+  const requests = new LoggedRequests({ ...below, access, times });
+  const reads = new KeyReads({ ...below, access, slow, times, requests });
+  const maintenance = new MaintenanceRequests({ ...below, requests });
+  const writes = new KeyWrites({ ...below, access, requests, reads, maintenance });
+  const cluster = new ClusterRequests({ ...below, reads, requests });
+  const steering = new Steering({ ...below, reads });
+  const auth = new LoggedAuthCalls({ ...below, access, reads, requests });
+  return { ...below, slow, access, requests, reads, maintenance, writes, cluster, steering, auth };
+}
 
-  // ---- leases and watches ------------------------------------------------------------------------------------------
+/** What outlasts a request. */
+interface LeasesAndWatches extends Requests {
+  readonly leaseKeeper: LeaseKeeper;
+  readonly leases: LeaseRequests;
+  readonly watches: WatchStreams;
+  readonly streams: OpenStreams;
+}
 
-  const consensus = new LeaseConsensus({ leadership, current, reads, requests });
-  const leaseKeeper = new LeaseKeeper({ clock, log, metrics, current, consensus }, leaseKeeperOptions(options));
-  const leases = new LeaseRequests({
-    local,
-    transport,
-    clock,
-    options,
-    node,
-    membership,
-    lifecycle,
-    leadership,
-    current,
-    access,
-    requests,
-    ids,
-    keeper: leaseKeeper,
-    consensus,
-    maintenance,
-  });
+function withLeasesAndWatches(below: Requests): LeasesAndWatches {
+  const { platform, options, leadership } = below;
+  const consensus = new LeaseConsensus(below);
+  const leaseKeeper = new LeaseKeeper({ ...below, consensus }, leaseKeeperOptions(options));
+  const leases = new LeaseRequests({ ...below, keeper: leaseKeeper, consensus });
   const watches = new WatchStreams({
-    clock,
+    ...below,
     random: platform.random,
-    metrics,
     progressMs: options.watchProgressMs,
     limits: {
       deliveriesPerTurnMax: options.watchDeliveriesPerTurnMax,
@@ -259,126 +184,42 @@ export function connectParts(d: PartsDependencies): MemberParts {
       scanRowsMax: options.watchWalkRowsMax ?? options.watchScanRowsMax,
     },
     leaderLoss: leadership.loss,
-    stall,
-    access,
-    member,
   });
   const streams = new OpenStreams(watches, leadership.loss);
-  const space = new Space({ current, requests, proposals, watches });
+  return { ...below, leaseKeeper, leases, watches, streams };
+}
 
-  // ---- background tasks and snapshots ------------------------------------------------------------------------------
+/** Background tasks and snapshots. */
+interface Upkeep extends LeasesAndWatches {
+  readonly space: Space;
+  readonly versions: ClusterVersionMonitor;
+  readonly publication: Publication;
+  readonly corruption: CorruptionCheck;
+  readonly exchange: SnapshotExchange;
+  readonly snapshotter: Snapshotter;
+}
 
+function withUpkeep(below: LeasesAndWatches): Upkeep {
+  const { options, booted } = below;
   const isVersionChosen = options.emulate !== undefined;
-  const versions = new ClusterVersionMonitor(
-    { local, transport, clock, log, node, membership, leadership, own, isVersionChosen, requests, cluster },
-    options.downgradeCheckMs,
-  );
-  const publication = new Publication({ clock, log, local, options, lifecycle, leadership, requests });
-  const corruption = new CorruptionCheck({ local, transport, log, membership, own, current, reads, maintenance });
-  const exchange = new SnapshotExchange({ platform, snapshots, data, membership, current, links, steering });
-  const snapshotter = new Snapshotter(
-    { snapshots, wal, storage, data, log, membership, own, lifecycle, current, exchange, member },
-    options,
-    booted,
-  );
-  const installer = new SnapshotInstaller({
-    current,
-    snapshots,
-    log,
-    metrics,
-    membership,
-    snapshotter,
-    links,
-    confirmations,
-    access,
-    publication,
-    ticks,
-  });
+  const space = new Space(below);
+  const versions = new ClusterVersionMonitor({ ...below, isVersionChosen }, options.downgradeCheckMs);
+  const publication = new Publication(below);
+  const corruption = new CorruptionCheck(below);
+  const exchange = new SnapshotExchange(below);
+  const snapshotter = new Snapshotter({ ...below, exchange }, options, booted);
+  return { ...below, space, versions, publication, corruption, exchange, snapshotter };
+}
 
-  // ---- what messages, leaders and entries cause --------------------------------------------------------------------
+/** All parts. The last layer reacts to messages, leaders and entries, so the lower ones are connected to it afterwards. */
+export interface MemberParts extends Upkeep {
+  readonly messages: PeerMessages;
+}
 
-  const messages = new PeerMessages({
-    dataDir,
-    node,
-    log,
-    membership,
-    own,
-    lifecycle,
-    leadership,
-    abstention,
-    links,
-    handover,
-    steering,
-    exchange,
-    access,
-    leases,
-    cluster,
-    maintenance,
-    loop,
-    member,
-  });
-  const leaderChanges = new LeaderChanges({ leadership, links, leaseKeeper, confirmations, proposals });
-  const effects = new EntryEffects({
-    dataDir,
-    metrics,
-    node,
-    membership,
-    own,
-    current,
-    links,
-    ticks,
-    confirmations,
-    maintenance,
-    leaseKeeper,
-    versions,
-    snapshotter,
-  });
-  current.connect({ outcomes: proposals, effects, watches });
-  loop.connect({
-    ids,
-    proposals,
-    confirmations,
-    leaderChanges,
-    current,
-    access,
-    ticks,
-    appliedRequests,
-    slow,
-    snapshotter,
-    exchange,
-    installer,
-  });
-
-  return {
-    lifecycle,
-    own,
-    current,
-    leadership,
-    abstention,
-    stall,
-    ticks,
-    links,
-    messages,
-    access,
-    proposals,
-    confirmations,
-    requests,
-    reads,
-    writes,
-    maintenance,
-    leases,
-    cluster,
-    steering,
-    space,
-    auth,
-    leaseKeeper,
-    versions,
-    publication,
-    corruption,
-    watches,
-    streams,
-    exchange,
-    snapshotter,
-    loop,
-  };
+function withReactions(below: Upkeep): MemberParts {
+  const { current, loop, proposals, watches } = below;
+  const messages = new PeerMessages(below);
+  current.connect({ outcomes: proposals, effects: new EntryEffects(below), watches });
+  loop.connect({ ...below, leaderChanges: new LeaderChanges(below), installer: new SnapshotInstaller(below) });
+  return { ...below, messages };
 }

@@ -19,7 +19,7 @@ import { Admissions } from "./members/admissions.js";
 import { arrive } from "./members/arrive.js";
 import { mayForceUnread, Returns } from "./members/returns.js";
 import { MembersPart } from "./members/members-part.js";
-import { StartAgain, type NextStart, type Unusable } from "./next-start.js";
+import { type RunEnd, type NextStart, type Unusable } from "./next-start.js";
 import { Orders } from "./orders/orders.js";
 import type { PilotContext, RunningPart } from "./part.js";
 import type { LoadDoctor } from "./repair/doctor.js";
@@ -93,7 +93,7 @@ export class Autopilot {
   /** Stops the member, also during its start, and closes the ports. */
   async stop(): Promise<void> {
     this.#stop ??= new AutopilotError("AUTOPILOT_STOPPED", "the member was stopped");
-    this.#run?.end(this.#stop);
+    this.#run?.end({ kind: "stopped", error: this.#stop });
     await this.#running;
   }
 
@@ -107,19 +107,18 @@ export class Autopilot {
       const run = new Run(context, ports);
       this.#run = run;
       this.#clusterId = undefined;
-      if (this.#stop !== undefined) run.end(this.#stop);
-      const cause = await this.#runOnce(run, plan, onServing);
-      const next: NextStart | undefined = await this.#nextAfter(run, plan, cause);
-      if (this.#stop !== undefined) throw cause instanceof StartAgain ? this.#stop : cause;
-      if (next === undefined) throw cause;
+      if (this.#stop !== undefined) run.end({ kind: "stopped", error: this.#stop });
+      const end = await this.#runOnce(run, plan, onServing);
+      if (end.kind === "stopped") throw end.error;
+      const next: NextStart | undefined =
+        end.kind === "again" ? end.next : await this.#afterFailure(run, plan, end.error);
+      if (next === undefined || this.#stop !== undefined) throw end.kind === "failed" ? end.error : this.#stop;
       plan = next;
     }
   }
 
   /** Undefined if autopilot cannot help. @param last what the run began with */
-  async #nextAfter(run: Run, last: NextStart, cause: unknown): Promise<NextStart | undefined> {
-    if (cause instanceof StartAgain) return cause.next;
-    if (cause instanceof AutopilotError && cause.code === "AUTOPILOT_RESTORED") return { kind: "start" };
+  async #afterFailure(run: Run, last: NextStart, cause: unknown): Promise<NextStart | undefined> {
     if (last.kind === "repair" && last.suspicion.error === cause) return undefined;
     const hasServed = this.#served === run;
     const suspicion = suspicionOf(cause, hasServed);
@@ -161,8 +160,8 @@ export class Autopilot {
     );
   }
 
-  /** @returns the cause of its end, when everything is closed */
-  async #runOnce(run: Run, plan: NextStart, onServing: () => void): Promise<unknown> {
+  /** Resolves when everything is closed. */
+  async #runOnce(run: Run, plan: NextStart, onServing: () => void): Promise<RunEnd> {
     let member: Member | undefined;
     try {
       if (await this.#prepare(run, plan)) this.#forced = run;
@@ -173,15 +172,15 @@ export class Autopilot {
       this.#served = run;
       onServing();
     } catch (error) {
-      run.end(error);
+      run.fail(error);
     }
-    const cause = await run.ended;
+    const end = await run.ended;
     try {
       await run.ports.close(member);
     } finally {
       await this.#d.backup?.unfollow();
     }
-    return cause;
+    return end;
   }
 
   /** Does what must be done to the files before the member reads them. @returns whether its start is forced */
@@ -240,7 +239,7 @@ export class Autopilot {
           startParts(run, member, notes, this.#repairs);
         },
         signal: run,
-        onFailure: (error) => run.end(error),
+        onFailure: (error) => run.fail(error),
       },
     );
   }

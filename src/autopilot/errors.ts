@@ -5,7 +5,6 @@ import { CodedError } from "../base/errors.js";
  * `AUTOPILOT_MALFORMED`: a question or an answer of another member cannot be read. `AUTOPILOT_OUTDATED`: the data directory is an old copy.
  * `AUTOPILOT_UNUSED`: it has a log without entries. `AUTOPILOT_STOPPED`: a start was ended by a stop. `AUTOPILOT_DAMAGED`: a running member has
  * found damage in its files. `AUTOPILOT_DIVERGED`: its keys differ from those of a majority. `AUTOPILOT_WRONG_LOG`: it has another member's log.
- * `AUTOPILOT_RESTORED`: a start without data has restored a backup, and is repeated.
  * `AUTOPILOT_NO_CHOICE`: the member is not in a situation for the command that a person has given.
  */
 export class AutopilotError extends CodedError<
@@ -16,7 +15,6 @@ export class AutopilotError extends CodedError<
   | "AUTOPILOT_DAMAGED"
   | "AUTOPILOT_DIVERGED"
   | "AUTOPILOT_WRONG_LOG"
-  | "AUTOPILOT_RESTORED"
   | "AUTOPILOT_NO_CHOICE"
 > {
   override readonly name = "AutopilotError";

@@ -21,16 +21,11 @@ export type NextStart =
   | { readonly kind: "repair"; readonly suspicion: Suspicion }
   | Unusable;
 
-/** Ends a run that has not failed. It is an `Error` because it also cancels the start of the member. */
-export class StartAgain extends Error {
-  override readonly name = "StartAgain";
-  readonly next: NextStart;
-
-  constructor(next: NextStart) {
-    super("the member is started again");
-    this.next = next;
-  }
-}
+/** How a run has ended. */
+export type RunEnd =
+  | { readonly kind: "again"; readonly next: NextStart }
+  /** `error` rejects a start that is still awaited. */
+  | { readonly kind: "stopped" | "failed"; readonly error: unknown };
 
 /** After `walnut autopilot set-aside`. */
 export const GIVEN_UP: Unusable = {

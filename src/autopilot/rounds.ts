@@ -22,7 +22,7 @@ export async function runRounds(run: Run, member: Member, parts: readonly Runnin
       await run.pause(isBusy ? timing.busyRoundMs : timing.calmRoundMs);
     }
   } catch (error) {
-    run.end(error);
+    run.fail(error);
   } finally {
     for (const part of parts) part.stop?.();
   }

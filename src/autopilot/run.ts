@@ -2,6 +2,7 @@
 import type { Timer } from "../base/platform/index.js";
 import type { AbortSignalLike, Member, MemberHooks, MemberOptions } from "../server/member/index.js";
 import type { Wait } from "./journal.js";
+import type { NextStart, RunEnd } from "./next-start.js";
 import type { OrderKind } from "./orders/order.js";
 import type { AutopilotPart } from "./settings.js";
 import type { PilotContext } from "./part.js";
@@ -30,9 +31,9 @@ export class Run implements AbortSignalLike {
   readonly context: PilotContext;
   readonly ports: Ports;
   readonly responder: Responder;
-  /** Resolves with the first cause given to `end`. */
-  readonly ended: Promise<unknown>;
-  #resolve!: (cause: unknown) => void;
+  /** Resolves with the first end. */
+  readonly ended: Promise<RunEnd>;
+  #resolve!: (end: RunEnd) => void;
   #end: { readonly cause: unknown } | undefined;
   readonly #listeners = new Set<() => void>();
 
@@ -53,11 +54,21 @@ export class Run implements AbortSignalLike {
     return this.#end !== undefined;
   }
 
-  /** Pending and later calls of `ask`, `race` and `pause` reject with the cause. */
-  end(cause: unknown): void {
-    this.#end ??= { cause };
-    this.#resolve(cause);
+  /** Pending and later calls of `ask`, `race` and `pause` reject, and so does the start of the member. */
+  end(end: RunEnd): void {
+    this.#end ??= { cause: end.kind === "again" ? new Error("the member is started again") : end.error };
+    this.#resolve(end);
     for (const listener of this.#listeners) listener();
+  }
+
+  fail(error: unknown): void {
+    this.end({ kind: "failed", error });
+  }
+
+  /** Ends the run, and cancels the work of the caller like all other. */
+  startAgain(next: NextStart = { kind: "start" }): never {
+    this.end({ kind: "again", next });
+    throw this.#end!.cause;
   }
 
   addEventListener(_type: "abort", listener: () => void): void {

@@ -5,7 +5,7 @@ import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
 import { waitFor, type Wait } from "../journal.js";
-import { GIVEN_UP, StartAgain } from "../next-start.js";
+import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import type { Answer } from "../survey.js";
 import { decideLeaderless } from "./decide-quorum.js";
@@ -41,9 +41,9 @@ export class Leaderless {
     if (this.#member.leadership.hasLeader) return true;
     const chosen = await orders.onWait("members", wait);
     if (chosen === undefined) return !wait.needsPerson;
-    if (chosen.kind === "set-aside") return this.#end(new StartAgain(GIVEN_UP));
+    if (chosen.kind === "set-aside") return this.#run.startAgain(GIVEN_UP);
     orders.force = "order";
-    return this.#end(new StartAgain({ kind: "start" }));
+    return this.#run.startAgain();
   }
 
   async #decide(answers: readonly Answer[]): Promise<Wait> {
@@ -60,7 +60,7 @@ export class Leaderless {
   }
 
   #end(cause: Error): false {
-    this.#run.end(cause);
+    this.#run.fail(cause);
     return false;
   }
 }

@@ -7,7 +7,7 @@ import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
 import { backupSide } from "../history/sides.js";
 import { waitFor } from "../journal.js";
-import { GIVEN_UP, StartAgain } from "../next-start.js";
+import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import { withUnlisted } from "../survey.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
@@ -16,7 +16,7 @@ export class Returns {
   /** See `ReturnFacts`. */
   #caughtUpTo: number | undefined;
 
-  /** @throws the cause of the run's end; StartAgain; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
+  /** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
     const { platform, options, journal, lists, orders, backup: service } = run.context;
     const known = { ...factsOfFiles(run, member, notes), caughtUpTo: this.#caughtUpTo };
@@ -56,7 +56,7 @@ export class Returns {
           );
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
           await orders.onCaughtUp(own, result);
-          throw new StartAgain({ kind: "start" });
+          return run.startAgain();
         }
         case "skip-force":
           journal.onAction("members", "skip-force", `no new cluster is forced, because ${verdict.reason}`);
@@ -65,7 +65,7 @@ export class Returns {
           break;
         case "wait": {
           const chosen = await run.waitOrChoice("members", verdict);
-          if (chosen === "set-aside") throw new StartAgain(GIVEN_UP);
+          if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
           else if (chosen === "continue") await handOver(run, own.clusterId);
           if (usesBackup) seen = undefined;
@@ -81,7 +81,7 @@ export class Returns {
             "force",
             `this member goes on as the only voter, with the entries up to ${own.last.index}`,
           );
-          throw new StartAgain({ kind: "force" });
+          return run.startAgain({ kind: "force" });
       }
     }
   }

@@ -108,6 +108,6 @@ export class Comparisons {
       const action = AlarmRequest_AlarmAction.DEACTIVATE;
       await maintenance.alarm({ action, memberID: decision.id, alarm: AlarmType.CORRUPT });
     } else if (kind === "alarm") await maintenance.raiseCorrupt(0n);
-    else this.#run.end(new AutopilotError("AUTOPILOT_DIVERGED", reason));
+    else this.#run.fail(new AutopilotError("AUTOPILOT_DIVERGED", reason));
   }
 }

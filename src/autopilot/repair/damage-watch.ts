@@ -50,7 +50,7 @@ export class DamageWatch {
         return this.#member.steering.requestTransfer(decision.id);
       case "stop":
         journal.onAction("repair", "stop", finding);
-        return this.#run.end(new AutopilotError("AUTOPILOT_DAMAGED", finding));
+        return this.#run.fail(new AutopilotError("AUTOPILOT_DAMAGED", finding));
     }
   }
 

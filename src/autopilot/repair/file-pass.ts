@@ -43,7 +43,7 @@ export class FilePass {
   onRound(): void {
     const isDue = this.#begun < this.#urgentUntil || this.#run.context.platform.clock.now() >= this.#dueAt;
     if (isDue && this.#begun === this.#ended && !this.#run.aborted)
-      this.#pass().catch((error: unknown) => this.#run.end(error));
+      this.#pass().catch((error: unknown) => this.#run.fail(error));
   }
 
   /** `sound` only by a pass that began after the request was first made. */

@@ -4,7 +4,7 @@ import { doctorCommand } from "../../server/member/start/refusal.js";
 import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { backupSide, ownSide } from "../history/sides.js";
 import type { Wait } from "../journal.js";
-import { GIVEN_UP, StartAgain, type Unusable } from "../next-start.js";
+import { GIVEN_UP, type Unusable } from "../next-start.js";
 import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
 import { failureWait } from "../restore/decide-restore.js";
 import type { Run } from "../run.js";
@@ -37,7 +37,7 @@ export function decideLastResort(facts: LastResortFacts): { readonly kind: "rest
   return offer(facts, "would-lose", situation.join(". "), { "set-aside": setAsideEffect("restores the backup") });
 }
 
-/** Undefined if there is no backup. @throws StartAgain if the files change meanwhile; the cause of the run's end */
+/** Undefined if there is no backup. @throws the cause of the run's end */
 export async function replaceByBackup(
   run: Run,
   finding: string,
@@ -58,7 +58,7 @@ export async function replaceByBackup(
       continue;
     }
     journal.onWait("repair", undefined);
-    if (hasWaited) throw new StartAgain({ kind: "start" }); // a person may have repaired the files meanwhile
+    if (hasWaited) return run.startAgain(); // a person may have repaired the files meanwhile
     if (decision.kind === "exit") return undefined;
     return {
       kind: "set-aside",

@@ -42,7 +42,7 @@ export class RepairPart implements RunningPart {
       this.#damage.onSound();
       await this.#comparisons.onRound(answers);
     } catch (error) {
-      if (!(error instanceof CodedError) || this.#run.aborted) this.#run.end(error);
+      if (!(error instanceof CodedError) || this.#run.aborted) this.#run.fail(error);
       else
         this.#run.context.platform.log.warn("a repair has failed; autopilot decides again", { error: error.message });
     } finally {

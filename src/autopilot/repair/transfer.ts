@@ -114,7 +114,7 @@ export class Sender {
   }
 
   #onFailure(error: unknown): void {
-    if (!(error instanceof CodedError) || this.#run.aborted) this.#run.end(error);
+    if (!(error instanceof CodedError) || this.#run.aborted) this.#run.fail(error);
     else this.#run.context.platform.log.warn("failed to send db to a damaged member", { error: error.message });
   }
 

@@ -2,7 +2,6 @@
 import { CodedError } from "../../base/errors.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
-import { AutopilotError } from "../errors.js";
 import type { Wait } from "../journal.js";
 import type { Run } from "../run.js";
 import type { Place } from "../survey.js";
@@ -106,7 +105,7 @@ export class Restorer {
   /**
    * Takes the next of two steps. The members are asked again between them: one with data may have come back during the download.
    *
-   * @throws AutopilotError `AUTOPILOT_RESTORED` when the files are there, to start with them; the cause of the run's end
+   * @throws the cause of the run's end. It ends the run itself when the files are there, to start with them
    */
   async restore(): Promise<void> {
     const { platform, options } = this.#run.context;
@@ -128,7 +127,7 @@ export class Restorer {
       return;
     }
     await keepRestored(platform.disk, this.#layout, platform.clock.wallNow());
-    throw new AutopilotError("AUTOPILOT_RESTORED", `the backup at ${this.#backup.url} was restored`);
+    this.#run.startAgain();
   }
 
   /** Call it when the member founds or joins a cluster, and so needs no restore after all. */

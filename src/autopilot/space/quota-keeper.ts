@@ -99,7 +99,7 @@ export class QuotaKeeper implements QuotaGuard {
     this.#setFloor(this.#floorBytes);
     if (this.#isWorking || !this.#isDue()) return;
     this.#isWorking = true;
-    this.#work().catch((error: unknown) => this.#run.end(error));
+    this.#work().catch((error: unknown) => this.#run.fail(error));
   }
 
   /** Only a commit shows how much room there is, and the next regular one may be a second away. */

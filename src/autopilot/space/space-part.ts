@@ -146,7 +146,7 @@ export class SpacePart implements RunningPart {
 
   #inBackground(work: Promise<void>): void {
     work.catch((error: unknown) => {
-      if (!(error instanceof CodedError)) this.#run.end(error);
+      if (!(error instanceof CodedError)) this.#run.fail(error);
       else if (!this.#run.aborted)
         this.#run.context.platform.log.warn("an action of autopilot has failed; it decides again", {
           error: error.message,

@@ -4,6 +4,7 @@
  *
  * Invariant: an empty set agrees to everything, so a joint configuration with an empty outgoing set behaves like a simple one.
  */
+import { majorityOf } from "../base/majority.js";
 
 /** Voter IDs in ascending order, without duplicates. */
 export type VoterSet = readonly bigint[];
@@ -26,7 +27,7 @@ export function majorityCommittedIndex(voters: VoterSet, acked: AckedIndex): num
   if (count === 0) return Number.POSITIVE_INFINITY;
   const indexes = voters.map((voter) => acked(voter) ?? 0).sort((a, b) => a - b);
   // Up to half of the voters, rounded down, may be behind the one that decides.
-  return indexes[Math.ceil(count / 2) - 1]!;
+  return indexes[count - majorityOf(count)]!;
 }
 
 export function jointCommittedIndex(voters: JointVoters, acked: AckedIndex): number {
@@ -44,7 +45,7 @@ export function majorityVoteResult(voters: VoterSet, votes: ReadonlyMap<bigint, 
     if (vote === undefined) missing++;
     else if (vote) granted++;
   }
-  const needed = Math.floor(voters.length / 2) + 1;
+  const needed = majorityOf(voters.length);
   if (granted >= needed) return "won";
   return granted + missing >= needed ? "pending" : "lost";
 }

@@ -5,6 +5,7 @@
  * answered that they agree on the same cluster. The IDs of that cluster come from the random numbers of exactly these processes, so they were
  * never used before, and a process that has agreed may still found after the others have elected a leader.
  */
+import { majorityOf } from "../../base/majority.js";
 import { computeClusterId, initialMembers, memberIdText, type Member } from "../../storage/membership/member.js";
 import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
@@ -190,7 +191,7 @@ function admissionWait({ self, hasRootPassword }: ArrivalFacts, others: readonly
   }
   if (pilots.every(({ leader }) => leader === 0n)) {
     const lost = [self, ...others.filter(({ report }) => report?.standing.kind === "empty")];
-    const mayElect = 2 * (lost.length + silent.length) < others.length + 1;
+    const mayElect = others.length + 1 - lost.length - silent.length >= majorityOf(others.length + 1);
     return mayElect ? waitFor("election", "the cluster is electing a leader") : (tlsWait(silent) ?? quorumWait(lost));
   }
   if (pilots.some(({ needsRoot }) => needsRoot) && !hasRootPassword) {

@@ -5,6 +5,7 @@
  * Invariants: a change needs a majority of working voters before and after it; a voter that the leader hears is removed only for not being on
  * the list of a majority; a new member is always a learner, with an ID that was never used.
  */
+import { majorityOf } from "../../base/majority.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
@@ -68,7 +69,7 @@ export type Change =
 export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
   const { leader, selfId } = facts;
   if (leader !== selfId) return decideAsFollower(facts);
-  if (workingVoters(facts).length < quorumOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
+  if (workingVoters(facts).length < majorityOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
   const next =
     foreignList(facts) ??
     differingLists(facts) ??
@@ -85,7 +86,6 @@ function firstOf(facts: ClusterFacts, rules: readonly Rule[]): Change | Wait | u
   return results.find(({ kind }) => kind !== "wait") ?? results[0];
 }
 
-const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
 const votersOf = ({ members }: ClusterFacts): MemberFacts[] => members.filter(({ isLearner }) => !isLearner);
 const workingVoters = (facts: ClusterFacts): MemberFacts[] =>
   votersOf(facts).filter(({ silentMs }) => silentMs < facts.timing.workingMs);
@@ -168,7 +168,7 @@ function hasSameList({ list, selfId }: ClusterFacts, { id, answer }: MemberFacts
 /** One member's settings never decide for the cluster. */
 function isListOfMajority(facts: ClusterFacts): boolean {
   const voters = votersOf(facts);
-  return voters.filter((voter) => hasSameList(facts, voter)).length >= quorumOf(voters.length);
+  return voters.filter((voter) => hasSameList(facts, voter)).length >= majorityOf(voters.length);
 }
 
 /** The voters that remain and have not confirmed this member's list. */
@@ -237,7 +237,7 @@ function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
   }
   const leaving = unlisted.find(({ id }) => id !== selfId);
   if (leaving === undefined) return undefined; // see `makeWay`
-  if (workingVoters(facts).filter(({ id }) => id !== leaving.id).length < quorumOf(voters.length - 1)) {
+  if (workingVoters(facts).filter(({ id }) => id !== leaving.id).length < majorityOf(voters.length - 1)) {
     return waitFor("too-few-voters", `not on the list: ${names}. Too few working voters would remain`);
   }
   return removal(leaving);

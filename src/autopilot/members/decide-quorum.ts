@@ -1,11 +1,11 @@
 /** Decides whether a member without a leader may go on alone, if a person says so. It never does by itself: a lost quorum looks like a partition. */
+import { majorityOf } from "../../base/majority.js";
 import { compareLogEnds } from "../../storage/membership/forks.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import type { BackupFacts } from "../history/backup-check.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
 import { forceEffect, offer, setAsideEffect, type Offerer } from "../orders/choices.js";
-import { quorumOf } from "../repair/hashes.js";
 import { isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
 import { hasLeader, listsWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
@@ -60,7 +60,7 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
       `the cluster has a leader, as ${namesOf(led)} reports, but it does not reach this member. ${advice}`,
     );
   const count = voters.length - missingVoters(facts).length;
-  if (present.length > 0 && voters.length > 1 && count >= quorumOf(voters))
+  if (present.length > 0 && voters.length > 1 && count >= majorityOf(voters.length))
     return askFor("no-election", `a majority of the voters runs, but has elected no leader. ${advice}`);
   const better = present.find((answer) => {
     const other = maybeHistoryOf(answer);

@@ -1,8 +1,9 @@
 /** Decides what follows from a comparison of hashes. Each member compares for itself, and repairs only itself. */
+import { majorityOf, maybeMajority } from "../../base/majority.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { namesOf } from "../survey.js";
-import { largestGroup, quorumOf, type Hashes } from "./hashes.js";
+import { groupsByHash, type Hashes } from "./hashes.js";
 
 export interface ComparisonFacts {
   readonly selfId: bigint;
@@ -30,9 +31,10 @@ export function decideComparison(facts: ComparisonFacts): Comparison | undefined
   const { selfId, members, hashes, alarms } = facts;
   if (!hashes.has(selfId)) return { kind: "unknown" };
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const group = largestGroup(voters, hashes);
-  const odd = members.filter(({ id }) => hashes.has(id) && hashes.get(id) !== hashes.get(group[0]?.id ?? selfId));
-  if (group.length < quorumOf(voters)) return withoutMajority(facts, voters, group);
+  const groups = groupsByHash(voters, hashes);
+  const group = maybeMajority(groups, voters.length);
+  if (group === undefined) return withoutMajority(facts, voters, groups[0] ?? []);
+  const odd = members.filter(({ id }) => hashes.has(id) && hashes.get(id) !== hashes.get(group[0]!.id));
   if (odd.some(({ id }) => id === selfId))
     return { kind: "repair", reason: `the keys of this member differ from those of a majority, ${namesOf(group)}` };
   const helpless = odd.filter(({ id }) => !facts.repairing.includes(id));
@@ -59,7 +61,7 @@ export function decideComparison(facts: ComparisonFacts): Comparison | undefined
 function withoutMajority(facts: ComparisonFacts, voters: readonly Member[], group: readonly Member[]): Comparison {
   const missing = voters.filter(({ id }) => !facts.hashes.has(id));
   if (group.length + missing.length === voters.length) return { kind: "unknown" };
-  if (group.length + missing.length >= quorumOf(voters) && !facts.isOverdue) {
+  if (group.length + missing.length >= majorityOf(voters.length) && !facts.isOverdue) {
     return waitFor("undecided", `the keys of the members differ; only ${namesOf(missing)} can tell which are right`);
   }
   const reason = "the keys of the members differ, and no majority has the same";

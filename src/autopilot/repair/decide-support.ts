@@ -2,12 +2,13 @@
  * Decides whether the others can do without this member's files: a majority of the voters, without it, has a leader, has just read its own
  * files, and has the same keys. Otherwise the damaged files may be the best that is left, and a copy of a wrong member could outvote the right one.
  */
+import { majorityOf, maybeMajority } from "../../base/majority.js";
 import type { Member } from "../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { Running } from "../report.js";
 import { namesOf, runningOf, type Answer, type Place } from "../survey.js";
 import { isSamePlace } from "../wanted-list.js";
-import { largestGroup, quorumOf, type Hashes } from "./hashes.js";
+import { groupsByHash, type Hashes } from "./hashes.js";
 
 export interface SupportFacts {
   readonly self: Place;
@@ -68,7 +69,8 @@ export function decideSupport(facts: SupportFacts): Supported | Compare | Wait {
     return facts.isOverdue ? askFor("no-quorum", `${reason}. ${wayOut}`) : waitFor("no-quorum", reason);
   };
   if (view === undefined) return noQuorum();
-  const quorum = quorumOf(view.members.filter(({ isLearner }) => !isLearner));
+  const voterCount = view.members.filter(({ isLearner }) => !isLearner).length;
+  const quorum = majorityOf(voterCount);
   const voters = votersAmong(facts, view);
   const sound = voters.filter(isSound);
   const damaged = voters.filter((voter) => filesOf(voter) === "damaged");
@@ -82,9 +84,10 @@ export function decideSupport(facts: SupportFacts): Supported | Compare | Wait {
   }
   if (sound.length < quorum) return waitFor("checking", `${finding}. The other members check their own files first`);
   if (hashes === undefined) return { kind: "compare", clusterId: view.clusterId, peers: sound };
-  const group = largestGroup(sound, hashes);
-  const isUnanimous = sound.every((voter) => group.includes(voter) || !hashes.has(voter.id));
-  if (group.length < quorum) {
+  const groups = groupsByHash(sound, hashes);
+  const group = maybeMajority(groups, voterCount);
+  const isUnanimous = groups.length < 2;
+  if (group === undefined) {
     if (isUnanimous) return waitFor("comparing", `${finding}. The other members compare their keys first`);
     return askFor(
       "others-differ",

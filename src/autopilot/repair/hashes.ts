@@ -1,4 +1,5 @@
 /** Reads hashes of the keys that can be compared: at one revision, and after one compaction. It uses etcd's request, so every member answers. */
+import { groupsOf } from "../../base/majority.js";
 import { CodedError } from "../../base/errors.js";
 import type { HashKVResponse } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { Member as ClusterMember } from "../../storage/membership/member.js";
@@ -8,13 +9,10 @@ import type { Run } from "../run.js";
 /** By member ID, without those that cannot be compared. `behind` has applied all entries, and still lacks the revision or the compaction. */
 export type Hashes = ReadonlyMap<bigint, number | "behind">;
 
-export const quorumOf = (voters: readonly unknown[]): number => Math.floor(voters.length / 2) + 1;
-
-/** The largest group of these members that has the same hash. */
-export function largestGroup<Each extends { readonly id: bigint }>(members: readonly Each[], hashes: Hashes): Each[] {
+/** Those of these members whose hash is known, grouped by it, the largest group first. */
+export function groupsByHash<Each extends { readonly id: bigint }>(members: readonly Each[], hashes: Hashes): Each[][] {
   const known = members.filter(({ id }) => hashes.has(id));
-  const groups = known.map((one) => known.filter(({ id }) => hashes.get(id) === hashes.get(one.id)));
-  return groups.toSorted((a, b) => b.length - a.length)[0] ?? [];
+  return groupsOf(known, ({ id }) => hashes.get(id));
 }
 
 /**

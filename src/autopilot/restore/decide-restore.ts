@@ -2,6 +2,7 @@
  * Decides what a member does about the backup once all listed members have answered that they are empty. A restore takes the backup away from
  * the cluster that wrote it, so that cluster must be known to be gone. Equal peer URLs do not show that: `localhost` is the same everywhere.
  */
+import { majorityOf } from "../../base/majority.js";
 import { formatDuration } from "../../base/go-duration.js";
 import { utcText } from "../../base/utc-time.js";
 import { OWNER_POLL_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
@@ -69,7 +70,7 @@ export function maybeBarred(
 ): Wait | undefined {
   const listed = new Set(places.flatMap(({ peerUrls }) => peerUrls));
   const gone = view.voters.filter((urls) => urls.some((each) => listed.has(each)));
-  if (2 * gone.length <= view.voters.length) {
+  if (gone.length < majorityOf(view.voters.length)) {
     return askFor(
       "other-cluster",
       `the backup at ${url} is that of a cluster with other members (${view.voters.map((urls) => urls.join(",")).join(" ")}), which may still ` +

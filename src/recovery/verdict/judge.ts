@@ -5,6 +5,7 @@
  * the effects of all entries up to some index, and all entries after it, give the state at the end of these entries. `db` is such a state; so is
  * its previous transaction, a database that a leader sent, and the empty state at the beginning of a complete log.
  */
+import { majorityOf } from "../../base/majority.js";
 import { followConfChange } from "../../storage/membership/logged-members.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import { EntryType } from "../../base/proto/raft.js";
@@ -421,6 +422,6 @@ export function ownerOf(facts: DirectoryFacts): Member | undefined {
 /** The voting members as far as this directory knows them, and how many of them must run beside its member for it to serve. */
 export function quorumOf(facts: DirectoryFacts, { memberCount }: Verdict): { voters: number; othersNeeded: number } {
   const voters = memberCount - membersOf(facts).filter(({ isLearner }) => isLearner).length;
-  const majority = Math.floor(voters / 2) + 1;
+  const majority = majorityOf(voters);
   return { voters, othersNeeded: ownerOf(facts)?.isLearner === true ? majority : majority - 1 };
 }

@@ -3,6 +3,7 @@
  *
  * Invariant: time moves only in steps that leave the members enough turns to hear from each other, so that no leader is lost by it.
  */
+import { maybeMajority } from "../../base/majority.js";
 import { invariant } from "../../base/errors.js";
 import { Etcd } from "../../client/index.js";
 import { keepingAlive } from "../../host/surroundings.js";
@@ -184,7 +185,7 @@ export class TestCluster extends FaultyCalls {
         .filter((other) => this.#partitions.connects(one.peerUrl, other.peerUrl))
         .flatMap(({ running }) => running?.member ?? []),
     );
-    return groups.find(({ length }) => length > this.members.length / 2) ?? [];
+    return maybeMajority(groups, this.members.length) ?? [];
   }
 
   #regroup(peerUrls: readonly (readonly string[])[]): Promise<void> {

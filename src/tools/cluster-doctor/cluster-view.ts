@@ -1,4 +1,5 @@
 /** The facts of a cluster as all checks need them: who answers, who leads, and the steps that several findings share. */
+import { majorityOf } from "../../base/majority.js";
 import { commandLine, type CommandOptions, type Connection } from "./command-lines.js";
 import {
   type Alarm,
@@ -42,7 +43,7 @@ export class ClusterView {
 
   /** The number of voters that make a quorum. Too low if the member list is unknown. */
   get majority(): number {
-    return Math.floor(this.voters.length / 2) + 1;
+    return majorityOf(this.voters.length);
   }
 
   /** The members through which a quorum has confirmed a read. */

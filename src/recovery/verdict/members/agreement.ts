@@ -1,4 +1,5 @@
 /** Decides which members are right when their contents differ. Pure. */
+import { maybeMajority } from "../../../base/majority.js";
 import type { Examined } from "../clusters.js";
 import { identityOf } from "../judge.js";
 import { differencesOf } from "./digest.js";
@@ -25,9 +26,7 @@ export function agreementOf({ digests, replayed }: Comparison): Agreement {
   if (groups.length < 2) return { outcome: "equal", right: groups[0] ?? [], different: new Map() };
   // The log comes first: a corrupt leader may have sent its db to a second member.
   const asLog = replayed && groups.find(([first]) => differencesOf(digests.get(first!)!, replayed).length === 0);
-  const right =
-    asLog ??
-    groups.find((group) => 2 * countMembers(group) > countMembers([...digests.keys()]) && countMembers(group) > 1);
+  const right = asLog ?? maybeMajority(groups, Math.max(2, countMembers([...digests.keys()])), countMembers);
   const different = groups
     .filter((group) => group !== right)
     .flatMap((group) => {

@@ -1,4 +1,5 @@
 /** The verdict on the directories of one cluster together. It revises that of each. Pure. */
+import { majorityOf } from "../../../base/majority.js";
 import { reachFrom } from "../../../storage/wal/history.js";
 import type { ClusterDirectories, Examined } from "../clusters.js";
 import {
@@ -113,7 +114,7 @@ export function judgeCluster(
   const listed = listing === undefined ? [] : membersOf(listing.facts);
   const memberCount = listed.length || Math.max(...directories.map(({ verdict }) => verdict.memberCount));
   const voterCount = memberCount - listed.filter(({ isLearner }) => isLearner).length;
-  const majority = Math.floor(voterCount / 2) + 1;
+  const majority = majorityOf(voterCount);
   const voters = revised.filter(({ facts }) => {
     const owner = ownerOf(facts);
     return owner === undefined || listed.some((each) => each.id === owner.id && !each.isLearner);

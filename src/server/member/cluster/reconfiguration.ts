@@ -2,6 +2,7 @@
  * etcd's strict checks for membership changes, which prevent a cluster from losing its quorum by a reconfiguration. They run before a change is
  * proposed; `Membership.validate` checks it again on every member when it is applied.
  */
+import { majorityOf } from "../../../base/majority.js";
 import { CodedError } from "../../../base/errors.js";
 import type { Member } from "../../../storage/membership/member.js";
 import { RequestError } from "../errors.js";
@@ -24,7 +25,6 @@ export interface ClusterView {
 const notEnoughStarted = (detail: string): RequestError => new RequestError("SERVER_NOT_ENOUGH_STARTED", detail);
 const unhealthy = (detail: string): RequestError => new RequestError("SERVER_UNHEALTHY", detail);
 
-const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
 const votersOf = ({ members }: ClusterView): Member[] => members.filter(({ isLearner }) => !isLearner);
 /** A member with a name was started at least once, because it has published its attributes. */
 const isStarted = ({ name }: Member): boolean => name !== "";
@@ -43,7 +43,7 @@ export function isConnectedSince(view: ClusterView, id: bigint, since: number): 
 export function refusalToAdd(view: ClusterView, candidate: Pick<Member, "isLearner">): RequestError | undefined {
   const voters = votersOf(view);
   const started = voters.filter(isStarted).length;
-  const quorum = quorumOf(voters.length + 1);
+  const quorum = majorityOf(voters.length + 1);
   // A second member may always be added: that is how a restored cluster grows.
   const isFirst = started === 1 && voters.length === 1;
   if (!candidate.isLearner && !isFirst && started < quorum) {
@@ -64,13 +64,13 @@ export function refusalToRemove(view: ClusterView, id: bigint): RequestError | u
   if (view.members.some((member) => member.id === id && member.isLearner)) return undefined;
   const others = voters.filter((member) => member.id !== id);
   const started = others.filter(isStarted).length;
-  const quorum = quorumOf(others.length);
+  const quorum = majorityOf(others.length);
   if (started < quorum)
     return notEnoughStarted(`${started} of the other members are started, ${quorum} are the quorum without this one`);
   // Removing a member that is down does not reduce the number of working voters.
   if (id !== view.localId && view.activeSince(id) === undefined) return undefined;
   const connected = countConnected(view, voters, view.now - HEALTHY_AFTER_MS);
-  const needed = quorumOf(voters.length - 1);
+  const needed = majorityOf(voters.length - 1);
   if (connected - 1 >= needed) return undefined;
   return unhealthy(`${connected - 1} connected voters would remain, and ${needed} are needed`);
 }
@@ -79,7 +79,7 @@ export function refusalToRemove(view: ClusterView, id: bigint): RequestError | u
 export function refusalToPromote(view: ClusterView): RequestError | undefined {
   const voters = votersOf(view);
   const started = voters.filter(isStarted).length + 1; // the learner, which has caught up
-  const quorum = quorumOf(voters.length + 1);
+  const quorum = majorityOf(voters.length + 1);
   if (started >= quorum) return undefined;
   return notEnoughStarted(`${started} members are started, ${quorum} are the quorum with the learner`);
 }

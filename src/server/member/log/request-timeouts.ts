@@ -1,4 +1,5 @@
 /** The timeout of proposals, and the error for one without an answer in time. The most likely reason is determined as in etcd. */
+import { majorityOf } from "../../../base/majority.js";
 import { RequestError } from "../errors.js";
 import type { Leadership } from "../cluster/leadership.js";
 import { requestTimeoutMs, type MemberOptions } from "../options.js";
@@ -31,7 +32,7 @@ export class RequestTimeouts {
       return new RequestError("SERVER_TIMEOUT_LEADER_FAILED", `${detail}; the leader changed meanwhile`);
     }
     const isConnected = leadership.isLeader
-      ? countConnected(view, view.members, since) >= Math.floor(view.members.length / 2) + 1
+      ? countConnected(view, view.members, since) >= majorityOf(view.members.length)
       : !leadership.hasLeader || isConnectedSince(view, leadership.leader, since);
     if (isConnected) return new RequestError("SERVER_TIMEOUT", detail);
     return new RequestError("SERVER_TIMEOUT_CONNECTION_LOST", `${detail}; other members cannot be reached`);

@@ -6,6 +6,7 @@
  *
  * Hashes can only be compared at the same revision and after the same compaction; all others are ignored.
  */
+import { groupsOf, maybeMajority } from "../../../base/majority.js";
 import { CodedError, describeError } from "../../../base/errors.js";
 import { memberIdText } from "../../../storage/membership/member.js";
 import type { Store, StoredHash } from "../../../storage/mvcc/index.js";
@@ -214,7 +215,8 @@ function differs(a: HashKVResponse, b: HashKVResponse): boolean {
 
 /** The members whose hash differs from that of a majority of the cluster; none if no hash has a majority. */
 function outsideMajority(hashes: readonly { id: bigint; hash: number }[], memberCount: number): bigint[] {
-  const majority = hashes.find(({ hash }) => 2 * hashes.filter((other) => other.hash === hash).length > memberCount);
+  const groups = groupsOf(hashes, ({ hash }) => hash);
+  const majority = maybeMajority(groups, memberCount)?.[0];
   return majority === undefined ? [] : hashes.filter(({ hash }) => hash !== majority.hash).map(({ id }) => id);
 }
 

@@ -1,4 +1,5 @@
 /** Whether the voters have the same keys. A learner does not serve its hash. */
+import { groupsOf, maybeMajority } from "../../../base/majority.js";
 import { type Answering, type ClusterView, counted, idsOf, nameOf, namesOf } from "../cluster-view.js";
 import { LONG_COMMAND } from "../command-lines.js";
 import { isKnown, type KeysHash } from "../facts.js";
@@ -64,13 +65,6 @@ function differenceIn(cluster: ClusterView): Difference | undefined {
   };
 }
 
-/** The largest group first. */
-function groupsOf(members: readonly Answering[], keyOf: (member: Answering) => string | number): Answering[][] {
-  const groups = new Map<string | number, Answering[]>();
-  for (const member of members) groups.set(keyOf(member), [...(groups.get(keyOf(member)) ?? []), member]);
-  return [...groups.values()].sort((a, b) => b.length - a.length);
-}
-
 function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
   const [good, ...others] = groups as [readonly Answering[], ...(readonly Answering[])[]];
   const odd = others.flat();
@@ -79,7 +73,7 @@ function diverged(cluster: ClusterView, { groups, what }: Difference): Problem {
   const common = { code: "members-differ", severity: "critical" } as const;
   const start = `The members have different data: ${what}.`;
   const agreeing = good.filter(({ isLearner }) => !isLearner);
-  if (cluster.facts.listProblem !== null || agreeing.length < cluster.majority) {
+  if (cluster.facts.listProblem !== null || maybeMajority([agreeing], cluster.voters.length) === undefined) {
     const summary = `${start} No majority of the voters is known to agree.`;
     const decide = step("Decide whose data is right, and replace the other members; or restore a backup");
     return { ...common, members: idsOf(groups.flat()), summary, steps: [compare, decide] };

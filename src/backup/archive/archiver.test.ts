@@ -14,7 +14,7 @@ import { Archiver, type ArchiverOptions, type SnapshotSource } from "./archiver.
 import { timeOfEntry } from "./arrival-times.js";
 import { fetchArchive, neededFiles } from "./fetch.js";
 import { listNames } from "./layout.js";
-import { metricsPage } from "./metrics.js";
+import { archiveSamples } from "./metrics.js";
 import { readArchivedLog } from "./read-log.js";
 import { readState, writeState } from "./state.js";
 import { ARCHIVE, ArchiveFixture } from "./testing/fixture.js";
@@ -128,7 +128,7 @@ test("snapshots are repeated after failures; after a gap one is saved at once; o
   assert.equal(first.figures.failures.snapshot, 3); // no connection twice, then a wrong SHA-256
   await until(async () => (await listNames(disk, "/data/elsewhere")).includes("carried.txt"));
   assert.equal(first.figures.failures.command, 2);
-  assert.match(metricsPage(first.figures, clock.wallNow()), /\nwalnut_archive_last_index 19\n/);
+  assert.deepEqual(archiveSamples(first.figures, clock.wallNow())[0], ["walnut_archive_last_index", 19]);
   first.stop();
   await running;
 

@@ -4,5 +4,5 @@ export { entryAt, lastEntryBy, timeOfEntry, type Arrival } from "./arrival-times
 export { type RunCommand } from "./carrier.js";
 export { fetchArchive, type Fetched } from "./fetch.js";
 export { verifyArchive, type ArchiveReport, type VerifyDependencies } from "./verify.js";
-export { metricsPage } from "./metrics.js";
+export { ARCHIVE_METRICS, archiveSamples } from "./metrics.js";
 export { ArchiveError, type ArchiveErrorCode } from "./errors.js";

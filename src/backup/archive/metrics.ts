@@ -1,48 +1,36 @@
-/** The archiver's metrics page, in the format of Prometheus. */
+/** The archiver's metrics. */
 import type { ArchiveFigures } from "./archiver.js";
 
-/** Name, type and help of each metric, and its value by label. */
-type Metric = readonly [
-  name: string,
-  type: "gauge" | "counter",
-  help: string,
-  ...values: [label: string, value: number][],
-];
+export const ARCHIVE_METRICS = {
+  walnut_archive_last_index: { kind: "gauge", help: "Last entry of the log in the archive." },
+  walnut_archive_log_age_seconds: { kind: "gauge", help: "Time since the archive last had the whole log." },
+  walnut_archive_snapshot_index: { kind: "gauge", help: "Last entry in the newest snapshot." },
+  walnut_archive_snapshot_revision: { kind: "gauge", help: "Revision of the newest snapshot." },
+  walnut_archive_snapshot_age_seconds: { kind: "gauge", help: "Time since the newest snapshot was saved." },
+  walnut_archive_bytes_total: { kind: "counter", help: "Bytes archived.", labels: ["kind"] },
+  walnut_archive_gaps: { kind: "gauge", help: "Ranges of entries that are missing in the archive." },
+  walnut_archive_pending_files: {
+    kind: "gauge",
+    help: "Finished files that the archive command has not carried away.",
+  },
+  walnut_archive_failures_total: { kind: "counter", help: "Failed attempts.", labels: ["task"] },
+} as const;
+
+type Sample = readonly [name: keyof typeof ARCHIVE_METRICS, value: number, labels?: Record<string, string>];
 
 /** @param now milliseconds since 1970 */
-export function metricsPage(figures: ArchiveFigures, now: number): string {
+export function archiveSamples(figures: ArchiveFigures, now: number): Sample[] {
   const age = (at: number): number => (at === 0 ? Number.POSITIVE_INFINITY : Math.max(0, now - at) / 1000);
-  const failures = Object.entries(figures.failures).map(([task, count]): [string, number] => [
-    `{task="${task}"}`,
-    count,
-  ]);
-  const metrics: Metric[] = [
-    ["last_index", "gauge", "Last entry of the log in the archive.", ["", figures.lastIndex]],
-    ["log_age_seconds", "gauge", "Time since the archive last had the whole log.", ["", age(figures.copiedAt)]],
-    ["snapshot_index", "gauge", "Last entry in the newest snapshot.", ["", figures.snapshotIndex]],
-    ["snapshot_revision", "gauge", "Revision of the newest snapshot.", ["", figures.snapshotRevision]],
-    ["snapshot_age_seconds", "gauge", "Time since the newest snapshot was saved.", ["", age(figures.snapshotAt)]],
-    [
-      "bytes_total",
-      "counter",
-      "Bytes archived.",
-      ['{kind="log"}', figures.logBytes],
-      ['{kind="snapshot"}', figures.snapshotBytes],
-    ],
-    ["gaps", "gauge", "Ranges of entries that are missing in the archive.", ["", figures.gaps]],
-    [
-      "pending_files",
-      "gauge",
-      "Finished files that the archive command has not carried away.",
-      ["", figures.pendingFiles],
-    ],
-    ["failures_total", "counter", "Failed attempts.", ...failures],
+  return [
+    ["walnut_archive_last_index", figures.lastIndex],
+    ["walnut_archive_log_age_seconds", age(figures.copiedAt)],
+    ["walnut_archive_snapshot_index", figures.snapshotIndex],
+    ["walnut_archive_snapshot_revision", figures.snapshotRevision],
+    ["walnut_archive_snapshot_age_seconds", age(figures.snapshotAt)],
+    ["walnut_archive_bytes_total", figures.logBytes, { kind: "log" }],
+    ["walnut_archive_bytes_total", figures.snapshotBytes, { kind: "snapshot" }],
+    ["walnut_archive_gaps", figures.gaps],
+    ["walnut_archive_pending_files", figures.pendingFiles],
+    ...Object.entries(figures.failures).map(([task, n]): Sample => ["walnut_archive_failures_total", n, { task }]),
   ];
-  return metrics
-    .map(([name, type, help, ...values]) => {
-      const full = `walnut_archive_${name}`;
-      const lines = values.map(([label, value]) => `${full}${label} ${value === Infinity ? "+Inf" : value}\n`);
-      return `# HELP ${full} ${help}\n# TYPE ${full} ${type}\n${lines.join("")}`;
-    })
-    .join("");
 }

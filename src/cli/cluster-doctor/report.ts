@@ -1,4 +1,5 @@
 /** The report on a running cluster as text and as JSON. Pure. */
+import { columnsTable } from "../../base/columns.js";
 import { escapeLine } from "../../base/control-characters.js";
 import { humanBytes } from "../../base/human-bytes.js";
 import {
@@ -69,9 +70,7 @@ function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): str
 }
 
 function columns(rows: readonly (readonly string[])[]): string[] {
-  const cells = rows.map((row) => row.map(escapeLine));
-  const widthOf = (column: number): number => Math.max(...cells.map((row) => row[column]?.length ?? 0));
-  return cells.map((row) => `  ${row.map((cell, column) => cell.padEnd(widthOf(column))).join("  ")}`.trimEnd());
+  return columnsTable(rows.map((row) => row.map(escapeLine))).map((line) => line.trimEnd());
 }
 
 function findingLines({ severity, summary, steps }: Finding, width: number): string[] {

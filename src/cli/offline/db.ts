@@ -1,4 +1,5 @@
 /** `walnut db check|stats`: inspect the database file of a stopped member. Exit codes: 0 consistent; 1 damage, or the command failed. */
+import { columnsLine } from "../../base/columns.js";
 import type { Command } from "commander";
 import { boltStats, checkBolt } from "../../storage/bolt/index.js";
 import { addCommand, type NodePlatform, type OfflineContext } from "./offline-command.js";
@@ -49,16 +50,8 @@ async function stats(platform: NodePlatform, path: string): Promise<void> {
     "",
     "bucket               keys  depth  leaf pages  branch pages  overflow pages    used bytes",
   );
-  for (const bucket of report.buckets) {
-    const columns = [
-      (bucket.path.join("/") || "(root)").padEnd(16),
-      String(bucket.keys).padStart(8),
-      String(bucket.depth).padStart(6),
-      (bucket.inline ? "inline" : String(bucket.leafPages)).padStart(11),
-      String(bucket.branchPages).padStart(13),
-      String(bucket.overflowPages).padStart(15),
-      String(bucket.usedBytes).padStart(13),
-    ];
-    print(columns.join(" "));
+  for (const { path, keys, depth, inline, leafPages, branchPages, overflowPages, usedBytes } of report.buckets) {
+    const pages = [inline ? "inline" : leafPages, branchPages, overflowPages];
+    print(columnsLine([path.join("/") || "(root)", keys, depth, ...pages, usedBytes], [-16, 8, 6, 11, 13, 15, 13]));
   }
 }

@@ -3,7 +3,14 @@ import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:http";
 import { constants, setPriority } from "node:os";
 import { resolve } from "node:path";
-import { ArchiveError, Archiver, metricsPage, type SnapshotSource } from "../../backup/archive/index.js";
+import { samplesText } from "../../server/api/metrics/text-format.js";
+import {
+  ARCHIVE_METRICS,
+  ArchiveError,
+  Archiver,
+  archiveSamples,
+  type SnapshotSource,
+} from "../../backup/archive/index.js";
 import { hexText } from "../../base/text.js";
 import type { Client } from "../../client/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
@@ -53,7 +60,9 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
     };
     process.once("SIGTERM", stop).once("SIGINT", stop);
     if (flags.listenMetricsUrl !== undefined) {
-      metrics = await serveMetrics(flags.listenMetricsUrl, () => metricsPage(archiver.figures, clock.wallNow()));
+      metrics = await serveMetrics(flags.listenMetricsUrl, () =>
+        samplesText(ARCHIVE_METRICS, archiveSamples(archiver.figures, clock.wallNow()), plainNumber),
+      );
     }
     log.info("archiving", { log: walFolder, to: archive, endpoints });
     await archiver.run();
@@ -122,3 +131,6 @@ async function listen(address: string, page: () => string): Promise<Server> {
   });
   return server;
 }
+
+/** Scripts may read the indexes of this page, which have no exponent. */
+const plainNumber = (value: number): string => (value === Infinity ? "+Inf" : String(value));

@@ -1,4 +1,5 @@
 /** `walnut sizes`: what fills a database, and what to do about it. Exit codes: 0; 1 when the command failed. */
+import { columnsTable } from "../../base/columns.js";
 import { type Command, InvalidArgumentError } from "commander";
 import type { Source } from "../../tools/inspect/source.js";
 import { shellWord } from "../../base/shell-word.js";
@@ -151,20 +152,16 @@ function describePart({ prefix, kind, prefixes }: PrefixPart): string {
 
 function keyLines(title: string, keys: readonly KeyHistory[], figureOf: (key: KeyHistory) => string): string[] {
   if (keys.length === 0) return [];
-  const figures = keys.map(figureOf);
-  const width = Math.max(...figures.map(({ length }) => length));
-  return ["", title, ...keys.map(({ key }, i) => `  ${figures[i]!.padStart(width)}  ${shownKey(key)}`)];
+  const rows = keys.map((each) => [figureOf(each), shownKey(each.key)]);
+  return ["", title, ...columnsTable(rows, 1)];
 }
 
 /** Numbers are right-aligned, the last column is text. On a terminal, a bar shows the share of each row. */
 function table(headings: readonly string[], rows: readonly (readonly string[])[], shares: readonly number[]): string[] {
-  const widths = headings.map((heading, i) => Math.max(heading.length, ...rows.map((row) => row[i]!.length)));
   const last = headings.length - 1;
-  const line = (cells: readonly string[], bar: string): string => {
-    const numbers = cells.slice(0, last).map((cell, i) => cell.padStart(widths[i]!));
-    return `  ${[...numbers, ...(process.stdout.isTTY ? [bar.padEnd(BAR_CELLS)] : []), cells[last]!].join("  ")}`;
-  };
-  return [line(headings, ""), ...rows.map((row, i) => line(row, bar(shares[i]!)))];
+  const withBar = (cells: readonly string[], text: string): readonly string[] =>
+    process.stdout.isTTY ? cells.toSpliced(last, 0, text.padEnd(BAR_CELLS)) : cells;
+  return columnsTable([withBar(headings, ""), ...rows.map((row, i) => withBar(row, bar(shares[i]!)))], last);
 }
 
 const BAR_CELLS = 10;

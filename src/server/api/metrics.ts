@@ -129,7 +129,7 @@ export class PrometheusMetrics implements Metrics, CallObserver {
     this.#calls.beforeScrape(answers);
     const own = this.#registry.families.filter(({ name }) => !answers.absentMetrics.includes(name));
     const families = inOrder([...own, featureFamily(version, this.#features), ...ofProcess]);
-    return { contentType: TEXT_CONTENT_TYPE, text: families.map(familyText).join("") };
+    return { contentType: TEXT_CONTENT_TYPE, text: families.map((family) => familyText(family)).join("") };
   }
 }
 

@@ -1,4 +1,5 @@
 /** Prints one line for each record of a log, as text or as JSON. Memory use does not grow with the log. */
+import { columnsLine } from "../../base/columns.js";
 import { describeError } from "../../base/errors.js";
 import { base64FromBytes } from "../../base/proto/base64.js";
 import { memberIdText } from "../../storage/membership/member.js";
@@ -30,9 +31,7 @@ const TYPE_NAMES: Readonly<Record<EntryType, string>> = {
 
 /** One line of the text format. */
 function columns(segment: string, offset: string | number, ...rest: (string | number)[]): string {
-  const [kind, term, index, request] = rest.map(String);
-  const place = `${segment.padEnd(SEGMENT_WIDTH)} ${String(offset).padStart(9)}`;
-  return `${place} ${kind!.padEnd(11)} ${term!.padStart(4)} ${index!.padStart(11)} ${request!}`.trimEnd();
+  return columnsLine([segment, offset, ...rest], [-SEGMENT_WIDTH, 9, -11, 4, 11]).trimEnd();
 }
 
 const SEGMENT_WIDTH = "0000000000000000-0000000000000000.wal".length;

@@ -5,8 +5,7 @@ import { constants, setPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { nodePlatform } from "../../../base/platform/node/index.js";
-import { familyText } from "../../../server/api/metrics/text-format.js";
-import { Registry } from "../../../server/api/metrics/registry.js";
+import { samplesText } from "../../../server/api/metrics/text-format.js";
 import {
   BACKUP_METRICS,
   BackupError,
@@ -83,7 +82,9 @@ async function follow(
   let metrics: Server | undefined;
   try {
     if (flags.listenMetricsUrl !== undefined)
-      metrics = await serveMetrics(flags.listenMetricsUrl, () => metricsPage(backup.state, clock.wallNow()));
+      metrics = await serveMetrics(flags.listenMetricsUrl, () =>
+        samplesText(BACKUP_METRICS, backupSamples(backup.state, clock.wallNow())),
+      );
     backup.follow(source);
     for (; !hasEnded(); await pause(CHECK_MS)) {
       const error = source.mismatch ?? finalError(backup.state);
@@ -119,13 +120,4 @@ function finalError({ problems, isConditional }: BackupState): BackupError | und
   if (isConditional === undefined) codes.push("BACKUP_DENIED");
   const problem = problems.find(({ code }) => codes.includes(code as BackupErrorCode));
   return problem && new BackupError(problem.code as BackupErrorCode, problem.reason);
-}
-
-function metricsPage(state: BackupState, now: number): string {
-  const registry = new Registry();
-  const families = new Map(
-    Object.entries(BACKUP_METRICS).map(([name, description]) => [name, registry.samples({ name, ...description })]),
-  );
-  for (const [name, value, labels = {}] of backupSamples(state, now)) families.get(name)!.with(labels).value = value;
-  return registry.families.map(familyText).join("");
 }

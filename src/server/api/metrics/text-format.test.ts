@@ -32,16 +32,22 @@ test("families, series and labels are sorted; a family without series is omitted
   calls.with({ code: "10", type: "y" }).add(1);
   registry.samples({ name: "c", kind: "gauge", help: "None yet.", labels: ["a"] });
   registry.samples({ name: "a", kind: "gauge", help: 'A "line"\nand a \\.' }).with({}).value = 1e6;
-  assert.deepEqual(inOrder(registry.families).map(familyText).join("").split("\n"), [
-    String.raw`# HELP a A "line"\nand a \\.`,
-    "# TYPE a gauge",
-    "a 1e+06",
-    "# HELP b_total Calls.",
-    "# TYPE b_total counter",
-    'b_total{code="10",type="y"} 1',
-    'b_total{code="2",type="x"} 3',
-    "",
-  ]);
+  assert.deepEqual(
+    inOrder(registry.families)
+      .map((family) => familyText(family))
+      .join("")
+      .split("\n"),
+    [
+      String.raw`# HELP a A "line"\nand a \\.`,
+      "# TYPE a gauge",
+      "a 1e+06",
+      "# HELP b_total Calls.",
+      "# TYPE b_total counter",
+      'b_total{code="10",type="y"} 1',
+      'b_total{code="2",type="x"} 3',
+      "",
+    ],
+  );
 });
 
 test("the buckets of a histogram are cumulative", () => {

@@ -2,7 +2,7 @@
  * Prometheus' text format, version 0.0.4, as written by Go's client: `# HELP` and `# TYPE` before each family, no
  * family without series, and numbers in Go's `%g` format (`1e+06`).
  */
-import { Distribution, type Family, type Sample, type Series } from "./registry.js";
+import { Distribution, Registry, type Family, type Sample, type Series } from "./registry.js";
 
 export const TEXT_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -13,20 +13,31 @@ const PLAIN_END = 1e6;
 /** Cached starts of a series' lines, up to the space before the number: they never change. */
 const heads = new WeakMap<Series<Sample | Distribution>, readonly string[]>();
 
-export function familyText(family: Family): string {
+/** The page of a process that is no member. @param format for the values; by default as in Go */
+export function samplesText<Name extends string>(
+  descriptions: Readonly<Record<Name, Omit<Parameters<Registry["samples"]>[0], "name">>>,
+  samples: readonly (readonly [name: Name, value: number, labels?: Readonly<Record<string, string>>])[],
+  format = numberText,
+): string {
+  const registry = new Registry();
+  const families = new Map(
+    Object.keys(descriptions).map((name) => [name, registry.samples({ ...descriptions[name as Name], name })]),
+  );
+  for (const [name, value, labels = {}] of samples) families.get(name)!.with(labels).value = value;
+  return registry.families.map((family) => familyText(family, format)).join("");
+}
+
+export function familyText(family: Family, format = numberText): string {
   const { series, name, help, kind } = family;
   if (series.length === 0) return "";
   let text = `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${kind}\n`;
   for (const each of series) {
     let head = heads.get(each);
     if (head === undefined) heads.set(each, (head = headsOf(family, each)));
-    text += each.kept instanceof Distribution ? distributionText(head, each.kept) : sampleText(head[0]!, each.kept);
+    text +=
+      each.kept instanceof Distribution ? distributionText(head, each.kept) : `${head[0]!}${format(each.kept.value)}\n`;
   }
   return text;
-}
-
-function sampleText(head: string, { value }: Sample): string {
-  return `${head}${numberText(value)}\n`;
 }
 
 /** Buckets are cumulative. */

@@ -218,3 +218,10 @@ test("imports have no cycles, and imports and references follow the diagram in d
   });
   assert.equal(run.status, 0, run.stderr);
 });
+
+test("the chart and the manual have the version of package.json", () => {
+  const run = spawnSync(process.execPath, [join(PROJECT, "scripts", "copy-version.mjs"), "--check"], {
+    encoding: "utf8",
+  });
+  assert.equal(run.status, 0, run.stderr);
+});

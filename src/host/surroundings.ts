@@ -28,6 +28,7 @@ import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
 import { RequestLogFile } from "./request-log-file.js";
 import { throwInvalidOptions, usesGeneratedCertificate } from "./tls.js";
+import { VERSION } from "./version.js";
 
 const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
 
@@ -99,11 +100,13 @@ export class Surroundings {
       figures: {
         ...METRICS,
         ...PEER_METRICS,
+        walnut_build_info: { kind: "gauge", help: "Version of Walnut. The value is 1.", labels: ["version"] },
         ...(options.autopilot && (await import("../autopilot/index.js")).AUTOPILOT_METRICS),
         ...(options.backup && (await import("../backup/service/index.js")).BACKUP_METRICS),
       },
       replaces: former?.metrics,
     });
+    metrics.set("walnut_build_info", 1, { version: VERSION });
     const credentials = await credentialsOf(options, platform);
     const peerPort = await openPeerPort(
       {

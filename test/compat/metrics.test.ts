@@ -28,7 +28,7 @@ function listed(heading: string): (name: string) => boolean {
   return (name) => names.some((each) => (each.endsWith("*") ? name.startsWith(each.slice(0, -1)) : name === each));
 }
 const isMissingByDesign = listed("Not kept");
-const isAdded = listed("Of Node");
+const isAdded = (name: string): boolean => ["Of Walnut", "Of Node"].some((heading) => listed(heading)(name));
 
 /** Masks IDs, versions of the runtime and addresses of clients, which differ between servers. */
 const masked = (key: string): string =>

@@ -1,4 +1,5 @@
 /** The report on a running cluster as text and as JSON. Pure. */
+import { versionText } from "../../tools/cluster-doctor/facts.js";
 import { columnsTable } from "../../base/columns.js";
 import { escapeLine } from "../../base/control-characters.js";
 import { humanBytes } from "../../base/human-bytes.js";
@@ -32,7 +33,8 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: C
     const { endpoint, version, isLeader, commitIndex, appliedIndex, revision, dbBytes, dbBytesInUse, quota } = state;
     const quotaBytes = isKnown(quota) ? quota.bytes : null;
     const indexes = { commitIndex, appliedIndex, revision };
-    return { ...member, answers: true, endpoint, version, isLeader, ...indexes, dbBytes, dbBytesInUse, quotaBytes };
+    const versions = { version, walnutVersion: state.walnutVersion };
+    return { ...member, answers: true, endpoint, ...versions, isLeader, ...indexes, dbBytes, dbBytesInUse, quotaBytes };
   });
   const backup = facts.members.flatMap((member) => {
     const page = backupOf(member);
@@ -66,7 +68,15 @@ function memberRow({ name, id, clientUrls, isLearner, state }: MemberFacts): str
   if (!isKnown(state))
     return [name || "-", id, clientUrls[0] ?? "-", clientUrls.length === 0 ? "not started" : "no answer"];
   const role = state.isLeader ? "leader" : isLearner ? "learner" : state.hasLeader ? "follower" : "no leader";
-  return [name || "-", id, state.endpoint, role, state.version, String(state.appliedIndex), humanBytes(state.dbBytes)];
+  return [
+    name || "-",
+    id,
+    state.endpoint,
+    role,
+    versionText(state),
+    String(state.appliedIndex),
+    humanBytes(state.dbBytes),
+  ];
 }
 
 function columns(rows: readonly (readonly string[])[]): string[] {

@@ -251,7 +251,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "user passwd": ["Change the password of a user", "walnut user passwd alice"],
   "user grant-role": ["Grant a role to a user", "walnut user grant-role alice reader"],
   "user revoke-role": ["Revoke a role from a user", "walnut user revoke-role alice reader"],
-  version: ["Show the version of Walnut and of the etcd API", "walnut version"],
+  version: ["Show the version of Walnut and of the etcd API", "walnut version", "walnut version --cluster"],
   wal: ["Verify, print or repair the write-ahead log in a data directory"],
   "wal verify": ["Check a whole log as strictly as a server does; changes nothing", "walnut wal verify default.etcd"],
   "wal dump": [

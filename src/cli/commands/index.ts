@@ -278,10 +278,13 @@ export function registerClientCommands(
     out(describeGlobalFlags());
     return Promise.resolve();
   });
-  add(program, "version", ({ io: { out }, globals }) => {
-    out(clientVersions(globals.version));
-    return Promise.resolve();
-  });
+  const version: Run<{ readonly cluster?: boolean }> = async (context, _words, { cluster }) => {
+    context.io.out(clientVersions(context.globals.version));
+    if (cluster === true) await (await import("./member-versions.js")).printMemberVersions(context);
+  };
+  add(program, "version", version, (command) =>
+    command.argument("[arguments...]").usage("[options]").option("--cluster", "also show the version of each member"),
+  );
 }
 
 /** A command that is loaded when it runs, since it needs the modules that open files. */

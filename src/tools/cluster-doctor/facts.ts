@@ -115,6 +115,8 @@ export interface MemberState {
   /** Where it has answered. */
   readonly endpoint: string;
   readonly version: string;
+  /** Null for etcd, and for a member whose metrics cannot be read. */
+  readonly walnutVersion: string | null;
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
   readonly commitIndex: number;
@@ -206,4 +208,9 @@ export interface CertificateFacts {
   readonly place: string;
   /** Times are in ISO 8601. */
   readonly validity: { readonly subject: string; readonly notBefore: string; readonly notAfter: string } | Unknown;
+}
+
+/** The version of etcd that a member is or acts as, and that of Walnut. */
+export function versionText({ version, walnutVersion }: Pick<MemberState, "version" | "walnutVersion">): string {
+  return walnutVersion === null ? version : `${version} (Walnut ${walnutVersion})`;
 }

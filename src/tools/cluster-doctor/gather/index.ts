@@ -146,6 +146,7 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
   return {
     endpoint: first.probe.endpoint,
     version,
+    walnutVersion: page?.walnutVersion ?? null,
     hasLeader,
     isLeader,
     commitIndex,

@@ -6,7 +6,13 @@ export class Metrics {
   readonly #lines: readonly string[];
 
   constructor(text: string) {
-    this.#lines = text.split("\n").filter((line) => line.startsWith("etcd_"));
+    this.#lines = text.split("\n").filter((line) => line.startsWith("etcd_") || line.startsWith("walnut_build_info"));
+  }
+
+  /** Null for etcd. Walnut 0.1.0 has no metric for it, but names Node in place of Go. */
+  get walnutVersion(): string | null {
+    const isNode = this.labelsSet("etcd_server_go_version", "server_go_version")[0]?.startsWith("node") === true;
+    return this.labelsSet("walnut_build_info", "version")[0] ?? (isNode ? "0.1.0" : null);
   }
 
   /** The value of a metric without labels; undefined if the page does not have it. */

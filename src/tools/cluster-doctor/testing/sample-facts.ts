@@ -50,6 +50,7 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
   const state: MemberState = {
     endpoint,
     version: "3.5.30",
+    walnutVersion: null,
     hasLeader: true,
     isLeader: number === 1,
     commitIndex: 5000,

@@ -71,6 +71,7 @@ export class EndpointWatch {
     this.#seen = {
       ...this.#seen,
       list: isKnown(list) ? list : undefined,
+      walnutVersion: page?.walnutVersion,
       quotaBytes: page?.value("etcd_server_quota_backend_bytes"),
       syncs: withNewest(this.#seen.syncs, page?.histogram("etcd_disk_wal_fsync_duration_seconds")),
     };

@@ -1,4 +1,5 @@
 /** Makes the rows of the members from what their URLs have answered. A URL belongs to the member whose ID it answers with. No I/O. */
+import { versionText } from "../../../cluster-doctor/facts.js";
 import { escapeLine } from "../../../../base/control-characters.js";
 import type { Member } from "../../../../client/index.js";
 import type { Sample } from "../../../cluster-doctor/gather/sample.js";
@@ -25,6 +26,7 @@ export interface Seen {
   readonly committedBefore: number;
   readonly list: MemberList | undefined;
   readonly quotaBytes: number | undefined;
+  readonly walnutVersion?: string | null | undefined;
   /** The syncs of the log since its start, the newest last. */
   readonly syncs: readonly Histogram[];
 }
@@ -107,11 +109,11 @@ function roleOf({ hasLeader, isLeader, isLearner }: Sample): MemberView["role"] 
   return isLeader ? "leader" : isLearner ? "learner" : "follower";
 }
 
-function stateOf({ sample, committedBefore, quotaBytes, syncs }: Answering): MemberStateView {
+function stateOf({ sample, committedBefore, quotaBytes, walnutVersion = null, syncs }: Answering): MemberStateView {
   const quota = sample.quotaBytes ?? quotaBytes;
   const own = sample.alarms?.filter(({ member }) => member === null || member === sample.id).map(({ type }) => type);
   return {
-    version: escapeLine(sample.version),
+    version: escapeLine(versionText({ ...sample, walnutVersion })),
     lagEntries: Math.max(0, committedBefore - sample.appliedIndex),
     dbBytes: sample.dbBytes,
     dbBytesInUse: sample.dbBytesInUse,

@@ -1,9 +1,9 @@
 /** A built checkout of any commit. Its modules are found by the end of their path, because folders have moved between releases. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { serverNamed, type ServerBinary } from "../support/binaries.js";
+import { PROJECT, serverNamed, type ServerBinary } from "../support/binaries.js";
 import { run } from "../support/tools.js";
 
 export class Build {
@@ -19,6 +19,17 @@ export class Build {
     this.#sources = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" }).filter((path) =>
       /(?<!\.test)\.ts$/.test(path),
     );
+  }
+
+  /** Builds a commit of this repository below a temporary folder. */
+  static async ofCommit(commit: string, folder: string): Promise<Build> {
+    const checkout = join(folder, "checkout");
+    console.log(`Building ${commit} in ${checkout}`);
+    mkdirSync(checkout);
+    await mustRun(PROJECT, "git", "archive", "--output", `${checkout}.tar`, commit);
+    await mustRun(checkout, "tar", "-xf", `${checkout}.tar`);
+    await mustRun(checkout, "npm", "ci", "--no-audit", "--no-fund");
+    return new Build(checkout);
   }
 
   /** Whether the path of a source file ends like this. */

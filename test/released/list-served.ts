@@ -30,7 +30,7 @@ export async function listServed(build: Build, testServers: TestServers, found: 
 function listDeclaredMetrics(build: Build, found: Interface): void {
   const declaration = /^ +((?:etcd|walnut)_\w+): \{\s*kind:([^}]*)\}/gm;
   for (const [, name, fields] of build
-    .sourceTexts(/^(?:server|api|peer)\//)
+    .sourceTexts(/^(?:server|api|peer|host|autopilot|backup)\//)
     .join("\n")
     .matchAll(declaration)) {
     const labels = /labels: \[(.*?)\]/.exec(fields!)?.[1]?.match(/\w+/g) ?? [];
@@ -71,7 +71,7 @@ export async function candidatePaths(build: Build): Promise<string[]> {
   const { GATEWAY_ROUTES } = await build.load<{ GATEWAY_ROUTES: Table }>("gateway/routes.ts");
   const tables = [api.createHttpTable({ member: {}, metrics: {} }), api.profileEndpoints(), GATEWAY_ROUTES];
   const strings = build
-    .sourceTexts(/^(?:server|api|peer|embed)\/(?!.*testing\/)/)
+    .sourceTexts(/^(?:server|api|peer|embed|host)\/(?!.*testing\/)/)
     .flatMap((text) => text.match(/(?<=")\/[a-z][\w/-]*(?=")/g) ?? []);
   return [...new Set([...tables.flatMap((table) => [...table.keys()]), ...strings])];
 }

@@ -1,5 +1,5 @@
 /** `npm run record-release -- COMMIT` builds that commit in a temporary folder, and writes its record (CONTRIBUTING.md). */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
@@ -18,15 +18,10 @@ const commit = stdout.slice(0, 8);
 
 await TestServers.with(async (testServers) => {
   const { folder } = testServers;
-  const checkout = join(folder, "checkout");
-  console.log(`Building ${commit} in ${checkout}`);
-  mkdirSync(checkout);
-  await mustRun(PROJECT, "git", "archive", "--output", `${checkout}.tar`, stdout.trim());
-  await mustRun(checkout, "tar", "-xf", `${checkout}.tar`);
-  await mustRun(checkout, "npm", "ci", "--no-audit", "--no-fund");
+  const build = await Build.ofCommit(stdout.trim(), folder);
 
   console.log("Listing its interface, and storing a sample");
-  const found = await examine(new Build(checkout), testServers, commit);
+  const found = await examine(build, testServers, commit);
   const lines = found.missingIn(Interface.recorded(recordedReleases().filter((other) => other !== commit)));
   const record = join(RECORDS, commit);
   await mustRun(folder, "tar", "-cJf", `${record}.tar.xz`, "--sparse", "--owner=0", "--group=0", commit);

@@ -37,7 +37,7 @@ export class Acknowledged {
 
   static async with(
     fleet: Fleet,
-    { kubernetes, print }: ScenarioOptions,
+    { kubernetes, print }: Pick<ScenarioOptions, "kubernetes" | "print">,
     body: (writes: Acknowledged) => Promise<void>,
   ): Promise<void> {
     if (kubernetes === undefined) return body(new Acknowledged(keysOf(fleet), print));
@@ -64,6 +64,15 @@ export class Acknowledged {
       this.#revision = revision;
       this.#names.push(`write-${this.#attempts}`);
     }
+  }
+
+  /** Writes without a pause until `work` has ended. */
+  async during(at: Machine, work: () => Promise<void>): Promise<void> {
+    const state = { isOver: false };
+    const write = async (): Promise<void> => {
+      while (!state.isOver) await this.add(at, 1);
+    };
+    await Promise.all([work().finally(() => (state.isOver = true)), write()]);
   }
 
   /** The first listing that succeeds must have all of them. */

@@ -6,7 +6,7 @@ import { until } from "../../../src/base/testing/until.js";
 import { reference, walnut } from "../../support/binaries.js";
 import { peerUrl } from "../../support/servers.js";
 import { run } from "../../support/tools.js";
-import { backupMetric } from "../backup/scenario.js";
+import { untilBackedUp } from "../backup/scenario.js";
 import { Acknowledged } from "./acknowledged.js";
 import { listOf, type Fleet, type Machine } from "./fleet.js";
 import { commonFlags, pilotFlags, startAll, withFleet, type Scenario, type ScenarioOptions } from "./scenario.js";
@@ -39,15 +39,6 @@ function onCluster(
         await body({ fleet, options, writes, machines });
       });
     });
-}
-
-async function untilBackedUp(fleet: Fleet): Promise<void> {
-  const applied = (await fleet.status(await fleet.leader()))!.raftAppliedIndex;
-  const hasAll = async (): Promise<boolean> => (await backupMetric(await fleet.leader(), "last_index")) >= applied;
-  await until(hasAll, () => `the backup has entry ${applied}\n${fleet.describe()}`, {
-    withinMs: 120_000,
-    everyMs: 100,
-  });
 }
 
 const foldersOf = ({ config }: Machine): string[] =>

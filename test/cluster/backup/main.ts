@@ -10,11 +10,13 @@ import type { Scenario } from "./scenario.js";
 import { Site } from "./site.js";
 import { totalLoss } from "./total-loss.js";
 import { twoClusters } from "./two-clusters.js";
+import { upgrade } from "./upgrade.js";
 
 const SCENARIOS = new Map<string, Scenario>([
   ["total-loss", totalLoss],
   ["outage", outage],
   ["two-clusters", twoClusters],
+  ["upgrade", upgrade],
 ]);
 
 const { values, positionals } = parseArgs({

@@ -1,6 +1,7 @@
 /** What the scenarios of the backup have in common. */
+import { until } from "../../../src/base/testing/until.js";
 import { metricsOf } from "../../support/metrics-page.js";
-import { listOf, type Machine } from "../autopilot/fleet.js";
+import { listOf, type Fleet, type Machine } from "../autopilot/fleet.js";
 import type { Site } from "./site.js";
 
 export interface ScenarioOptions {
@@ -33,4 +34,14 @@ export async function backupMetric({ config }: Machine, name: string): Promise<n
   const value = (await metricsOf(`127.0.0.1:${config.clientPort}`)).series.get(`walnut_backup_${name}`);
   if (value === undefined) throw new Error(`${config.name} has no metric walnut_backup_${name}`);
   return value;
+}
+
+/** Waits until the backup has all that the leader has applied now. */
+export async function untilBackedUp(fleet: Fleet): Promise<void> {
+  const applied = (await fleet.status(await fleet.leader()))!.raftAppliedIndex;
+  const hasAll = async (): Promise<boolean> => (await backupMetric(await fleet.leader(), "last_index")) >= applied;
+  await until(hasAll, () => `the backup has entry ${applied}\n${fleet.describe()}`, {
+    withinMs: 120_000,
+    everyMs: 100,
+  });
 }

@@ -346,7 +346,7 @@ function isNameIn(operation: PendingOperation, folder: Inode): boolean {
 }
 
 /** Random fates of pending operations in one crash. */
-export function chooseFates(pending: readonly PendingOperation[], mode: CrashMode, random: Random): Fate[] {
+function chooseFates(pending: readonly PendingOperation[], mode: CrashMode, random: Random): Fate[] {
   switch (mode) {
     case "lost":
       return pending.map(() => "lost");

@@ -123,7 +123,7 @@ export function describeRequest(request: Request): string {
   }
 }
 
-export function describeResponse(response: Response): string {
+function describeResponse(response: Response): string {
   const { revision } = response.header;
   switch (response.kind) {
     case "put":

@@ -92,7 +92,7 @@ export interface Floor {
 }
 
 /** The minimum revision of every response. */
-export function floorsOf(history: History): ReadonlyMap<Operation, Floor> {
+function floorsOf(history: History): ReadonlyMap<Operation, Floor> {
   const compactions = compactionsOf(history);
   const reported = history.operations
     .map((operation) => ({

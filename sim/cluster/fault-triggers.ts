@@ -18,7 +18,7 @@ export const FAULT_TRIGGERS = [
  * follows entries that reached further before they were replaced; and `db` immediately after it was defragmented or compacted, before a commit
  * hides a problem.
  */
-export const ALWAYS_ACTIVE_TRIGGERS = [
+const ALWAYS_ACTIVE_TRIGGERS = [
   "log repaired",
   "replacing snapshot installing",
   "older snapshot begins a segment",

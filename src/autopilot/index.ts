@@ -1,9 +1,9 @@
 /** Autopilot: a member that does by itself what a careful operator would do (docs/autopilot.md). */
-export { Autopilot, type AutopilotDependencies } from "./autopilot.js";
+export { Autopilot } from "./autopilot.js";
 export { AutopilotError } from "./errors.js";
 export { AUTOPILOT_METRICS, Journal, type JournalContent, type JournalRow } from "./journal.js";
 export type { Ports } from "./run.js";
 export { AUTOPILOT_PARTS, LEADER_PRIORITY_DEFAULT, type AutopilotPart, type AutopilotSettings } from "./settings.js";
-export type { Choice, Order, OrderKind } from "./orders/order.js";
+export type { Order, OrderKind } from "./orders/order.js";
 export { giveOrder } from "./orders/order-files.js";
 export { planOrder } from "./orders/plan-order.js";

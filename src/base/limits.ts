@@ -95,7 +95,6 @@ export const SNAPSHOT_PAUSES_MS_MAX = 4_000;
 
 /** etcd's default `--quota-backend-bytes`, and the maximum that etcd recommends. */
 export const QUOTA_BYTES_DEFAULT = gibibytes(2);
-export const QUOTA_BYTES_SUGGESTED_MAX = gibibytes(8);
 
 /** A batch of writes to `db` is committed after this time or this many writes, as in etcd. */
 export const BATCH_INTERVAL_MS = 100;

@@ -4,7 +4,7 @@ import { cleanEnvironment, type Environment } from "./environment.js";
 import { ArgumentError } from "./server/arguments.js";
 
 /** Not an `ETCD_*` variable, so it can stay in an environment that real etcd and `etcdctl` read, and it also applies with `--config-file`. */
-export const EMULATE_VARIABLE = "WALNUT_EMULATE";
+const EMULATE_VARIABLE = "WALNUT_EMULATE";
 
 /**
  * The version given by the flag, or else by the variable; undefined if neither is set.

@@ -33,7 +33,7 @@ export interface ClientTlsContext {
 }
 
 /** @param host of the endpoint */
-export function clientTlsContext(host: string, tls: ClientTls = {}): ClientTlsContext {
+function clientTlsContext(host: string, tls: ClientTls = {}): ClientTlsContext {
   const { cert, key, anyServer = false, serverName = host } = tls;
   const context = clientContext(cert === undefined || key === undefined ? undefined : readPair(cert, key));
   if (anyServer) return { context, rejectionReason: () => undefined };

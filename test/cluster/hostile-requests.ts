@@ -122,7 +122,7 @@ export function request(
 }
 
 /** Raft's message types, with etcd's names and numbers. */
-export const MESSAGE_TYPE = {
+const MESSAGE_TYPE = {
   MsgHup: 0,
   MsgBeat: 1,
   MsgProp: 2,

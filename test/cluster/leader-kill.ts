@@ -119,7 +119,7 @@ async function checkAtRest(
 }
 
 /** Median, 99th percentile and maximum. */
-export function describeTimes(times: readonly number[]): string {
+function describeTimes(times: readonly number[]): string {
   const sorted = [...times].sort((a, b) => a - b);
   const at = (share: number): number =>
     sorted[Math.min(sorted.length - 1, Math.ceil(share * sorted.length) - 1)] ?? NaN;

@@ -279,7 +279,7 @@ class SteadyPuts {
 
 const round = (ms: number): number => Math.round(ms * 10) / 10;
 
-export const describeLatencies = ({ puts, failed, perSecond, p50Ms, p99Ms, maxMs }: Latencies): string =>
+const describeLatencies = ({ puts, failed, perSecond, p50Ms, p99Ms, maxMs }: Latencies): string =>
   `${puts} puts at ${perSecond}/s, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms, ${failed} failed`;
 
 export function describeReport(report: LearnerReport): string {

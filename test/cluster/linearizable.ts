@@ -62,7 +62,7 @@ export interface LinearizableReport {
 }
 
 /** The history is not linearizable. */
-export class NotLinearizable extends Error {}
+class NotLinearizable extends Error {}
 
 const CALL_WITHIN_MS = 1_500;
 /** Limit for each key. The search backtracks, and its duration grows with the number of concurrent requests. */

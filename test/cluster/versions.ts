@@ -22,7 +22,7 @@ export interface VersionScenario {
 }
 
 /** The cluster did not behave like one of real etcd. */
-export class VersionError extends Error {}
+class VersionError extends Error {}
 
 const ENDS_WITHIN_MS = 30_000;
 const OLDER = join(process.env["WALNUT_ETCD_DIR"] ?? join(PROJECT, ".cache", "etcd"), "bookworm", "usr", "bin", "etcd");

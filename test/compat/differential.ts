@@ -42,7 +42,7 @@ const HASH_ATTEMPTS = 1_200; // a minute: on a busy disk a compaction takes seco
 const HASH_PAUSE_MS = 50;
 
 /** Sends `requests` random requests to both servers. @throws DifferenceError at the first difference */
-export async function compareServers(
+async function compareServers(
   options: { readonly seed: number; readonly requests: number },
   left: EtcdClient,
   right: EtcdClient,

@@ -235,7 +235,7 @@ function withSyntaxError(random: SeededRandom, text: Buffer): Buffer {
 }
 
 /** Starts both servers on empty folders and compares them. */
-export async function compareFreshGateways(
+async function compareFreshGateways(
   options: { readonly seed: number; readonly requests: number },
   left: ServerBinary,
   right: ServerBinary,

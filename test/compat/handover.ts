@@ -69,7 +69,7 @@ export async function handover(options: HandoverOptions, report: (text: string) 
   });
 }
 
-export function describeStep(swap: number, step: HandoverStep): string {
+function describeStep(swap: number, step: HandoverStep): string {
   const { server, stopped, keys, revision, segments, snapshots, opensInMs } = step;
   return (
     `${swap === 0 ? "filled by" : `swap ${swap}:`} ${server} (up in ${opensInMs} ms), stopped ${stopped === "kill" ? "by SIGKILL while writing" : "cleanly"}: ` +

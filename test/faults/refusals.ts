@@ -140,7 +140,7 @@ async function writeStorageVersion(file: string, version: string): Promise<void>
 }
 
 /** A hash of the names, modes and contents of all files below a folder. */
-export function treeHash(folder: string): string {
+function treeHash(folder: string): string {
   const hash = createHash("sha256");
   for (const file of filesBelow(folder)) {
     const path = join(folder, file);

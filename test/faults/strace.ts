@@ -62,7 +62,7 @@ export interface Outcome {
 }
 
 /** The server violated a requirement after a fault. */
-export class FaultError extends Error {}
+class FaultError extends Error {}
 
 const TEMPORARY = /\/(db\.tmp[^/]*|tmp[^/]*)>/;
 const SNAPSHOT_COUNT = 10;
@@ -263,7 +263,7 @@ function verdictOf(name: string, run: FaultedRun, injected: boolean, mustStop: b
 }
 
 /** The last log message with an error code. */
-export function lastCodedError(log: readonly string[]): string | undefined {
+function lastCodedError(log: readonly string[]): string | undefined {
   return log.findLast((line) => /\b[A-Z][A-Z0-9]*(_[A-Z0-9]+)+: /.test(line));
 }
 

@@ -11,7 +11,7 @@ import { GRPC_LIMITS, type GrpcLimits } from "../../src/net/grpc/limits.js";
 import { NodeClock } from "../../src/base/platform/node/clock.js";
 
 /** A tenth of the default timeouts, so that tests of inactive clients end within seconds. Limits in bytes and budgets are the defaults. */
-export const IMPATIENT: GrpcLimits = {
+const IMPATIENT: GrpcLimits = {
   ...GRPC_LIMITS,
   sweepMs: 100,
   firstBytesMs: 2_000,

@@ -28,7 +28,7 @@ export function formatArrival({ first, last, after, before }: Arrival): string {
 }
 
 /** Parses a file. Lines that are not valid are ignored: a power failure can damage the last ones. */
-export function parseArrivals(text: string): Arrival[] {
+function parseArrivals(text: string): Arrival[] {
   const found: Arrival[] = [];
   for (const [, first, last, before, within] of text.matchAll(/^(\d+) (\d+) (\d+) (\d+)\n/gm)) {
     found.push({
@@ -42,12 +42,12 @@ export function parseArrivals(text: string): Arrival[] {
 }
 
 /** When an entry arrived; undefined where the archive does not know it. */
-export function arrivalOf(arrivals: readonly Arrival[], index: number): Arrival | undefined {
+function arrivalOf(arrivals: readonly Arrival[], index: number): Arrival | undefined {
   return arrivals.findLast(({ first, last }) => first <= index && index <= last);
 }
 
 /** The last entry that had certainly arrived by a time; undefined when there is none. */
-export function lastArrivedBy(arrivals: readonly Arrival[], time: number): number | undefined {
+function lastArrivedBy(arrivals: readonly Arrival[], time: number): number | undefined {
   return arrivals.findLast(({ before }) => before <= time)?.last;
 }
 

@@ -4,7 +4,7 @@
  */
 
 /** A smaller step back is the usual difference between members' clocks, or the time that the copy for a snapshot takes. */
-export const CLOCK_TOLERANCE_MS = 5 * 60_000;
+const CLOCK_TOLERANCE_MS = 5 * 60_000;
 
 /** A point of a history, and the time that the clock showed there. */
 export interface Dated {

@@ -5,17 +5,11 @@ export type { BackupDependencies } from "./dependencies.js";
 export { handOver } from "./hand-over.js";
 export type { ObjectStore, StoredObject } from "./object-store.js";
 export { Catalog } from "./reading/catalog.js";
-export {
-  rebuild,
-  type BackupPoint,
-  type RebuildOptions,
-  type RebuildProgress,
-  type Rebuilt,
-} from "./reading/rebuild.js";
-export { mustHaveTimeline, Timeline } from "./reading/timeline.js";
-export { restoreBackup, type BackupRestored, type BackupRestoreOptions } from "./restore.js";
+export { rebuild, type BackupPoint, type RebuildProgress } from "./reading/rebuild.js";
+export { mustHaveTimeline } from "./reading/timeline.js";
+export { restoreBackup } from "./restore.js";
 export { DEFAULT_TIMING, type BackupOptions, type BackupTiming } from "./writing/options.js";
 export { timeText } from "./reading/advice.js";
-export { fetchBackup, type Fetched, type Need } from "./reading/fetch.js";
-export { rebuildPoint, type RebuiltPoint } from "./reading/rebuild-point.js";
+export { fetchBackup, type Need } from "./reading/fetch.js";
+export { rebuildPoint } from "./reading/rebuild-point.js";
 export { verifyBackup, type BackupReport, type TimelineReport } from "./reading/verify.js";

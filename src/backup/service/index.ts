@@ -1,7 +1,7 @@
 /** A member's side of its continuous backup (docs/backup.md). `backup/continuous` does the work. */
 export type * from "./contract.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
-export { isContained, maybeForkFrom, relate, type History, type Relation } from "./histories.js";
+export { isContained, relate, type History, type Relation } from "./histories.js";
 export { sourceOfMember } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
 export { restoreCommand } from "./restore-command.js";

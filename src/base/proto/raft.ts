@@ -251,7 +251,7 @@ export function decodeHardState(bytes: Uint8Array): HardState {
 
 // ---- configuration ------------------------------------------------------------------------------------------------
 
-export function writeConfState(writer: WireWriter, state: ConfState): void {
+function writeConfState(writer: WireWriter, state: ConfState): void {
   for (const id of state.voters) writer.uint64Field(1, id);
   for (const id of state.learners) writer.uint64Field(2, id);
   for (const id of state.votersOutgoing) writer.uint64Field(3, id);
@@ -350,7 +350,7 @@ function readConfChangeSingle(reader: WireReader): ConfChangeSingle {
 
 // ---- snapshots ----------------------------------------------------------------------------------------------------
 
-export function writeSnapshot(writer: WireWriter, snapshot: Snapshot): void {
+function writeSnapshot(writer: WireWriter, snapshot: Snapshot): void {
   if (snapshot.data.length > 0) writer.bytesField(1, snapshot.data);
   const metadata = new WireWriter(64);
   metadata.bytesField(1, encodeConfState(snapshot.metadata.confState));

@@ -164,7 +164,7 @@ export function openClient(globals: Globals, endpoints: readonly string[] = glob
 }
 
 /** Parses a boolean as Go's flag package does. @throws CommandFailure for other values */
-export function parseSwitch(name: string, text: string): boolean {
+function parseSwitch(name: string, text: string): boolean {
   if (["1", "t", "T", "true", "TRUE", "True"].includes(text)) return true;
   if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) return false;
   throw new CommandFailure(

@@ -53,6 +53,3 @@ export class KeySpace {
     return key.subarray(this.#prefix.length);
   }
 }
-
-/** The whole key space. */
-export const EVERY_KEY = new KeySpace(EMPTY);

@@ -25,7 +25,7 @@ export function errorIn(fields: FieldBlock, httpStatus: string): GrpcError | und
 }
 
 /** Decodes `grpc-message`: %XX stands for a byte of UTF-8; anything else for itself. */
-export function decodeStatusText(text: string): string {
+function decodeStatusText(text: string): string {
   if (!text.includes("%")) return text;
   const bytes: number[] = [];
   for (let at = 0; at < text.length; at++) {
@@ -48,7 +48,7 @@ const STATUS_OF_HTTP: Readonly<Record<string, GrpcStatus>> = {
 };
 
 /** For an answer without a gRPC status, by gRPC's table. */
-export function httpError(httpStatus: string): GrpcError {
+function httpError(httpStatus: string): GrpcError {
   return new GrpcError(STATUS_OF_HTTP[httpStatus] ?? GrpcStatus.unknown, `Received HTTP status code ${httpStatus}`);
 }
 

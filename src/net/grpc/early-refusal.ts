@@ -57,7 +57,7 @@ function malformedValue({ names, values }: FieldBlock): string | undefined {
  * The position at which Go's decoder reports invalid base64; undefined if the text is valid. Padding is required if
  * the length is a multiple of four.
  */
-export function base64FaultAt(text: string): number | undefined {
+function base64FaultAt(text: string): number | undefined {
   const isPadded = text.length % 4 === 0;
   const foreign = text.search(/[^A-Za-z0-9+/]/);
   if (foreign === -1) return text.length % 4 === 1 ? text.length - 1 : undefined;

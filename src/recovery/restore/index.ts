@@ -1,7 +1,7 @@
 /** Offline operations on snapshots of `db`: the status and the hash of one, and a data directory created from one. Also those of etcdutl on a data directory. */
-export { newCluster, type ClusterOptions, type NewCluster } from "./cluster.js";
-export { RestoreError, type RestoreErrorCode } from "./errors.js";
-export { migrateStorage, type MigrateOptions, type Migration } from "./migrate.js";
+export { newCluster } from "./cluster.js";
+export { RestoreError } from "./errors.js";
+export { migrateStorage, type MigrateOptions } from "./migrate.js";
 export {
   checkRestore,
   makeTemporaryFolder,

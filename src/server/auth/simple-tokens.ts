@@ -12,7 +12,7 @@ const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const PREFIX_LETTERS = 16;
 
 /** Time to live after the last use: the default of etcd's `--auth-token-ttl`. */
-export const TOKEN_TTL_SECONDS = 300;
+const TOKEN_TTL_SECONDS = 300;
 
 /** Interval between searches for expired tokens (as in etcd). */
 const SWEEP_MS = 1_000;

@@ -5,8 +5,7 @@ import { type AuthTokenSettings, parseAuthToken } from "./auth-token.js";
 import { BcryptHasher } from "./bcrypt-hasher.js";
 import { NoTokens } from "./no-tokens.js";
 
-export { parseAuthToken } from "./auth-token.js";
-export { BCRYPT_COST, BcryptHasher } from "./bcrypt-hasher.js";
+export { BCRYPT_COST } from "./bcrypt-hasher.js";
 export * from "./errors.js";
 
 /** etcd's flags of the same names. */

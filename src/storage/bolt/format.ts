@@ -71,7 +71,7 @@ export function readUint16LE(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8);
 }
 
-export function writeUint16LE(bytes: Uint8Array, at: number, value: number): void {
+function writeUint16LE(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
 }

@@ -118,11 +118,6 @@ function memberJson(member: Member, tail: string): string {
   return `{"id":${member.id},${raftAttributeFields(member)}${attributes === "" ? "" : `,${attributes}`}${tail}}`;
 }
 
-/** The value of `/0/members/ID/raftAttributes` in the v2 store. */
-export function raftAttributesJson(attributes: RaftAttributes): string {
-  return `{${raftAttributeFields(attributes)}}`;
-}
-
 /** The value of `/0/members/ID/attributes` in the v2 store, and in the requests with which 3.5 publishes them. */
 export function attributesJson(attributes: MemberAttributes): string {
   return `{${attributeFields(attributes)}}`;
@@ -150,10 +145,6 @@ export function decodeMember(bytes: Uint8Array): Member {
 export function decodeChangeContext(bytes: Uint8Array): ChangeContext {
   const fields = parseFields(textFromUtf8(bytes), "configuration change");
   return { member: memberFromFields(fields), isPromote: fields["isPromote"] === true };
-}
-
-export function decodeRaftAttributes(text: string): RaftAttributes {
-  return raftAttributesFromFields(parseFields(text, "raftAttributes"));
 }
 
 export function decodeAttributes(text: string): MemberAttributes {

@@ -20,7 +20,7 @@ export interface Revision {
 }
 
 export const REVISION_BYTES = 17;
-export const TOMBSTONE_BYTES = 18;
+const TOMBSTONE_BYTES = 18;
 const SEPARATOR = 0x5f;
 const TOMBSTONE_MARK = 0x74;
 const SUB_OFFSET = 9;

@@ -11,7 +11,7 @@ import { encodeHardState, type Entry, type HardState } from "../../base/proto/ra
 import { encodeWalSnapshot, type WalSnapshot } from "../../base/proto/wal.js";
 
 export const FRAME_HEADER_BYTES = 8;
-export const FRAME_ALIGNMENT = 8;
+const FRAME_ALIGNMENT = 8;
 
 /** Types of records, as bytes on disk. */
 export const RecordType = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;

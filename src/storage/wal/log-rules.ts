@@ -301,7 +301,7 @@ export function isViolation(value: object): value is Violation {
   return "why" in value;
 }
 
-export function describeType(type: number): string {
+function describeType(type: number): string {
   const found = Object.entries(RecordType).find(([, value]) => value === type);
   return found === undefined ? `a record of unknown type ${type}` : `a record of kind "${found[0]}"`;
 }

@@ -26,7 +26,7 @@ const REFUSAL_OPTIONS = ["times", "status", "message"] as const satisfies readon
 const WATCH = "/etcdserverpb.Watch/Watch";
 
 /** The faults of a server or a cluster, by the names of the methods that it serves. */
-export class CallFaults extends ActiveFaults {
+class CallFaults extends ActiveFaults {
   #paths: readonly string[] = [];
 
   /** Handlers with the faults that are on. */

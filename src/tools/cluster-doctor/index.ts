@@ -3,7 +3,6 @@ export { usualMs } from "./checks/disks.js";
 export { commandLine, type Connection, LONG_COMMAND, variableOf } from "./command-lines.js";
 export {
   backupOf,
-  CHECK_NAMES,
   type CheckName,
   type ClusterFacts,
   type Histogram,
@@ -12,5 +11,5 @@ export {
   type PilotFacts,
 } from "./facts.js";
 export { pilotName } from "./cluster-view.js";
-export type { Finding, Severity, Step } from "./finding.js";
-export { type CheckResult, type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";
+export type { Finding, Severity } from "./finding.js";
+export { type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";

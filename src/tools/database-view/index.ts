@@ -6,14 +6,13 @@
  *   await database.close();
  */
 export type { KeyDifference } from "./compare-keys.js";
-export { DatabaseFile, type Version, type VersionOptions } from "./database-file.js";
-export { type DatabaseDifferences, diffDatabases, type HistoryRelation, type OnDiffProgress } from "./diff.js";
-export { ViewError, type ViewErrorCode } from "./errors.js";
-export type { KeyHistory, SorterLimits } from "./key-sorter.js";
+export { DatabaseFile, type Version } from "./database-file.js";
+export { type DatabaseDifferences, diffDatabases, type HistoryRelation } from "./diff.js";
+export type { KeyHistory } from "./key-sorter.js";
 export { type Advice, type AdviceTarget, adviseOnSizes } from "./size-advice.js";
-export { FILE_PARTS, type FileParts } from "./file-parts.js";
+export { FILE_PARTS } from "./file-parts.js";
 export { isDamage, maybeSalvage, type OnDamage } from "./salvaged-file.js";
-export { measureSizes, type SizesOptions, type SizesReport } from "./sizes.js";
-export type { KeyAmount, PrefixPart } from "./prefix-sizes.js";
-export { type DatabasePlace, openDatabase, openPairs, type ViewDependencies } from "./open.js";
+export { measureSizes, type SizesReport } from "./sizes.js";
+export type { PrefixPart } from "./prefix-sizes.js";
+export { type DatabasePlace, openDatabase, openPairs } from "./open.js";
 export { hasPrefix, type PairOptions, type PairSource } from "./pair-source.js";

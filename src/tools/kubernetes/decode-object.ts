@@ -12,7 +12,7 @@ import { decodeText, EMPTY_VALUES, expectWireType, readSimpleValue } from "./sim
 import { readUnknownField } from "./unknown-fields.js";
 
 /** The name under which fields without a name are shown, by their numbers. */
-export const UNKNOWN_FIELDS = "unknownFields";
+const UNKNOWN_FIELDS = "unknownFields";
 
 const MAGIC = [0x6b, 0x38, 0x73, 0x00]; // k8s\0
 const NOTHING = new Uint8Array(0);

@@ -6,10 +6,9 @@
  *   if (stored.kind === "object") fieldManagers(stored.object);
  */
 export { withoutCredentials } from "./credentials.js";
-export { type DescribeOptions, describeValue } from "./describe-value.js";
-export { KubernetesError } from "./errors.js";
+export { describeValue } from "./describe-value.js";
 export { type ExportedPair, jsonLine, yamlDocument } from "./export-pair.js";
-export { type FieldManager, fieldManagers } from "./field-managers.js";
-export { formatJson, type Json, type JsonObject } from "./json.js";
+export { fieldManagers } from "./field-managers.js";
+export { type JsonObject } from "./json.js";
 export { Omissions } from "./omissions.js";
-export { readValue, type StoredValue } from "./read-value.js";
+export { readValue } from "./read-value.js";

@@ -18,7 +18,7 @@ export interface ShownOptions {
 export type ShownValue = StoredValue & { readonly masked?: readonly string[] };
 
 /** In `masked`: the value is no object, and nothing of it is shown. */
-export const WHOLE_VALUE = "value";
+const WHOLE_VALUE = "value";
 
 /** In the keys of Kubernetes' Secrets, below any prefix. Their values are masked whatever they contain. */
 const SECRETS = "/secrets/";

@@ -43,7 +43,7 @@ export interface WorkerSetup {
 }
 
 /** Runs the cases of one campaign. */
-export class CaseRunner {
+class CaseRunner {
   readonly #setup: WorkerSetup;
   readonly #shell: CommandShell;
   #companions: Companions | undefined;

@@ -8,7 +8,7 @@ import { FolderStore } from "./folder/folder-store.js";
 import { parseBackupUrl, type BackupLocation } from "./url.js";
 
 export { scratchFolder } from "./scratch-folder.js";
-export { isBackupUrl, parseBackupUrl, type BackupLocation } from "./url.js";
+export { isBackupUrl, parseBackupUrl } from "./url.js";
 
 /** Where a backup is, and its keys. */
 export interface BackupSettings {

@@ -160,7 +160,7 @@ export class NodeDisk implements Disk {
   }
 }
 
-export class NodeFile implements DiskFile {
+class NodeFile implements DiskFile {
   readonly path: string;
   readonly #fd: number;
   #open = true;

@@ -83,7 +83,7 @@ function wrongValue(type: MessageType, { name }: Field, expected: string, found:
 const shortName = ({ name }: MessageType): string => name.slice(name.lastIndexOf(".") + 1);
 
 /** `NOT_EQUAL` as `NotEqual`. */
-export function titleCase(name: string): string {
+function titleCase(name: string): string {
   return name
     .split("_")
     .map((word) => word.charAt(0) + word.slice(1).toLowerCase())

@@ -172,7 +172,7 @@ export class AnswerReader {
   }
 }
 
-export const fieldRecord = (block: FieldBlock): Record<string, string> =>
+const fieldRecord = (block: FieldBlock): Record<string, string> =>
   Object.fromEntries(block.names.map((name, i) => [name, block.values[i]!]));
 
 /** Records the calls of a listener as texts. */

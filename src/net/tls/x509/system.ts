@@ -32,7 +32,7 @@ export function systemAuthorities(): TrustedCertificates {
 }
 
 /** Unreadable files and invalid certificates are skipped. */
-export function readSystemAuthorities(environment: Environment): TrustedCertificates {
+function readSystemAuthorities(environment: Environment): TrustedCertificates {
   const { SSL_CERT_FILE: file = "", SSL_CERT_DIR: folders = "", NODE_EXTRA_CA_CERTS: extra = "" } = environment;
   const bundle = (file === "" ? BUNDLES : [file]).map(contentOf).find((content) => content !== undefined);
   const others = (folders === "" ? FOLDERS : folders.split(delimiter)).flatMap(filesOf);

@@ -49,7 +49,7 @@ export interface CompactionSchedule {
 }
 
 /** @param start time and revision when the member started */
-export function scheduleOf(policy: AutoCompaction, start: Omit<ScheduleInput, "isLeader">): CompactionSchedule {
+function scheduleOf(policy: AutoCompaction, start: Omit<ScheduleInput, "isLeader">): CompactionSchedule {
   if (policy.mode === "revision") return new RevisionSchedule(policy.retentionRevisions);
   const schedule = new PeriodicSchedule(policy.retentionMs, start.now);
   schedule.sample(start.revision);

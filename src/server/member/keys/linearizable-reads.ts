@@ -19,7 +19,7 @@ import type { ReadyScheduler } from "../log/ready-scheduler.js";
 import { idBytes, type RequestIds } from "../log/request-ids.js";
 
 /** Time after which an unanswered read index request is repeated (etcd's 500 ms). */
-export const READ_RETRY_MS = 500;
+const READ_RETRY_MS = 500;
 
 /** Length of a slice, and the number of reads between two checks of the clock. */
 const SLICE_MS = 2;

@@ -52,7 +52,7 @@ export function rangeText(request: RangeRequest): string {
   });
 }
 
-export function putText({ key, value, ...rest }: PutRequest): string {
+function putText({ key, value, ...rest }: PutRequest): string {
   return fieldsText({ key, valueSize: value.length, ...rest });
 }
 

@@ -45,7 +45,7 @@ function invalidRequestReason(data: Uint8Array): string | undefined {
 }
 
 /** Whether the applier supports the request type. */
-export function isSupportedRequest(request: InternalRaftRequest): boolean {
+function isSupportedRequest(request: InternalRaftRequest): boolean {
   return (
     request.put !== undefined ||
     request.txn !== undefined ||

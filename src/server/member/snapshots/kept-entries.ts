@@ -8,7 +8,7 @@ import { kibibytes, mebibytes } from "../../../base/units.js";
 import type { MemberOptions } from "../options.js";
 
 /** The default of `keptEntryBytes` in a cluster, or this part of the database if that is more. */
-export const KEPT_ENTRY_BYTES = mebibytes(128);
+const KEPT_ENTRY_BYTES = mebibytes(128);
 const DATABASE_PART = 1 / 16;
 /** Entries are dropped in groups of this size. */
 const GROUP_BYTES = kibibytes(256);

@@ -42,7 +42,7 @@ import type {
 import type { FailureHandler } from "../lifecycle.js";
 
 /** Reasons to reject a watcher. */
-export class WatchError extends CodedError<"WATCH_RANGE_EMPTY" | "WATCH_ID_TAKEN"> {
+class WatchError extends CodedError<"WATCH_RANGE_EMPTY" | "WATCH_ID_TAKEN"> {
   override readonly name = "WatchError";
 }
 

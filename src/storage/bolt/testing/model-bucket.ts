@@ -23,7 +23,7 @@ export const bytesOf = (text: string): Uint8Array => Uint8Array.from(text, (char
 export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
 /** Reads the contents of a bucket with a cursor. */
-export function dumpBucket(bucket: Bucket): ModelBucket {
+function dumpBucket(bucket: Bucket): ModelBucket {
   const dump = new ModelBucket();
   dump.sequence = bucket.sequence;
   const cursor = bucket.cursor();
@@ -54,7 +54,7 @@ export function assertSame(transaction: ReadTransaction | WriteTransaction, mode
   }
 }
 
-export function assertSameBucket(bucket: Bucket, model: ModelBucket, path: string): void {
+function assertSameBucket(bucket: Bucket, model: ModelBucket, path: string): void {
   assert.ok(bucket !== undefined, `bucket ${path} is missing`);
   assert.equal(bucket.sequence, model.sequence, `sequence of ${path}`);
   const sorted = model.sorted;

@@ -96,6 +96,9 @@ export class BucketLaws {
     const fail = (clause: string): void =>
       this.#world.violated("law-9-one-cluster", `${request.host?.name}: ${request.step} ${key} ${clause}`);
     const site = this.#siteOf(request);
+    // The only thing that a cluster with the same ID may add is the sign that there are two histories.
+    if (key.endsWith("/disputed.json") && before === undefined && request.clusterId === this.newest?.record.clusterId)
+      return;
     if (!this.isHandedOver && site !== undefined && site !== this.sites[0]) fail("comes from the second cluster");
     if (after === undefined) return;
     const kind = kindOf(key);

@@ -25,6 +25,8 @@ const FREQUENT: Readonly<Record<string, number>> = {
   "restore, read frame": 12,
   "restore, read timeline": 20,
 };
+/** These come only after many undisturbed seconds: a restore waits for the owner's answer, and retention counts running time. */
+const LATE_STEPS = /^remove|^restore, (?:create|\w+ snapshot|write manifest)/;
 
 export class BackupNemesis {
   readonly #plan: BackupPlan;
@@ -40,6 +42,7 @@ export class BackupNemesis {
   /** How often all disks may still be lost in the middle of a restore. */
   #lossesLeft = 0;
   #phases = 0;
+  #awaitsLateSteps = false;
 
   constructor(plan: BackupPlan, site: Site, bucket: Bucket, laws: RestoreLaws, random: SeededRandom) {
     this.#plan = plan;
@@ -65,12 +68,19 @@ export class BackupNemesis {
     this.#next(this.#cluster);
   }
 
+  /** Ends all faults but the interruptions of late steps, until `stop`. */
+  awaitLateSteps(): void {
+    this.stop();
+    this.#awaitsLateSteps = true;
+  }
+
   /** Clocks stay as they are, and late requests still arrive. */
   stop(): void {
     const walls = this.#site.hosts.map(({ machine: { clock } }) => [clock, clock.wallNow()] as const);
     (this.#cluster ?? new PilotNemesis(this.#site, this.#random)).stop();
     for (const [clock, before] of walls) clock.jumpWall(before - clock.wallNow()); // it lets hours pass, which would end the retention
     this.#cluster = undefined;
+    this.#awaitsLateSteps = false;
     this.#armed.clear();
     this.#bucket.outages.clear();
     this.#bucket.failsOneIn = 0;
@@ -136,10 +146,11 @@ export class BackupNemesis {
   #interrupt({ host, step }: Request): Fate | void {
     const [site, random] = [this.#site, this.#random];
     const oneIn = this.#plan.interruptsOneIn * (FREQUENT[step] ?? 1);
-    if (this.#cluster === undefined || !site.hosts.includes(host!) || oneIn === 0 || !random.oneIn(oneIn)) return;
+    const isActive = (): boolean => this.#cluster !== undefined || (this.#awaitsLateSteps && LATE_STEPS.test(step));
+    if (!isActive() || !site.hosts.includes(host!) || oneIn === 0 || !random.oneIn(oneIn)) return;
     const { process } = host!.machine;
     const soon = (ms: number, act: () => void): void =>
-      void site.scheduler.after(ms, undefined, () => this.#cluster !== undefined && !process!.gone && act());
+      void site.scheduler.after(ms, undefined, () => isActive() && !process!.gone && act());
     const anyFate = random.pick<Fate>(["failed", "without a response", "late"]);
     const kind = random.weighted<"crash" | "disk" | "pause" | "fail" | "loss">([
       [4, "crash"],

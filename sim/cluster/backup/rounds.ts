@@ -93,9 +93,13 @@ export class Rounds {
     const { chaosMs } = this.#site.plan;
     this.#nemesis.begin();
     await world.pass(losesDisks ? this.#random.below(chaosMs) : chaosMs);
-    if (!losesDisks) return;
-    this.#nemesis.loseAllDisks(this.#random.below(3));
-    await world.pass(WATCH_MS + chaosMs);
+    if (losesDisks) {
+      this.#nemesis.loseAllDisks(this.#random.below(3));
+      await world.pass(WATCH_MS + chaosMs);
+    }
+    if (this.#stage.plan.interruptsOneIn === 0) return;
+    this.#nemesis.awaitLateSteps();
+    await world.pass(losesDisks ? 3 * WATCH_MS : WATCH_MS);
   }
 
   async #calmLoss(): Promise<void> {

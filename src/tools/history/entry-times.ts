@@ -114,10 +114,13 @@ export class EntryTimes {
     requests.read(parts, bytes);
     this.#index = index;
     this.member = requests.member;
+    // After a clock was ahead, IDs can stay ahead for long. An entry is never later than its arrival in an archive.
+    const latest = (this.#arrivals?.of(index)?.before ?? Infinity) + CLOCK_DIFFERENCE_MS;
+    if (this.#since > latest) this.#since = 0;
     // An ID that is much older than what precedes it in the log is not that of the request, whatever its source seemed to be.
     const isCurrent = requests.ms + CLOCK_DIFFERENCE_MS >= this.#since;
-    this.#isExact = requests.member >= 0 && requests.source === "clock" && isCurrent;
-    if (requests.member < 0) return;
+    this.#isExact = requests.member >= 0 && requests.source === "clock" && isCurrent && requests.ms <= latest;
+    if (requests.member < 0 || requests.ms > latest) return;
     this.#exact = requests.ms;
     if (requests.ms > this.#since) this.#since = requests.ms;
   }

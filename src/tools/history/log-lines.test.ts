@@ -18,6 +18,7 @@ import {
 import { parseSegmentName } from "../../storage/wal/segment-names.js";
 import { FOLDER, WalFixture } from "../../storage/wal/testing/fixture.js";
 import { indexAtTime } from "./index.js";
+import { sourceOf } from "./log-source.js";
 import { readLog, UTC } from "./testing/read-log.js";
 
 const WAL = `${DATA_DIR}/member/wal`;
@@ -51,6 +52,22 @@ test("entries of Walnut have the time of their request, also after a restart", a
       high: index,
     });
   }
+});
+
+test("a request whose ID is far ahead of its arrival in an archive has the time of the arrival", async () => {
+  const machine = machineOf(new SimDisk());
+  const at = machine.clock.wallNow();
+  machine.clock.jumpWall(400 * 24 * 3600 * 1000);
+  const running = await startMember(machine);
+  await timePassesUntil(machine, running.member.writes.put(putRequest("a", "1")));
+  await stopMember(running);
+  const arrivals = [{ first: 1, last: 99, after: at, before: at }];
+  const { lines } = await readLog(
+    machine,
+    { ...sourceOf(WAL), arrivalsOf: () => Promise.resolve(arrivals) },
+    { key: "a", toMs: at + 1000 },
+  );
+  assert.match(lines.join(), new RegExp(`${UTC.local(at)} .*put "a"`));
 });
 
 interface Dated {

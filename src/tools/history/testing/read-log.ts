@@ -17,7 +17,7 @@ export interface ReadLog {
 /** The lines of a log without the spaces that align them. */
 export async function readLog(
   d: Omit<LogDependencies, "timeText" | "timesOf"> & Partial<LogDependencies>,
-  walFolder: string,
+  log: Parameters<typeof writeLog>[1],
   options: LogOptions & { readonly key?: string } = {},
   onLines: (lines: readonly string[]) => boolean = () => true,
 ): Promise<ReadLog> {
@@ -25,7 +25,7 @@ export async function readLog(
   const notes: string[] = [];
   const { damaged } = await writeLog(
     { timesOf: () => Promise.resolve(undefined), timeText: UTC, ...d },
-    walFolder,
+    log,
     { ...options, ...(options.key === undefined ? {} : { keys: spanOfKey(new TextEncoder().encode(options.key)) }) },
     {
       write: (bytes) => {

@@ -234,7 +234,7 @@ export class Autopilot {
           if (notes !== undefined && !isNew && !forceNewCluster) await this.#returns.check(run, member, notes);
           orders.hasForcedByFlag ||= forceNewCluster && orders.force === "flag";
           orders.force = undefined;
-          await notes?.save({ isForceFlagSpent: options.forceNewCluster });
+          await notes?.save({ name: options.name, isForceFlagSpent: options.forceNewCluster });
           run.throwIfAborted();
           startParts(run, member, notes, this.#repairs);
         },

@@ -18,6 +18,8 @@ export interface NotesContent {
   readonly listedUrls: readonly string[];
   /** See `SourceStatus`. */
   readonly uncheckedAfter?: number | undefined;
+  /** The `--name` of the last start. */
+  readonly name?: string | undefined;
   /** Whether the last start had `--force-new-cluster`, which is then a left-over at this one. */
   readonly isForceFlagSpent: boolean;
 }
@@ -30,6 +32,7 @@ const notesContent = object<NotesContent>({
   listedUrls: list(text),
   isForceFlagSpent: flag,
   uncheckedAfter: optional(count),
+  name: optional(text),
 });
 
 /** A member does not stop for this file: a failure to read or write it is logged. */

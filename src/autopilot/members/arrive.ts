@@ -67,7 +67,8 @@ export async function arrive(run: Run): Promise<Identity> {
       case "found":
       case "join": {
         const { kind, cluster, memberId, reason } = arrival;
-        journal.onAction("members", kind, reason);
+        const noBackup = kind === "found" && service !== undefined ? `. There is no backup at ${service.url}` : "";
+        journal.onAction("members", kind, reason + noBackup);
         await restorer?.discard();
         const [founders, joined] = kind === "found" ? [cluster.members, []] : [[], cluster.members];
         return { memberId, clusterId: cluster.clusterId, founders, joined, version };

@@ -33,6 +33,7 @@ const backup = (relation: Relation, more: Partial<BackupFacts> = {}) => ({
   backup: { url: "s3://b", relation, end: END, replaced: [], ...more },
 });
 const unreadable = (code: string) => backup("behind", { failure: { code, detail: "no" } });
+const restoredAlone = (index: number): Answer => returning(1, index, { clusterId: "5" });
 const gone = [silent(1), silent(2)];
 const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
 const restored = running(1, { clusterId: 5n }, { history: historyOf(1, 3, { clusterId: "5", replaced: ["4d"] }) });
@@ -62,6 +63,16 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     alone,
   ],
   ["its original runs at another URL", [running(1, { memberId: 3n })], "wait duplicate!", flag],
+  ["it has the directory of m1", [silent(1), running(2)], "wait other-name!", { formerName: "m1" }],
+  [
+    "it has a copy of the directory of m1",
+    [running(1)],
+    "wait other-name! set-aside",
+    { formerName: "m1", own: historyOf(1) },
+  ],
+  ["it was renamed", [running(1)], "start", { formerName: "old" }],
+  ["each member was restored alone", [restoredAlone(10), empty(2)], "wait two-clusters! set-aside", alone],
+  ["the same, and it has the newest data", [restoredAlone(9), empty(2)], "wait two-clusters!", alone],
   ["a left-over flag beside a leader", [running(1), silent(2)], "skip-force", flag],
   ["a left-over flag beside etcd", [plain(1), silent(2)], "skip-force", flag],
   ["a left-over flag while all start", [returning(1), silent(2)], "skip-force", flag],
@@ -104,6 +115,7 @@ for (const [title, answers, outcome, more] of CASES) {
       own: historyOf(3),
       list: THREE,
       members: [1, 2, 3].map((n) => memberOf(n)),
+      formerName: "m3",
       force: undefined,
       backup: "none",
       caughtUpTo: undefined,

@@ -5,7 +5,7 @@
 import { parseMemberId } from "../../storage/membership/member.js";
 import { relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
-import { backupSide, ownSide } from "../history/sides.js";
+import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { forceEffect, offer, setAsideEffect } from "../orders/choices.js";
 import type { Orders } from "../orders/orders.js";
@@ -21,6 +21,8 @@ export interface ReturnFacts extends QuorumFacts {
   readonly hasRemovedAny: boolean;
   /** One for each place of the list, this member's own included, and for each member with other URLs. */
   readonly answers: readonly Answer[];
+  /** The name under which the directory was last used; undefined if it does not tell. */
+  readonly formerName: string | undefined;
   readonly force: Orders["force"];
   /** Undefined until it was looked at. */
   readonly backup: BackupFacts | "none" | undefined;
@@ -58,7 +60,48 @@ export function decideReturn(all: ReturnFacts): Return {
   const isSelf = (answer: Answer): boolean =>
     answer.report?.process === self.process || (answer.name === self.name && !hasAnswered(answer));
   const facts = { ...all, answers: all.answers.filter((answer) => !isSelf(answer)) };
-  return copyWait(facts) ?? needlessForce(facts) ?? byMembers(facts) ?? byBackup(facts) ?? goOn(facts);
+  return (
+    otherNameWait(facts) ??
+    copyWait(facts) ??
+    needlessForce(facts) ??
+    byMembers(facts) ??
+    byBackup(facts) ??
+    goOn(facts)
+  );
+}
+
+/** Set for the directory of another listed member. If it is a copy, this member would take the ID from the original. */
+function otherNameWait(facts: ReturnFacts): Wait | undefined {
+  const { self, list, own, answers, formerName: name } = facts;
+  if (name === self.name || !list.places.some((place) => place.name === name && !sharesUrl(place, self)))
+    return undefined;
+  const situation =
+    `this member is ${self.name}, but its data directory is that of ${name}. Check the volumes, and start each directory under its own ` +
+    `--name. If this one is only a copy, start ${name} on the original first`;
+  const isCopy = answers.some((answer) => hasLeader(answer) && maybeHistoryOf(answer)?.memberId === own.memberId);
+  return offer(facts, "other-name", situation, {
+    "set-aside": isCopy ? setAsideEffect("joins the others") : undefined,
+  });
+}
+
+/** Set when members that do not run yet have the data of other clusters, as after a restore on each machine. */
+function severalClustersWait(facts: ReturnFacts, waiting: readonly Answer[]): Wait | undefined {
+  const { self, own, members } = facts;
+  const others = waiting.filter(
+    (answer) => maybeHistoryOf(answer) !== undefined && !isOfCluster(own.clusterId, answer),
+  );
+  if (others.length === 0) return undefined;
+  const sides = [{ name: self.name, ...own }, ...others.map((each) => ({ name: each.name, ...maybeHistoryOf(each)! }))];
+  const { name } = sides.sort((a, b) => b.revision - a.revision || (a.name < b.name ? -1 : 1))[0]!;
+  const situation = [
+    "the listed members have the data of different clusters, as after a restore on more than one of them",
+    ownSide(own, members),
+    ...others.map(peerSide),
+    `Keep the data of one member, and run \`walnut autopilot set-aside\` on the others. No member has a higher revision than ${name}`,
+  ];
+  return offer(facts, "two-clusters", situation.join(". "), {
+    "set-aside": name === self.name ? undefined : setAsideEffect(`joins ${name}`),
+  });
 }
 
 /** Set when the member of this directory runs at another URL. */
@@ -127,10 +170,11 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   if (silent.length === 0) return undefined;
   return (
     tlsWait(silent) ??
+    severalClustersWait(facts, silent) ??
     waitFor(
       "no-answer",
       `no answer from ${namesOf(silent)}. This member has been the only voter so far, and its directory could be a copy from before the ` +
-        "cluster grew. Start the others, or take them off the list",
+        "cluster grew. Start the others. Take them off the list only if they do not exist",
     )
   );
 }

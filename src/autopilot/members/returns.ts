@@ -55,7 +55,7 @@ export class Returns {
                 : ""),
           );
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
-          await orders.onCaughtUp(own, result);
+          await orders.onCaughtUp(own, result, seen!.end!.at);
           return run.startAgain();
         }
         case "skip-force":
@@ -96,7 +96,17 @@ function factsOfFiles({ self, context }: Run, member: Member, notes: Notes): Fil
   const { members, hasRemovedAny } = member.steering.logged();
   const voters = members.filter(({ isLearner }) => !isLearner);
   const isOnlyVoter = voters.length === 1 && voters[0]!.id === member.memberId;
-  return { self, dataDir: context.options.dataDir, timing: context.timing, own, members, hasRemovedAny, isOnlyVoter };
+  const formerName = notes.content.name ?? members.find(({ id }) => id === member.memberId)?.name;
+  return {
+    self,
+    formerName,
+    dataDir: context.options.dataDir,
+    timing: context.timing,
+    own,
+    members,
+    hasRemovedAny,
+    isOnlyVoter,
+  };
 }
 
 /** @param aloneAfter the last entry of a member that needs no other one to go on */

@@ -1,4 +1,5 @@
 /** The reasons to wait that members with and without data have in common. */
+import { groupsOf } from "../../base/majority.js";
 import { ownSide, peerSide } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
 import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
@@ -64,10 +65,12 @@ export function quorumWait(lost: readonly Place[]): Wait {
   );
 }
 
+/** @param answers one without a cluster stands for this member */
 export function twoClustersWait(answers: readonly Answer[]): Wait {
+  const groups = groupsOf(answers, ({ cluster }) => cluster?.clusterId).map(namesOf);
   return askFor(
     "two-clusters",
-    `the list leads to different clusters (${namesOf(answers)}). Correct the list, or stop the members of the wrong cluster and move their data away`,
+    `the list leads to different clusters (one at ${groups.join("; another at ")}). Correct the list, or stop the members of the wrong cluster and move their data away`,
   );
 }
 

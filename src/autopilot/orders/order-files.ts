@@ -2,7 +2,7 @@
  * A waiting member and a person's command talk through the data directory, so whoever may change the files may give an order, and nobody else.
  *
  *     DIR/autopilot-offer.json           what the member waits for, and the choices
- *     DIR/autopilot-order.KIND.STATE     empty, so that the member can take an order of another user
+ *     DIR/autopilot-order.KIND.STATE.AT  empty, so that the member can take an order of another user
  */
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import type { Wait } from "../journal.js";
@@ -12,10 +12,11 @@ import type { Choice, Order, OrderKind } from "./order.js";
 
 export type Offer = Pick<Wait, "reason" | "choices">;
 
-const ORDER_NAME = /^autopilot-order\.(continue|set-aside)\.([a-z0-9-]+)$/;
+const ORDER_NAME = /^autopilot-order\.(continue|set-aside)\.([a-z0-9-]+)(?:\.(0|[1-9]\d{0,14}))?$/;
 
 const offerPath = (dataDir: string): string => joinPath(dataDir, "autopilot-offer.json");
-const orderName = ({ kind, state }: Order): string => `autopilot-order.${kind}.${state}`;
+const orderName = ({ kind, state, at }: Order): string =>
+  `autopilot-order.${kind}.${state}${at === undefined ? "" : `.${at}`}`;
 
 const choice = object<Choice>({ kind: text as Reader<OrderKind>, state: text, effect: text, command: text });
 
@@ -43,8 +44,10 @@ export async function giveOrder(disk: Disk, dataDir: string, order: Order): Prom
 /** @throws DiskError */
 export async function listOrders(disk: Disk, dataDir: string): Promise<Order[]> {
   return (await disk.list(dataDir)).flatMap(({ name }) => {
-    const [, kind, state] = ORDER_NAME.exec(name) ?? [];
-    return state === undefined ? [] : [{ kind: kind as OrderKind, state }];
+    const [, kind, state, at] = ORDER_NAME.exec(name) ?? [];
+    return state === undefined
+      ? []
+      : [{ kind: kind as OrderKind, state, at: at === undefined ? undefined : Number(at) }];
   });
 }
 

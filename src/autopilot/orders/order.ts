@@ -8,9 +8,14 @@ export interface Order {
   readonly kind: OrderKind;
   /** The situation that the person has seen; only letters, digits and `-`. */
   readonly state: string;
+  /** When it was given, in milliseconds since 1970. */
+  readonly at?: number | undefined;
 }
 
-export interface Choice extends Order {
+/** A stopped member cannot see that the others have gone on meanwhile, so an order that was forgotten must not last. */
+export const ORDER_MINUTES_MAX = 10;
+
+export interface Choice extends Omit<Order, "at"> {
   /** What it does and what it loses, as sentences that follow the command. */
   readonly effect: string;
   /** For a shell on the member's machine. */

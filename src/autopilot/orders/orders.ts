@@ -4,7 +4,7 @@ import type { Journal, Wait } from "../journal.js";
 import type { MemberHistory } from "../report.js";
 import type { AutopilotPart } from "../settings.js";
 import { commandOf, stateSuffix } from "./choices.js";
-import type { Choice } from "./order.js";
+import { ORDER_MINUTES_MAX, type Choice, type Order } from "./order.js";
 import { giveOrder, takeOrders, writeOffer } from "./order-files.js";
 
 /** The other side of a choice may be taking writes. Its numbers are shown anew only after this time. */
@@ -61,22 +61,34 @@ export class Orders {
     });
   }
 
-  /** Entries from the backup do not make an order obsolete: the person has been told of them. */
-  async onCaughtUp({ memberId, last }: MemberHistory, lastIndex: number): Promise<void> {
+  /** Entries from the backup make an order obsolete only if they were written after it. @param writtenAt the time of the last one */
+  async onCaughtUp({ memberId, last }: MemberHistory, lastIndex: number, writtenAt: number): Promise<void> {
     const { disk } = this.#platform;
     const before = new RegExp(`${stateSuffix(memberId, last.index)}$`);
-    for (const { kind, state } of await takeOrders(disk, this.#dataDir))
-      await giveOrder(disk, this.#dataDir, { kind, state: state.replace(before, stateSuffix(memberId, lastIndex)) });
+    for (const order of await takeOrders(disk, this.#dataDir)) {
+      const state = order.state.replace(before, stateSuffix(memberId, lastIndex));
+      if (writtenAt > (order.at ?? Infinity)) this.#drop(order, "the backup shows that the cluster has gone on since");
+      else await giveOrder(disk, this.#dataDir, { ...order, state });
+    }
   }
 
   async #take(choices: readonly Choice[] = []): Promise<Choice | undefined> {
     const [order] = await takeOrders(this.#platform.disk, this.#dataDir);
-    const chosen = choices.find(({ kind, state }) => kind === order?.kind && state === order.state);
-    if (order !== undefined && chosen === undefined) {
-      const reason = `\`${commandOf(order.kind, this.#dataDir)}\` is not carried out, because the situation is no longer the one that it showed`;
-      this.#journal.onAction("members", "drop-order", reason);
-    }
-    return chosen;
+    if (order === undefined) return undefined;
+    const now = this.#platform.clock.wallNow();
+    const chosen = choices.find(({ kind, state }) => kind === order.kind && state === order.state);
+    if (chosen === undefined) this.#drop(order, "the situation is no longer the one that it showed");
+    else if (now - (order.at ?? now) <= ORDER_MINUTES_MAX * 60_000) return chosen;
+    else this.#drop(order, `it was run more than ${ORDER_MINUTES_MAX} minutes ago`);
+    return undefined;
+  }
+
+  #drop({ kind }: Order, why: string): void {
+    this.#journal.onAction(
+      "members",
+      "drop-order",
+      `\`${commandOf(kind, this.#dataDir)}\` is not carried out, because ${why}`,
+    );
   }
 
   async #unlessDiskFails<Result>(work: () => Promise<Result>): Promise<Result | undefined> {

@@ -7,7 +7,7 @@ import { ownSide } from "../history/sides.js";
 import { NO_QUORUM } from "../members/decide-quorum.js";
 import { foldersAside, nextSuffix, setAside } from "../set-aside.js";
 import { forceEffect, offer, setAsideEffect, situationOf } from "./choices.js";
-import type { Choice, OrderKind } from "./order.js";
+import { ORDER_MINUTES_MAX, type Choice, type OrderKind } from "./order.js";
 import { giveOrder, listOrders, maybeReadOffer, writeOffer } from "./order-files.js";
 
 type Dependencies = Pick<Platform, "disk" | "clock">;
@@ -25,8 +25,9 @@ export interface PlannedOrder {
 }
 
 const LEFT =
-  "The order lies in the data directory. If the member is stopped, start it as always. It carries the order out once, if it runs with " +
-  "--autopilot and still finds this situation";
+  `The order lies in the data directory. If the member is stopped, start it within ${ORDER_MINUTES_MAX} minutes, with --autopilot. It ` +
+  "carries the order out once, unless it finds another situation. If you go on with the other members instead, cancel the order: delete " +
+  "the file autopilot-order.* in that directory";
 
 /** Changes nothing. @param dataDir has a folder `member` @throws AutopilotError `AUTOPILOT_NO_CHOICE`; DiskError */
 export async function planOrder(
@@ -58,7 +59,7 @@ export async function planOrder(
   return {
     situation,
     effect: `This command ${effect}`,
-    carryOut: () => giveOrder(d.disk, dataDir, order!).then(() => LEFT),
+    carryOut: () => giveOrder(d.disk, dataDir, { ...order!, at: Math.floor(d.clock.wallNow()) }).then(() => LEFT),
   };
 }
 
@@ -85,7 +86,7 @@ async function handIn({ disk, clock }: Dependencies, dataDir: string, choice: Ch
   const offered = await maybeReadOffer(disk, dataDir);
   if (offered?.choices?.some(({ state }) => state === choice.state) !== true)
     refuse("the situation of the member has changed meanwhile, so nothing was done. Run the command again to see it");
-  await giveOrder(disk, dataDir, choice);
+  await giveOrder(disk, dataDir, { ...choice, at: Math.floor(clock.wallNow()) });
   for (const until = clock.now() + TAKEN_WITHIN_MS; clock.now() < until;) {
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve, "process"));
     if ((await listOrders(disk, dataDir)).length === 0)

@@ -76,8 +76,8 @@ export function historyOf(n: number, index = 10, fields: Partial<MemberHistory> 
 }
 
 /** A member that has read its files, and does not run yet. */
-export function returning(n: number, index = 10): Answer {
-  return { ...placeOf(n), report: reportOf(n, { kind: "starting" }, { history: historyOf(n, index) }) };
+export function returning(n: number, index = 10, fields: Partial<MemberHistory> = {}): Answer {
+  return { ...placeOf(n), report: reportOf(n, { kind: "starting" }, { history: historyOf(n, index, fields) }) };
 }
 
 /** A member that runs without a leader. */

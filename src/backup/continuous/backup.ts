@@ -22,6 +22,7 @@ import { handOver } from "./hand-over.js";
 import { askOwner, OwnerResponder } from "./owner-check.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
 import { Catalog } from "./reading/catalog.js";
+import { rejectParentOfBackup } from "./reading/parent-url.js";
 import { restoreBackup } from "./restore.js";
 import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
 import { compareMember, entriesAfter } from "./writing/attach/compare.js";
@@ -127,7 +128,10 @@ export class Backup implements BackupService {
 
   async find(): Promise<BackupFinding> {
     const catalog = await Catalog.maybeOpen(this.#d);
-    if (catalog === undefined) return { kind: "empty" };
+    if (catalog === undefined) {
+      await rejectParentOfBackup(this.#store);
+      return { kind: "empty" };
+    }
     const { index, at, voters } = await catalog.lastPosition();
     const { clusterId } = catalog.newest.timeline.record;
     return { kind: "backup", end: catalog.end, clusterId, index, at, voters };

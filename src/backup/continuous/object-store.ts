@@ -21,7 +21,7 @@ export interface ObjectStore {
   /**
    * All objects below a folder, also those of its subfolders, in any order. Pages are requested as they are needed.
    *
-   * @param folder ends with `/`
+   * @param folder ends with `/`, or is empty for all objects
    * @param after only keys that are greater
    */
   list(folder: string, after?: string): AsyncIterable<StoredObject>;

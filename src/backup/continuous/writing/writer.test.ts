@@ -373,3 +373,15 @@ test("a member that went on alone while the store was down does not take newer e
   assert.equal(second.store.keys("timelines/").length, 1);
   await second.stop();
 });
+
+test("the folder above a backup is not taken for an empty one", async () => {
+  const f = await BackupFixture.start();
+  await f.write(1);
+  await f.until(f.backup.unfollow());
+  const objects = [...f.store.objects];
+  f.store.objects.clear();
+  assert.deepEqual(await f.until(f.backup.find()), { kind: "empty" });
+  for (const [key, bytes] of objects) f.store.objects.set(`prod/${key}`, bytes);
+  await assert.rejects(f.until(f.backup.find()), /there is one at \S+\/prod\. /);
+  await f.stop();
+});

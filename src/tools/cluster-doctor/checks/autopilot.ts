@@ -3,6 +3,14 @@ import { type ClusterView, counted, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 
+const KEEP_THIS_SIDE: Step = {
+  title:
+    "Choose one side. To keep the data of the members that wait, stop the members that serve, run this on each of their machines, and start them again",
+  loses: "writes that only the serving members have; their files are kept",
+  template: ["# Replace DIR with that member's --data-dir.", "walnut autopilot set-aside DIR"],
+  commands: [],
+};
+
 /** Members that wait for the same reason share a finding. */
 export function checkAutopilot(cluster: ClusterView): Outcome {
   const pilots = cluster.facts.autopilot;
@@ -20,6 +28,7 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
       name === "no-quorum" && cluster.answering.length > 0
         ? []
         : choices.map((choice) => choiceStep(same[0]!.pilot, choice));
+    if (name === "forked" && choices.length === 1) steps.unshift(KEEP_THIS_SIDE);
     const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
     const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;
     return {

@@ -147,6 +147,12 @@ function handOver({ facts: { clusterId } }: ClusterView, { url }: BackupPage): S
   if (url === null || clusterId === null) return [];
   return [
     {
+      ...step(
+        "Or, if this cluster should have the backup's data, stop its members and move their data directories away. With --autopilot they then restore the backup; without it, use `walnut snapshot restore`",
+      ),
+      loses: "the writes of this cluster",
+    },
+    {
       title: "Or, if this cluster replaces the other one, give it the backup",
       loses: "the other cluster's backup, once retention removes it",
       commands: [`walnut archive hand-over ${shellWord(url)} --cluster-id=${clusterId}`],

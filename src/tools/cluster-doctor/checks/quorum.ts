@@ -16,6 +16,7 @@ const OTHER_CAUSES = [
   "unreached",
   "two-clusters",
   "duplicate",
+  "other-name",
   "forked",
   "replaced",
   "behind-backup",

@@ -260,7 +260,10 @@ export class FolderStore implements ObjectStore {
       this.#files.run(() => fs.stat(this.#root)),
     );
     if (stats?.isDirectory() !== true) {
-      const advice = this.#device === undefined ? "mount its share, or create it" : "mount its share again";
+      const advice =
+        this.#device === undefined
+          ? "check the URL, and mount its share. Only for a new backup, create it"
+          : "mount its share again";
       throw new BackupError("BACKUP_DENIED", `there is no folder at ${this.url}: ${advice}`);
     }
     const hasMoved = this.#device !== undefined && this.#device !== stats.dev;

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../sim/index.js";
+import { machineOf } from "../../server/member/testing/fixture.js";
+import { Journal } from "../journal.js";
+import { historyOf } from "../testing/answers.js";
+import { offer } from "./choices.js";
+import { giveOrder } from "./order-files.js";
+import { Orders } from "./orders.js";
+
+const waitAt = (index: number, cause = "no-quorum") =>
+  offer({ dataDir: "/m1", own: historyOf(1, index) }, cause, "no leader", { continue: "goes on" });
+
+const CASES: [
+  title: string,
+  later: { index?: number; cause?: string; ms?: number; backupMs?: number },
+  isTaken: boolean,
+][] = [
+  ["nothing has changed", { ms: 60_000 }, true],
+  ["the log has grown", { index: 11 }, false],
+  ["the member waits for something else", { cause: "forked" }, false],
+  ["it was forgotten for an hour", { ms: 3_600_000 }, false],
+  ["the backup had earlier writes", { index: 11, backupMs: -1000 }, true],
+  ["the backup has later writes", { index: 11, backupMs: 1000 }, false],
+];
+
+for (const [title, { index = 10, cause, ms = 0, backupMs }, isTaken] of CASES) {
+  test(`an order is ${isTaken ? "taken once" : "dropped"} if ${title}`, async () => {
+    const { platform, clock } = machineOf(new SimDisk());
+    const [journal, at] = [new Journal(platform), clock.wallNow()];
+    const orders = new Orders(platform, journal, "/m1");
+    await platform.disk.makeFolder("/m1");
+    await giveOrder(platform.disk, "/m1", { ...waitAt(10).choices![0]!, at });
+    clock.jumpWall(ms);
+    if (backupMs !== undefined) await orders.onCaughtUp(historyOf(1), index, at + backupMs);
+    assert.equal((await orders.onWait("members", waitAt(index, cause)))?.kind, isTaken ? "continue" : undefined);
+    assert.equal(await orders.onWait("members", waitAt(index, cause)), undefined);
+    assert.deepEqual(
+      journal.content().actions.map(({ name }) => name),
+      [isTaken ? "order" : "drop-order"],
+    );
+  });
+}

@@ -21,7 +21,6 @@ import { LOAD_SCENARIOS, type LoadScenario } from "./scenarios.js";
 import type { Turn } from "./usage-switch.js";
 
 /** The cheapest read and write, in which the accounting has the largest share. */
-const SCENARIOS = ["get-linearizable-100", "put-256-fixed-100"];
 const WARM_UP_SECONDS = 10;
 const SECONDS = 480;
 const PARTS = 40;
@@ -140,8 +139,7 @@ async function measureMemory(servers: TestServers): Promise<void> {
 try {
   await TestServers.with(async (servers) => {
     console.log(describeMachine(servers.folder));
-    for (const scenario of LOAD_SCENARIOS.filter(({ name }) => SCENARIOS.includes(name)))
-      await measureThroughput(servers, scenario);
+    for (const scenario of LOAD_SCENARIOS) await measureThroughput(servers, scenario);
     await measureMemory(servers);
   });
 } finally {

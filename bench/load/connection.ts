@@ -11,7 +11,6 @@
  * every 16 MiB.
  */
 import { connect, type Socket } from "node:net";
-import * as tls from "node:tls";
 import {
   Flag,
   FRAME_BYTES_DEFAULT,
@@ -107,7 +106,6 @@ export class LoadConnection {
    * @param address host and port
    * @param inFlight number of concurrent calls
    * @param fields additional header fields of every request
-   * @param secure whether to use TLS; the server's certificate is not verified
    */
   constructor(
     address: string,
@@ -115,7 +113,6 @@ export class LoadConnection {
     makers: readonly RequestMaker[],
     load: Load,
     fields: readonly HeaderField[] = [],
-    secure = false,
   ) {
     this.#fields = fields;
     this.#load = load;
@@ -135,7 +132,7 @@ export class LoadConnection {
     });
     const [host, port] = address.split(":");
     const to = { host: host!, port: Number(port), noDelay: true };
-    this.#socket = secure ? this.#connectSecurely(to) : this.#connect(to);
+    this.#socket = this.#connect(to);
     this.#socket.on("error", (error) => load.failed(error));
     this.#socket.on("close", () => load.failed(new Error(`${address} closed the connection`)));
     this.#out.text(PREFACE);
@@ -151,12 +148,6 @@ export class LoadConnection {
       return true;
     };
     return connect({ ...to, onread: { buffer, callback } });
-  }
-
-  #connectSecurely(to: { readonly host: string; readonly port: number }): Socket {
-    const socket = tls.connect({ ...to, rejectUnauthorized: false, ALPNProtocols: ["h2"] });
-    socket.on("data", (bytes: Buffer) => this.#onRead(bytes, bytes.length));
-    return socket;
   }
 
   /** Resolves when the server's settings have arrived. */

@@ -26,9 +26,7 @@ export type KeyChoice =
   /** 0, `step`, `2 * step`, ... */
   | { readonly kind: "sequence"; readonly step: number }
   /** 0, 1, ..., `count - 1`, and again from 0; each times `step`. */
-  | { readonly kind: "cycle"; readonly count: number; readonly step?: number }
-  /** Consecutive numbers that no earlier run has used, as long as it sent fewer than a million requests a second. */
-  | { readonly kind: "new" };
+  | { readonly kind: "cycle"; readonly count: number; readonly step?: number };
 
 /** A kind of request. It can be sent to another thread or process. */
 export interface RequestKind {
@@ -62,7 +60,6 @@ export class RequestMaker {
   readonly frame: Uint8Array;
   readonly #keys: KeyChoice;
   readonly #places: readonly { readonly at: number; readonly plus: number }[];
-  readonly #firstNew = (Date.now() % NEW_MS) * NEW_PER_MS;
   #random: number;
   #sequence = 0;
 
@@ -93,8 +90,6 @@ export class RequestMaker {
         return this.#keys.step * this.#sequence++;
       case "cycle":
         return (this.#keys.step ?? 1) * (this.#sequence++ % this.#keys.count);
-      case "new":
-        return this.#firstNew + this.#sequence++;
     }
   }
 

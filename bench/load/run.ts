@@ -20,8 +20,6 @@ export interface LoadJob {
   readonly pid: number;
   readonly connections: number;
   readonly inFlight: number;
-  /** Whether to use TLS. */
-  readonly secure?: boolean;
   /** Request kinds, sent in turns according to their weights. */
   readonly requests: readonly RequestKind[];
   readonly seed: number;
@@ -95,10 +93,10 @@ class Run implements Load {
     this.#turns = interleave(job.requests.map(({ weight }) => weight));
     this.#answeredOf = job.requests.map(() => 0);
     const makers = job.requests.map((kind, i) => new RequestMaker(kind, job.seed + i));
-    const { connections, inFlight, secure } = job;
+    const { connections, inFlight } = job;
     this.#connections = Array.from({ length: connections }, (_, i) => {
       const share = Math.floor(inFlight / connections) + (i < inFlight % connections ? 1 : 0);
-      return new LoadConnection(job.address, share, makers, this, job.fields, secure);
+      return new LoadConnection(job.address, share, makers, this, job.fields);
     });
   }
 

@@ -27,7 +27,7 @@ for (const server of ["walnut", "etcd"] as const) {
       const loaded = await loadKeys(generator, member, KEYS_BEFORE);
       assert.equal(loaded.answered, KEYS_BEFORE / BATCH_PUTS);
       assert.equal(await countOf(member.client), KEYS_BEFORE);
-      for (const { name, inFlight, calls } of LOAD_SCENARIOS.filter(({ onRequest }) => onRequest !== true)) {
+      for (const { title: name, inFlight, calls } of LOAD_SCENARIOS) {
         const until = { kind: "count", requests: CALLS } as const;
         const how = { inFlight: Math.min(IN_FLIGHT_MAX, inFlight), seed: 7, until };
         const { answered, answeredOf, latencyMs } = await runCalls(generator, member, calls, how);
@@ -39,7 +39,7 @@ for (const server of ["walnut", "etcd"] as const) {
         );
         assert.ok(latencyMs.p50 > 0 && latencyMs.p50 <= latencyMs.p99 && latencyMs.p99 <= latencyMs.max, name);
       }
-      assert.equal(await countOf(member.client), KEYS_BEFORE + CALLS, "only kubernetes-create creates new keys");
+      assert.equal(await countOf(member.client), KEYS_BEFORE, "no scenario creates a key");
     },
   );
 }

@@ -2,10 +2,10 @@
  * Bugs that are added to the server on purpose; each one existed or could have existed. The simulation must detect all of them, to prove that its
  * checks work.
  *
- * A canary changes the compiled JavaScript when it is loaded, so that the product has no switch for it. The changed text must occur exactly once: a
+ * A canary changes the compiled JavaScript when it is loaded, so that the product has no switch for it. The changed text must occur exactly once, whatever its white space: a
  * canary that does not match the code any more is an error, instead of running an unchanged server.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
 import type { PilotPlan } from "./autopilot/plan.js";
 import { BACKUP_CANARIES } from "./backup/canaries.js";
@@ -83,8 +83,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/raft/core.js",
-        "if (type === MessageType.appendResponse ||\n            type === MessageType.voteResponse ||",
-        "if ((type === MessageType.appendResponse && sent.to === this.id) ||\n            type === MessageType.voteResponse ||",
+        "if (type === MessageType.appendResponse || type === MessageType.voteResponse ||",
+        "if ((type === MessageType.appendResponse && sent.to === this.id) || type === MessageType.voteResponse ||",
       ),
     ],
   },
@@ -94,8 +94,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/raft/core.js",
-        "type === MessageType.voteResponse ||\n            type === MessageType.preVoteResponse) {\n            this.messagesAfterAppend",
-        "(type === MessageType.voteResponse && sent.to === this.id) ||\n            type === MessageType.preVoteResponse) {\n            this.messagesAfterAppend",
+        "type === MessageType.voteResponse || type === MessageType.preVoteResponse) { this.messagesAfterAppend",
+        "(type === MessageType.voteResponse && sent.to === this.id) || type === MessageType.preVoteResponse) { this.messagesAfterAppend",
       ),
     ],
   },
@@ -116,8 +116,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/writer.js",
-        "catch (error) {\n            throw this.#failure(code, what, error);\n        }",
-        'catch (error) {\n            if (code !== "FSYNC_FAILED")\n                throw this.#failure(code, what, error);\n        }',
+        "catch (error) { throw this.#failure(code, what, error); }",
+        'catch (error) { if (code !== "FSYNC_FAILED") throw this.#failure(code, what, error); }',
       ),
     ],
   },
@@ -127,7 +127,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/open.js",
-        "await copyBytes(file, file, end.offset);\n    await writeZeros(file, end.offset, fileSize);\n    await file.sync();",
+        "await copyBytes(file, file, end.offset); await writeZeros(file, end.offset, fileSize); await file.sync();",
         "",
       ),
     ],
@@ -150,7 +150,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/writer.js",
-        'await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder));\n        this.#isCutting = false;',
+        'await this.#try("FSYNC_FAILED", "sync of the folder", () => this.#disk.syncFolder(this.#folder)); this.#isCutting = false;',
         "this.#isCutting = false;",
       ),
     ],
@@ -161,14 +161,10 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/open.js",
-        "await writeZeros(file, end.offset, fileSize);\n    await file.sync();",
+        "await writeZeros(file, end.offset, fileSize); await file.sync();",
         "await file.sync();",
       ),
-      change(
-        "src/storage/wal/open.js",
-        "await file.truncate(offset);\n    await file.sync(); //",
-        "await file.sync(); //",
-      ),
+      change("src/storage/wal/open.js", "await file.truncate(offset); await file.sync(); //", "await file.sync(); //"),
     ],
   },
   {
@@ -188,8 +184,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/wal/open.js",
-        "entries.length = Math.max(0, position);\n            if (position < 0)\n                return undefined;",
-        "if (position < 0)\n                return undefined;\n            entries.length = position;",
+        "entries.length = Math.max(0, position); if (position < 0) return undefined;",
+        "if (position < 0) return undefined; entries.length = position;",
       ),
     ],
   },
@@ -231,8 +227,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/snap/snapshot-store.js",
-        "async (file) => {\n            for await (const chunk of stream) {",
-        "async (file) => {\n            const untilBroken = async function* () { try { yield* stream; } catch { return; } };\n            for await (const chunk of untilBroken()) {",
+        "async (file) => { for await (const chunk of stream) {",
+        "async (file) => { const untilBroken = async function* () { try { yield* stream; } catch { return; } }; for await (const chunk of untilBroken()) {",
       ),
       // A received database is checked before it is used, which would detect this bug.
       change(
@@ -254,8 +250,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/mvcc/backend.js",
-        "this.#beforeCommit(this);\n            this.#disarmTimer();\n            landed = this.#write.commit();\n            this.#beginWrite(this.#database);",
-        "this.#disarmTimer();\n            landed = this.#write.commit();\n            this.#beginWrite(this.#database);\n            this.#beforeCommit(this);",
+        "this.#beforeCommit(this); this.#disarmTimer(); landed = this.#write.commit(); this.#beginWrite(this.#database);",
+        "this.#disarmTimer(); landed = this.#write.commit(); this.#beginWrite(this.#database); this.#beforeCommit(this);",
       ),
     ],
   },
@@ -274,11 +270,7 @@ export const CANARIES: readonly Canary[] = [
     name: "defragmented-without-index",
     what: "the defragmented file has the last changes without their consistent index",
     changes: [
-      change(
-        "src/storage/mvcc/defragmenter.js",
-        "batches.beforeCommit();\n            copy.repeatAll();",
-        "copy.repeatAll();",
-      ),
+      change("src/storage/mvcc/defragmenter.js", "batches.beforeCommit(); copy.repeatAll();", "copy.repeatAll();"),
     ],
   },
   {
@@ -304,7 +296,7 @@ export const CANARIES: readonly Canary[] = [
       change("src/storage/mvcc/compaction.js", "options.compactionBatchMax ?? COMPACTION_BATCH_MAX", "2"),
       change(
         "src/storage/mvcc/compaction.js",
-        "const began = clock.now();\n        await backend.commitNow();",
+        "const began = clock.now(); await backend.commitNow();",
         "const began = clock.now();",
       ),
       change(
@@ -323,8 +315,8 @@ export const CANARIES: readonly Canary[] = [
       ...["export function* inTransactionInSteps", "function bugOrFailure"].map((next) =>
         change(
           "src/storage/mvcc/requests.js",
-          `throw bugOrFailure(error);\n    }\n    txn.end();\n    return answer;\n}\n${next}`,
-          `txn.end();\n        throw error;\n    }\n    txn.end();\n    return answer;\n}\n${next}`,
+          `throw bugOrFailure(error); } txn.end(); return answer; } ${next}`,
+          `txn.end(); throw error; } txn.end(); return answer; } ${next}`,
         ),
       ),
     ],
@@ -335,7 +327,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/bolt/database.js",
-        "if (this.#settings.sync)\n                    await this.#file.datasync();\n                this.#completedWrites++;",
+        "if (this.#settings.sync) await this.#file.datasync(); this.#completedWrites++;",
         "this.#completedWrites++;",
       ),
       change(
@@ -447,8 +439,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/storage/mvcc/watchers.js",
-        "if (watcher.next > store.revision)\n                this.#addSynced(watcher);\n        }",
-        "this.#addSynced(watcher);\n        }",
+        "if (watcher.next > store.revision) this.#addSynced(watcher); }",
+        "this.#addSynced(watcher); }",
       ),
     ],
   },
@@ -479,11 +471,7 @@ export const CANARIES: readonly Canary[] = [
     name: "watch-future-revision-reported-early",
     what: "a watcher with a future start revision receives earlier events",
     changes: [
-      change(
-        "src/storage/mvcc/watchers.js",
-        "if (watcher.next > event.revision)\n                    continue; // it begins later",
-        "",
-      ),
+      change("src/storage/mvcc/watchers.js", "if (watcher.next > event.revision) continue; // it begins later", ""),
     ],
   },
   {
@@ -509,7 +497,7 @@ export const CANARIES: readonly Canary[] = [
       ),
       change(
         "src/server/member/leases/lease-keeper.js",
-        "await this.#d.consensus.confirmLeadership();\n                this.#confirmedAt = asked;",
+        "await this.#d.consensus.confirmLeadership(); this.#confirmedAt = asked;",
         "this.#confirmedAt = asked;",
       ),
     ],
@@ -531,8 +519,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.js",
-        "for (const [i, key] of keys.entries()) {\n            txn.deleteRange",
-        "for (const [i, key] of [].entries()) {\n            txn.deleteRange",
+        "for (const [i, key] of keys.entries()) { txn.deleteRange",
+        "for (const [i, key] of [].entries()) { txn.deleteRange",
       ),
     ],
   },
@@ -542,8 +530,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/lease/leases.js",
-        "const txn = begin();\n        for (const [i, key] of keys.entries()) {\n            txn.deleteRange({ key: latin1FromBytes(key), end: undefined });",
-        "let txn = begin();\n        for (const [i, key] of keys.entries()) {\n            txn.deleteRange({ key: latin1FromBytes(key), end: undefined });\n            txn.end();\n            txn = begin();",
+        "const txn = begin(); for (const [i, key] of keys.entries()) { txn.deleteRange({ key: latin1FromBytes(key), end: undefined });",
+        "let txn = begin(); for (const [i, key] of keys.entries()) { txn.deleteRange({ key: latin1FromBytes(key), end: undefined }); txn.end(); txn = begin();",
       ),
     ],
   },
@@ -557,9 +545,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "lease-not-stored",
     what: "a lease is stored only in memory: a restart, and a leader's snapshot, lose it",
-    changes: [
-      change("src/server/lease/leases.js", "this.#store(row);\n        this.#expiry.granted", "this.#expiry.granted"),
-    ],
+    changes: [change("src/server/lease/leases.js", "this.#store(row); this.#expiry.granted", "this.#expiry.granted")],
   },
   {
     name: "revocation-not-logged",
@@ -635,9 +621,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "rights-kept-after-a-change",
     what: "cached permissions are not updated when users or roles change",
-    changes: [
-      change("src/server/auth/auth-tables.js", "this.#revision++;\n        this.#rights.clear();", "this.#revision++;"),
-    ],
+    changes: [change("src/server/auth/auth-tables.js", "this.#revision++; this.#rights.clear();", "this.#revision++;")],
   },
   {
     name: "puts-not-checked-when-applied",
@@ -655,7 +639,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/auth/auth-tables.js",
-        'this.#tokens.invalidate(name);\n        this.#log.info("deleted a user"',
+        'this.#tokens.invalidate(name); this.#log.info("deleted a user"',
         'this.#log.info("deleted a user"',
       ),
     ],
@@ -672,7 +656,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/auth/request-checks.js",
-        'if (prevKv)\n            this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);',
+        'if (prevKv) this.#tables.assertPermission("read", caller, key, EMPTY_BYTES);',
         "",
       ),
     ],
@@ -695,8 +679,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/raft/log.js",
-        "if (!this.matches(previous))\n            return undefined;",
-        "if (previous.index > this.lastIndex())\n            return undefined;",
+        "if (!this.matches(previous)) return undefined;",
+        "if (previous.index > this.lastIndex()) return undefined;",
       ),
     ],
   },
@@ -736,9 +720,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "vote-forgotten-at-restart",
     what: "a vote is forgotten after a restart",
-    changes: [
-      change("src/raft/core.js", "this.term = term;\n        this.vote = vote;\n    }", "this.term = term;\n    }"),
-    ],
+    changes: [change("src/raft/core.js", "this.term = term; this.vote = vote; }", "this.term = term; }")],
   },
   ...AUTOPILOT_CANARIES,
   ...BACKUP_CANARIES,
@@ -764,7 +746,11 @@ export function patchesOf(canary: Canary): Patch[] {
 
 /** @throws Error when a changed text does not occur exactly once */
 export function checkApplies(canary: Canary): void {
-  for (const { url, find, replace } of patchesOf(canary)) {
-    patched(readFileSync(new URL(url), "utf8"), find, replace, url);
-  }
+  // A build leaves the output of a moved file behind, and nothing loads that.
+  for (const source of canary.changes.map(({ file }) => file.replace(/js$/, "ts")))
+    if (!existsSync(new URL(`../../../${source}`, import.meta.url)))
+      throw new Error(`the canary changes ${source}, which is gone`);
+  const texts = new Map<string, string>();
+  for (const { url, find, replace } of patchesOf(canary))
+    texts.set(url, patched(texts.get(url) ?? readFileSync(new URL(url), "utf8"), find, replace, url));
 }

@@ -25,9 +25,15 @@ export const load: LoadHook = async (url, context, nextLoad) => {
   return { ...loaded, source: text };
 };
 
+/** Matches the words and signs of `code` with any white space between them, since the compiler chooses indentation and line breaks. */
+function patternOf(code: string): RegExp {
+  const tokens = code.match(/\w+|\S/g) ?? [];
+  return new RegExp(tokens.map((token) => token.replace(/\W/, "\\$&")).join("\\s*"));
+}
+
 /** @throws Error when the text does not occur exactly once */
 export function patched(text: string, find: string, replace: string, where: string): string {
-  const parts = text.split(find);
+  const parts = text.split(patternOf(find));
   if (parts.length !== 2) {
     throw new Error(
       `the canary does not match the code: its text occurs ${parts.length - 1} times in ${where}, expected once`,

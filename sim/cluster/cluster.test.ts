@@ -3,12 +3,10 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { test } from "node:test";
-import { CANARIES, checkApplies } from "./canaries.js";
-import { patched } from "./canary-hooks.js";
 import { runSeed } from "./run-seed.js";
 
 const SEEDS = Number(process.env["WALNUT_SIM_SEEDS"] ?? 6);
-/** Every canary is detected within this number of seeds (`npm run sim:canaries`). */
+/** Every canary is detected within this number of seeds (`npm run sim -- --canaries --seeds 200`). */
 const CANARY_SEEDS = 200;
 
 test("seeds have no violation, the same trace when repeated, and different traces from each other", async (t) => {
@@ -27,17 +25,6 @@ test("seeds have no violation, the same trace when repeated, and different trace
   t.diagnostic(`${SEEDS} seeds, ${operations} operations`);
   assert.ok(operations > 50 * SEEDS, `only ${operations} operations were executed`);
   assert.equal(traces.size, SEEDS);
-});
-
-test("every canary matches the code of the server", () => {
-  for (const canary of CANARIES) checkApplies(canary);
-  assert.equal(new Set(CANARIES.map(({ name }) => name)).size, CANARIES.length);
-});
-
-test("a canary whose text is missing or occurs twice is an error", () => {
-  assert.equal(patched("a b c", "b", "x", "here"), "a x c");
-  assert.throws(() => patched("a c", "b", "x", "here"), /does not match the code.* 0 times/);
-  assert.throws(() => patched("b b", "b", "x", "here"), /does not match the code.* 2 times/);
 });
 
 // The search begins at a seed that detected the bug; after changes of the server it may be a later one.

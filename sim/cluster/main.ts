@@ -120,9 +120,16 @@ async function runCanaries(settings: Settings): Promise<number> {
       (kind) => settings.swarm[kind] !== true || canary[kind] !== undefined,
     ),
   );
-  for (const canary of canaries) if (!(await runCanary(settings, canary))) missed.push(canary.name);
+  for (const canary of canaries) {
+    const isDetected = await runCanary(settings, canary).catch((error: unknown) => {
+      console.log(`${canary.name}: ${String(error)}`);
+      return false;
+    });
+    if (!isDetected) missed.push(canary.name);
+  }
   console.log(`${canaries.length - missed.length} of ${canaries.length} canaries detected`);
-  for (const name of missed) console.log(`not detected in ${settings.seeds} seeds: ${name}`);
+  for (const name of missed)
+    console.log(`not detected: npm run sim -- --canary ${name} --from ${settings.from} --seeds ${settings.seeds}`);
   return missed.length === 0 ? 0 : 1;
 }
 
@@ -202,7 +209,9 @@ function run(settings: Settings): Promise<Campaign> {
         give(child);
       });
       child.on("exit", (code, signal) => {
-        if (children.has(child)) reject(new Error(`a worker exited unexpectedly (status ${code}, signal ${signal})`));
+        if (!children.has(child)) return;
+        for (const other of children) other.kill("SIGKILL");
+        reject(new Error(`a worker exited unexpectedly (status ${code}, signal ${signal})`));
       });
       give(child);
     }

@@ -55,9 +55,9 @@ export const AUTOPILOT_CANARIES: readonly Canary[] = [
   ),
   canary("founds-beside-cluster", "empty members that are a majority found a cluster, although a member has one", [
     "members/decide-arrival",
-    "if (running.length === 0)\n        return listsWait(list, others) ?? decideFounding(facts, others);",
-    "if (2 * running.length < answers.length && others.every(({ report }) => report !== undefined) && running.length > 0)\n" +
-      "        return decideFounding({ ...facts, isExpected: false }, others.filter(({ cluster }) => cluster === undefined));\n" +
+    "if (running.length === 0) return listsWait(list, others) ?? decideFounding(facts, others);",
+    "if (2 * running.length < answers.length && others.every(({ report }) => report !== undefined) && running.length > 0) " +
+      "return decideFounding({ ...facts, isExpected: false }, others.filter(({ cluster }) => cluster === undefined)); " +
       "    if (running.length === 0) return listsWait(list, others) ?? decideFounding(facts, others);",
   ]),
   canary(

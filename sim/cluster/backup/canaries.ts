@@ -67,7 +67,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   canary("restores-for-stranger", "members at other URLs take the backup", ({ rival }) => rival === "autopilot", [
     `${RESTORE}/decide-restore`,
     "if (2 * gone.length <= view.voters.length)",
-    'if (gone.length === 0) return { kind: "restore" };\nif (false)',
+    'if (gone.length === 0) return { kind: "restore" }; if (false)',
   ]),
   canary("owner-is-silent", "an idle owner does not answer a clone", ({ rival }) => rival === "clone", [
     "backup/continuous/owner-check",
@@ -89,7 +89,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   canary("unreachable-is-empty", "a bucket that cannot be reached counts as empty", beginsWith("dark-loss"), [
     `${RESTORE}/decide-restore`,
     'if (view.kind === "failed")',
-    'if (view.kind === "failed") return { kind: "no-backup" };\nif (false)',
+    'if (view.kind === "failed") return { kind: "no-backup" }; if (false)',
   ]),
   canary("bucket-before-peers", "a restore is completed without asking the members again", beginsWith("comeback"), [
     `${RESTORE}/restorer`,
@@ -109,7 +109,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     [
       "autopilot/members/decide-arrival",
       "const duplicate =",
-      'if (facts.backup?.kind === "restore") return facts.backup;\nconst duplicate =',
+      'if (facts.backup?.kind === "restore") return facts.backup; const duplicate =',
     ],
   ),
   // ---- what is restored ----

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:codec`: the speed of a backup's compression and encryption, and their memory. Rates are MB of input for each second of
+ * `npm run bench -- codec`: the speed of a backup's compression and encryption, and their memory. Rates are MB of input for each second of
  * processor time, so other work on the machine changes them little. `--megabytes N` sets the size of the large object.
  */
 import { createHash } from "node:crypto";

@@ -1,7 +1,7 @@
 /**
- * The figures of docs/backup.md, with an encrypted backup in a real S3 server on this machine: `npm run bench:backup`.
+ * The figures of docs/backup.md, with an encrypted backup in a real S3 server on this machine: `npm run bench -- backup`.
  *
- *   node dist/bench/backup.js [throughput] [requests] [restore] [--rounds 15] [--seconds 5] [--minutes 15] [--megabytes 2000]
+ *   npm run bench -- backup [throughput] [requests] [restore] [--rounds 15] [--seconds 5] [--minutes 15] [--megabytes 2000]
  *
  * - `throughput`: two clusters of three, with and without a backup, in turns. The store shares the processor with them.
  * - `requests`: those of an idle member and of one with 100 puts a second, after their first minute, extended to 30 days.

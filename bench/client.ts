@@ -2,7 +2,7 @@
  * Walnut's client and npm `etcd3` in turns on the same server: gets and puts per second, and the client's processor time
  * per call.
  *
- *   node dist/bench/client.js [--rounds 5] [--seconds 2] [--in-flight 100] [--server SERVER] [--profile]
+ *   npm run bench -- client [--rounds 5] [--seconds 2] [--in-flight 100] [--server SERVER] [--profile]
  *
  * Both clients are in this process, and only one works at a time. The server is a process of its own. Values have 256
  * bytes; gets return strings, as `etcd3` does. `--profile` prints a CPU profile of Walnut's client.

@@ -1,5 +1,5 @@
 /**
- * What a full list costs other clients while `db` is on a slow disk: `npm run bench:cold`. strace adds 2 ms to each read of that file, cached or not.
+ * What a full list costs other clients while `db` is on a slow disk: `npm run bench -- cold`. strace adds 2 ms to each read of that file, cached or not.
  * One put and one get of the same key are in flight, first alone and then beside lists of 50,000 objects of 2 KB.
  */
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * What a client that lists everything in a loop costs four others, and how soon `walnut top` has it first: `npm run bench:fair`. Each of the four
+ * What a client that lists everything in a loop costs four others, and how soon `walnut top` has it first: `npm run bench -- fair`. Each of the four
  * has one put or get in flight. A list has 20,000 objects of 2 KB.
  */
 import { setTimeout } from "node:timers/promises";

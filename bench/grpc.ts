@@ -1,7 +1,7 @@
 /**
  * Throughput of the gRPC transport: an empty unary handler under `h2load`, on Walnut's own HTTP/2 and on `node:http2`, in turns.
  *
- *   node dist/bench/grpc.js [--rounds 3] [--seconds 2] [--connections 10] [--streams 10,100] [--promise] [--profile]
+ *   npm run bench -- grpc [--rounds 3] [--seconds 2] [--connections 10] [--streams 10,100] [--promise] [--profile]
  *
  * The server runs in this process, so its CPU time per call can be measured as well: on a shared machine, this varies less than the calls
  * per second. `node:http2` is measured with a minimal gRPC handler, not with a complete server. `--promise` makes the handler answer

@@ -1,6 +1,6 @@
 /**
  * The storage load of the heartbeats of 100,000 nodes, on one member of Walnut and then of etcd:
- * `npm run bench:heartbeats -- [--minutes 30] [--nodes 100000] [--compaction-minutes 5] [--servers walnut,etcd]`.
+ * `npm run bench -- heartbeats [--minutes 30] [--nodes 100000] [--compaction-minutes 5] [--servers walnut,etcd]`.
  *
  * Each node renews its Lease every 10 s, as the API server does it: it compares the mod revision and puts. Three watchers, one for each API server,
  * receive every change with the previous value. Each compaction removes the history before the last one. A server that stays behind for three minutes

@@ -1,5 +1,5 @@
 /**
- * A new member joins a large cluster over a slow link, under 1,000 puts a second: `npm run bench:join -- [--megabytes 5000] [--transfer-seconds 180]`.
+ * A new member joins a large cluster over a slow link, under 1,000 puts a second: `npm run bench -- join [--megabytes 5000] [--transfer-seconds 180]`.
  * It fails unless the learner catches up after a single snapshot, and then has the leader's hash.
  */
 import { randomBytes } from "node:crypto";

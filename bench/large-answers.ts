@@ -1,7 +1,7 @@
 /**
  * Measures the cost of large responses, for the server and for its other clients, on Walnut and on real etcd 3.5.30, one after the other:
  *
- *     node dist/bench/large-answers.js [--keys 300000] [--value-bytes 2000] [--rounds 3] [--servers walnut,3.5.30]
+ *     npm run bench -- large [--keys 300000] [--value-bytes 2000] [--rounds 3] [--servers walnut,3.5.30]
  *                                               [--reads keys-only,get,sorted,old,txn,delete] [--order shuffled|ascending]
  *
  * `etcdctl` reads while a client puts a key every 10 ms. For each read, the command prints the duration, the growth of the server's resident

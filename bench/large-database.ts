@@ -1,5 +1,5 @@
 /**
- * Maintenance of a large database under load: `npm run bench:gigabytes -- [--gigabytes 30] [--in-flight 16]`.
+ * Maintenance of a large database under load: `npm run bench -- gigabytes [--gigabytes 30] [--in-flight 16]`.
  *
  * One member gets values of 20 KB, each key twice. Then it is streamed as a snapshot, compacted and defragmented, while small puts run in a closed
  * loop. The cost of a task is measured against the puts just before and after it. The disk needs room for 1.8 times the size.

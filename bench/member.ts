@@ -1,7 +1,7 @@
 /**
  * Measures a member without a network: puts, gets, ranges and transactions by direct calls, which separates the time of the member from that
  * of the transport.
- * `npm run bench:member [-- --what put,get,serializable,range,txn --in-flight 1,100,1000 --value 256 --rounds 5 --seconds 1 --keys 100000]`.
+ * `npm run bench -- member [--what put,get,serializable,range,txn --in-flight 1,100,1000 --value 256 --rounds 5 --seconds 1 --keys 100000]`.
  *
  * The best round is printed, because other processes can only slow a round down. Calls are made in a closed loop in this process. Allocated
  * bytes are the sum of the heap's growth between samples. Memory that is collected between two samples is missed, so samples are taken every few hundred calls.

@@ -2,7 +2,7 @@
  * Measures the page of `walnut open` in Chromium, against three members of Walnut and of real etcd with many keys: when each view opens, a new key
  * appears, a killed member shows, and the page recovers.
  *
- *     npm run bench:page [-- KEYS]      1,000,000 keys by default; a multiple of 125
+ *     npm run bench -- page [KEYS]      1,000,000 keys by default; a multiple of 125
  */
 import { Chromium, type Page } from "../test/page/chromium.js";
 import { has, idOf } from "../test/page/expressions.js";

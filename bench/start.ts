@@ -1,6 +1,6 @@
 /**
  * What the start of a server and of a command costs, for Walnut and etcd in turns.
- * `npm run bench:start [-- --rounds 9 --write]`; `--write` puts the table into `docs/performance.md`.
+ * `npm run bench -- start [--rounds 9 --write]`; `--write` puts the table into `docs/performance.md`.
  *
  * The first round is not counted: in it Walnut keeps its compiled code, and files get into the system's memory.
  */
@@ -17,7 +17,7 @@ import { cpuMsOf, measureStart, START_LABELS, type StartFigures, versionCommands
 
 const PAGE = join(PROJECT, "docs/performance.md");
 const MARKS = {
-  begin: "<!-- start: what follows is written by `npm run bench:start -- --write` -->",
+  begin: "<!-- start: what follows is written by `npm run bench -- start --write` -->",
   end: "<!-- start: end -->",
 };
 

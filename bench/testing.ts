@@ -1,7 +1,7 @@
 /**
  * What an etcd for tests costs: `walnut/testing` in this process, beside real etcd and the command `walnut` as processes of their own.
  *
- *   node dist/bench/testing.js [--rounds 30]
+ *   npm run bench -- testing [--rounds 30]
  *
  * Start: until the first put is acknowledged. Reset: until 100 keys with a lease are gone, where the other servers are cleared by a client.
  * Prints medians in milliseconds.

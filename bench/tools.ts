@@ -2,7 +2,7 @@
  * Measures the memory and time of each command that reads a data directory without its server, on a log of 2 GB and a `db` of 4 GB, and on a tenth
  * of that. The time should grow at most as much as the size. The files are in the page cache when a command starts.
  *
- *     npm run bench:tools -- [--log-bytes 2e9] [--only log,history] [--repeat 1] [--dump-logs PATH [--rounds 2]] [--dir FOLDER] [--keep]
+ *     npm run bench -- tools [--log-bytes 2e9] [--only log,history] [--repeat 1] [--dump-logs PATH [--rounds 2]] [--dir FOLDER] [--keep]
  *
  * "memory" is the largest amount of the process's own memory (RssAnon in `/proc/PID/status`, looked at every 10 ms). "with files" is the largest
  * resident set: it includes pages of mapped files, which the kernel takes back when it needs memory. The exit code is 1 if a command fails, or needs

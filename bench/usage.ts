@@ -1,5 +1,5 @@
 /**
- * What the accounting of `walnut top` costs in throughput and in memory: `npm run bench:usage`.
+ * What the accounting of `walnut top` costs in throughput and in memory: `npm run bench -- usage`.
  *
  * Two starts of one server differ in speed by more than the accounting costs. So one process serves short turns with and without it
  * (`usage-switch.ts`). That process runs the compiled modules instead of the bundle, in which nothing can be replaced.

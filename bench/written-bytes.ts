@@ -1,6 +1,6 @@
 /**
  * Measures the bytes that a server writes for small puts while its `db` has many free pages, compared with real etcd:
- * `npm run bench:written -- [--puts 10000] [--value-bytes 100] [--free-mb 200] [--in-flight 1,100] [--left SERVER] [--right SERVER]`.
+ * `npm run bench -- written [--puts 10000] [--value-bytes 100] [--free-mb 200] [--in-flight 1,100] [--left SERVER] [--right SERVER]`.
  *
  * Each server gets its free pages in the same way: keys are put, deleted and compacted. The figures come from the kernel (`/proc/PID/io`) and
  * cover the whole process: the log, `db`, snapshots and everything else. `to disk` counts pages of 4 KiB that were made dirty, `in calls` the

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the control plane of Kubernetes, kubectl and helm from conda-forge into .cache/kubernetes, for `npm run bench` and
-# `npm run test:chart`. With --promtool, it also unpacks that program from Debian: conda-forge's prometheus lacks it.
+# `npm run campaign -- chart`. With --promtool, it also unpacks that program from Debian: conda-forge's prometheus lacks it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

@@ -1,31 +1,28 @@
 // Which command runs which test file. The files are found among the sources, so what a deleted or moved one has left in dist/ never runs.
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 
 const FOLDERS = ["src", "sim", "test", "bench", "packaging"];
 
-/** A test that needs a program beside Node says so with `skipReason()` (real etcd) or a function `skipWithout…()`. */
-const NEEDS_PROGRAM = /\bskip(?:Reason|Without\w*)\(/;
-
-/** A test that measures or changes its process as a whole. */
-const NEEDS_OWN_PROCESS = /\/proc\/self\b|\bglobalThis\b|\bprocess\.(?:chdir|memoryUsage)\b/;
+/** `NAME.SUITE.test.ts` belongs to that suite in any folder. `NAME.alone.test.ts` measures or changes its process as a whole, and gets its own. */
+export const TAG = /\.([a-z]+)(?=\.test\.ts$)/;
 
 /**
- * A file belongs to the first suite that `has` it. `jobs` are the least and the most processes that run at a time (`test-queue.mjs`): more than there
+ * Other files belong to the first suite with one of their `folders`. `jobs` are the least and the most processes that run at a time (`test-queue.mjs`): more than there
  * are cores, because tests often wait, but few where members need a quorum in time. `test-programs.mjs` explains `needs`.
  */
 export const SUITES = {
   peers: {
     command: "npm run test:peers -- DIR",
     about: "with real etcd 3.6 and 3.7",
-    has: (path) => path.startsWith("test/peers/"),
+    folders: ["test/peers/"],
     jobs: [2, 2],
     needs: { etcd: ["trixie", "sid"] },
   },
   cluster: {
     command: "npm run test:cluster",
     about: "clusters of processes, with real etcd",
-    has: (path) => path.startsWith("test/cluster/"),
+    folders: ["test/cluster/"],
     jobs: [2, 3],
     needs: {
       etcd: ["trixie", "sid", "bookworm"],
@@ -33,9 +30,9 @@ export const SUITES = {
     },
   },
   compat: {
-    command: "npm run test:compat",
+    command: "npm run test:only -- --suite compat",
     about: "all that need real etcd or another program",
-    has: (_path, text) => NEEDS_PROGRAM.test(text),
+    folders: ["test/compat/", "test/faults/", "test/campaigns/", "test/released/"],
     jobs: [3, 5],
     needs: {
       etcd: ["trixie", "sid"],
@@ -59,14 +56,17 @@ export const SUITES = {
     },
   },
   long: {
-    command: "npm run test:long",
+    command: "npm run test:only -- --suite long",
     about: "the command, whole simulated clusters, the packed package, hostile HTTP/2 clients",
-    has: (path) => /^(?:test\/(?:cli|package|embed|grpc)|sim\/cluster)\//.test(path),
+    folders: ["test/cli/", "test/package/", "test/embed/", "test/grpc/", "sim/cluster/"],
     jobs: [3, 5],
     needs: {},
   },
-  basic: { command: "npm test", about: "all that need only Node", has: () => true, jobs: [3, 5], needs: {} },
+  basic: { command: "npm test", about: "all that need only Node", folders: FOLDERS, jobs: [3, 5], needs: {} },
 };
+
+const suiteOfFolder = (path) =>
+  Object.keys(SUITES).find((name) => SUITES[name].folders.some((folder) => path.startsWith(folder)));
 
 /** The folder of the module that a unit test belongs to. */
 function moduleOf(root, path) {
@@ -88,9 +88,11 @@ export function testFiles(root) {
   )
     .sort((a, b) => (a < b ? -1 : 1))
     .map((path) => {
-      const text = readFileSync(join(root, path), "utf8");
-      const suite = Object.keys(SUITES).find((name) => SUITES[name].has(path, text));
-      const isShared = suite === "basic" && !NEEDS_OWN_PROCESS.test(text);
+      const tag = TAG.exec(path)?.[1];
+      const suite = tag === undefined || tag === "alone" ? suiteOfFolder(path) : tag;
+      if (!Object.hasOwn(SUITES, suite))
+        throw new Error(`${path}: replace '${tag}' in its name with one of alone, ${Object.keys(SUITES).join(", ")}`);
+      const isShared = suite === "basic" && tag !== "alone";
       return { path, suite, module: isShared ? moduleOf(root, path) : undefined };
     });
 }

@@ -12,9 +12,10 @@ import { parseArgs } from "node:util";
 import { runBatch } from "./test-process.mjs";
 import { installCommands } from "./test-programs.mjs";
 import { batchesOf, runQueue } from "./test-queue.mjs";
-import { SUITES, testFiles } from "./test-suites.mjs";
+import { SUITES, TAG, testFiles } from "./test-suites.mjs";
 
 const SLOWEST_SHOWN = 10;
+const COMMAND_WIDTH = 37;
 
 const root = join(import.meta.dirname, "..");
 const { values, positionals: filters } = parseArgs({
@@ -45,9 +46,9 @@ function select(all) {
   );
   const found = (filters.length === 0 ? [""] : filters).flatMap((filter) => {
     const part = filter.replace(/(?:\.test)?\.[jt]s$/, ".test.ts"); // a source file stands for its test
-    const matching = offered.filter(({ path }) => path.includes(part));
+    const matching = offered.filter(({ path }) => path.includes(part) || path.replace(TAG, "").includes(part));
     if (matching.length === 0)
-      fail(`no test file here matches '${filter}': 'npm run test:list' prints all, with their commands`);
+      fail(`no test file here matches '${filter}': 'npm run test:only -- --list' prints all, with their commands`);
     return matching;
   });
   return [...new Set(found)];
@@ -85,10 +86,10 @@ function printOtherCommands(all) {
   console.log("\nleft to other commands (docs/testing.md):");
   for (const [name, { command, about }] of Object.entries(SUITES).reverse()) {
     const count = all.filter(({ suite }) => suite === name).length;
-    if (name !== "basic") console.log(`  ${command.padEnd(27)}${count} files: ${about}`);
+    if (name !== "basic") console.log(`  ${command.padEnd(COMMAND_WIDTH)}${count} files: ${about}`);
   }
   console.log(
-    `  ${".ci/run".padEnd(27)}all but test:peers; also 240 simulated clusters, a browser and the executable\n`,
+    `  ${".ci/run".padEnd(COMMAND_WIDTH)}all but test:peers; also 300 simulated clusters, a browser and the executable\n`,
   );
 }
 
@@ -101,7 +102,7 @@ const all = testFiles(root);
 const selected = select(all);
 if (values.list) {
   process.stdout.on("error", () => process.exit()); // the reader has seen enough
-  const lines = selected.map(({ path, suite }) => `${SUITES[suite].command.padEnd(27)}${path}\n`);
+  const lines = selected.map(({ path, suite }) => `${SUITES[suite].command.padEnd(COMMAND_WIDTH)}${path}\n`);
   await new Promise((resolve) => process.stdout.write(lines.join(""), resolve));
   process.exit();
 }

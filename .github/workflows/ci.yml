@@ -1,4 +1,4 @@
-# `checks` runs .ci/run, which installs what it needs. `installs` builds and uses the package as people do on their own machines.
+# `checks` runs the parts of .ci/run, which installs what it needs. `installs` builds and uses the package as people do on their own machines.
 name: CI
 
 on:
@@ -16,11 +16,15 @@ concurrency:
 
 jobs:
   checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [basic, compat, cluster, smoke, packages, simulation]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      # Debian 12 with the oldest Node that Walnut supports. Real etcd comes from Debian's archive.
-      image: node:20-bookworm
+      # Debian 12 with the version of Node that ships. Real etcd comes from Debian's archive.
+      image: node:24-bookworm
       # Tests create namespaces, mount file systems and trace processes. --init reaps the processes that outlive their parents.
       options: --privileged --init
     steps:
@@ -34,14 +38,14 @@ jobs:
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   installs:
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-15, windows-2025]
-        node: [20, 24]
+        node: [20, 24, 26]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -50,9 +54,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 24
       - run: npm ci --no-audit --no-fund
-      - run: npm run test:installs npm pnpm yarn1 yarn4-pnp yarn4-node-modules
+      # The package is built. This Node only installs and runs it.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm run campaign installs npm pnpm yarn1 yarn4-pnp yarn4-node-modules
       - if: runner.os == 'Linux'
         uses: oven-sh/setup-bun@v2
         with:
@@ -62,4 +70,4 @@ jobs:
         with:
           deno-version: 2.8.0
       - if: runner.os == 'Linux'
-        run: npm run test:installs bun deno
+        run: npm run campaign installs bun deno

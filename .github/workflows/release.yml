@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     container:
       # The image takes its libraries from this system.
-      image: node:20-bookworm
+      image: node:24-bookworm
       # The tests create namespaces and mount file systems.
       options: --privileged --init
     env:
@@ -36,7 +36,7 @@ jobs:
           apt-get -qq -y install curl debootstrap iproute2 lintian man-db podman procps python3 systemd
       - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
       - run: npm run package -- --arm64
-      - run: npm run test:packages && npm run test:arm64
+      - run: npm run test:packages && scripts/test-packages.sh arm64
       - uses: actions/upload-artifact@v4
         with:
           name: packages

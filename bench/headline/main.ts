@@ -1,7 +1,7 @@
 /**
  * Compares the shipped executable with real etcd under the load that real clients bring: `npm run bench`.
  *
- *     node dist/bench/headline/main.js [--rounds 3] [--seconds 3] [--pods 300] [--write]
+ *     npm run bench -- headline [--rounds 3] [--seconds 3] [--pods 300] [--write]
  *
  * The servers take turns in every round. `--write` puts the table and the picture into the manual and the README.
  */

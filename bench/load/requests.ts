@@ -8,9 +8,6 @@ import { encode, type Message } from "../../test/support/messages.js";
 
 const KEY_PREFIX = "bench/";
 const KEY_DIGITS = 10;
-/** New numbers begin with the time in milliseconds, which repeats after two hours: both parts fit into the digits of a key. */
-const NEW_MS = 8_000_000;
-const NEW_PER_MS = 1_000;
 /** gRPC's prefix: a byte for "not compressed" and four for the length. */
 const PREFIX_BYTES = 5;
 

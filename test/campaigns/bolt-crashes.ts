@@ -1,6 +1,6 @@
 /**
  * Simulates a power failure at every disk operation of a scripted run, in each mode, and another one while the file is opened:
- * `node dist/test/campaigns/bolt-crashes.js [COMMITS] [SEEDS] [DRAWS]`; default: 100, 4 and 4. Every other seed writes the free list in each
+ * `npm run campaign -- bolt-crashes [COMMITS] [SEEDS] [DRAWS]`; default: 100, 4 and 4. Every other seed writes the free list in each
  * commit.
  */
 import { runCrashes } from "../../src/storage/bolt/testing/crash-campaign.js";

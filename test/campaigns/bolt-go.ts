@@ -1,6 +1,6 @@
 /**
  * Walnut and Go's bbolt change the same file in turns. Both must read the same content, and find no errors:
- * `node dist/test/campaigns/bolt-go.js [FILES] [ROUNDS]`; default: 200 and 8.
+ * `npm run campaign -- bolt-go [FILES] [ROUNDS]`; default: 200 and 8.
  */
 import { findGoBolt } from "../../src/storage/bolt/testing/go-bolt.js";
 import { runDifferential } from "../../src/storage/bolt/testing/go-differential.js";

@@ -8,7 +8,7 @@
  *
  * A minute later `kubectl` must show the same objects, with the same UIDs.
  *
- *     npm run test:kubernetes -- BIN_DIR
+ *     npm run campaign -- kubernetes BIN_DIR
  *
  * `BIN_DIR` has `kube-apiserver`, `kube-controller-manager` and `kubectl`. The exit code is 1 if an object differs.
  */
@@ -212,7 +212,7 @@ async function play(plane: ControlPlane, server: Server, backup: string): Promis
 const [given] = process.argv.slice(2);
 const missing = missingPrograms(given ?? "");
 if (given === undefined || missing.length > 0) {
-  console.error(`usage: npm run test:kubernetes -- BIN_DIR, a folder with ${missing.join(", ")}`);
+  console.error(`usage: npm run campaign -- kubernetes BIN_DIR, a folder with ${missing.join(", ")}`);
   process.exit(2);
 }
 

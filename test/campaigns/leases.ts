@@ -1,7 +1,7 @@
 /**
  * Many leases expire while clients put: each must expire in time, except for those that are kept alive.
  *
- *     node dist/test/campaigns/leases.js [--leases 100000] [--kept 1000] [--puts 2000]
+ *     npm run campaign -- leases [--leases 100000] [--kept 1000] [--puts 2000]
  *
  * Leases of 10 to 20 seconds are granted, and some of them are kept alive. Meanwhile, puts are made at a constant rate. The number of expired
  * leases is read from the server's metrics four times per second and compared with the expected one.

@@ -1,5 +1,5 @@
 /**
- * `npm run test:memory-limit [-- EXECUTABLE]`: members under a limit of the kernel, with loads that exceed it when the sizing is off. Needs root and
+ * `npm run campaign -- memory-limit [EXECUTABLE]`: members under a limit of the kernel, with loads that exceed it when the sizing is off. Needs root and
  * version 1 of control groups. The groups are made below that of this process, and the limit is on the parent of a member's group.
  */
 import assert from "node:assert/strict";

@@ -1,7 +1,7 @@
 /**
  * Measures how much memory a large log needs: for `wal verify`, `wal dump`, and the start of a member.
  *
- *     node dist/test/campaigns/memory.js [--entries 1000000] [--keys 50000] [--only verify,dump,open]
+ *     npm run campaign -- memory [--entries 1000000] [--keys 50000] [--only verify,dump,open]
  *
  * The exit code is 1 if a limit is exceeded: verify needs less than 100 MB and dump less than 250 MB for any log (mostly short lines that have not
  * been collected yet). A member with 1,000,000 entries of 300 bytes needs less than 1 GB, and must show its progress on a terminal.

@@ -1,7 +1,7 @@
 /**
  * A mirror of many keys must equal a fresh read after cut connections, compactions, and restarts after SIGKILL.
  *
- *     node dist/test/campaigns/mirror.js [--keys 200000] [--rounds 5] [--seed S]
+ *     npm run campaign -- mirror [--keys 200000] [--rounds 5] [--seed S]
  */
 import { parseArgs } from "node:util";
 import { FAULTS, runMirror } from "../client/mirror-run.js";

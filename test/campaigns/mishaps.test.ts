@@ -52,7 +52,7 @@ test(
     });
     const failed = reports.filter(({ faults }) => faults.length > 0);
     const lines = failed.map(({ number, what, result, faults }) => {
-      return `npm run test:mishaps -- --seed ${seed} --only ${number}\n  ${what} => ${result}\n  ${faults.join("\n  ")}`;
+      return `npm run campaign -- mishaps --seed ${seed} --only ${number}\n  ${what} => ${result}\n  ${faults.join("\n  ")}`;
     });
     assert.equal(lines.length, 0, `${lines.length} of ${reports.length} failed:\n${lines.join("\n")}`);
     assert.equal(reports.length, MISHAPS);

@@ -1,7 +1,7 @@
 /**
  * Lets mishaps happen to data directories of etcd and Walnut, and compares what a start then does with what was recorded.
  *
- *     npm run test:mishaps -- [--mishaps 1000] [--seed S] [--only N] [--folder DIR]
+ *     npm run campaign -- mishaps [--mishaps 1000] [--seed S] [--only N] [--folder DIR]
  *
  * `--only N` repeats one case, `--only N,M` several. `--folder DIR` keeps the recorded directories and the copies of failed cases there, and uses them again.
  */

@@ -1,7 +1,7 @@
 /**
  * Measures the page of `walnut open` on a large data directory, in Chromium.
  *
- *     node dist/test/campaigns/open.js [--megabytes 600] [--value-bytes 2000]
+ *     npm run campaign -- open [--megabytes 600] [--value-bytes 2000]
  *
  * After the first reads of the log and of the keys, every view must be there within two seconds, and the command must need less than 300 MB of
  * memory; otherwise the exit code is 1.

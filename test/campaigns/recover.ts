@@ -4,7 +4,7 @@
  *
  * Then a prefix of many keys is deleted, and `walnut undo` returns all of them while newer changes stay.
  *
- *     npm run test:recover -- [--revisions 200] [--samples 8] [--keys 10000] [--seed N]
+ *     npm run campaign -- recover [--revisions 200] [--samples 8] [--keys 10000] [--seed N]
  *
  * The exit code is 1 if a hash or a value differs.
  */

@@ -1,4 +1,4 @@
-/** A few cases of `npm run test:repair`: one for each way back, on real files and ports. */
+/** A few cases of `npm run campaign -- repair`: one for each way back, on real files and ports. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,5 @@
 /**
- * `npm run test:salvage-large -- [--megabytes 2000]`: `walnut doctor --fix --accept-loss` on a large `db` with ten damaged pages, one of them a
+ * `npm run campaign -- salvage-large [--megabytes 2000]`: `walnut doctor --fix --accept-loss` on a large `db` with ten damaged pages, one of them a
  * branch. It needs twice that space in `TMPDIR`. Fails above 500 MB of memory, without progress, or if more keys are lost than the pages had.
  */
 import assert from "node:assert/strict";

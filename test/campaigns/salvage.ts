@@ -1,4 +1,4 @@
-/** `npm run test:salvage -- [--seed S] [--directories N]`: salvages of random damage on a disk in memory, 30 for each directory. */
+/** `npm run campaign -- salvage [--seed S] [--directories N]`: salvages of random damage on a disk in memory, 30 for each directory. */
 import { parseArgs } from "node:util";
 import { runCampaign } from "../../src/recovery/salvage/testing/campaign.js";
 import { chooseSeed } from "../support/random.js";

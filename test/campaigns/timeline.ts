@@ -1,7 +1,7 @@
 /**
  * Measures the Timeline of `walnut open` with a million keys, in Chromium: for the running server, its data directory and its database file.
  *
- *     node dist/test/campaigns/timeline.js [--keys 1000000] [--server walnut|etcd]
+ *     npm run campaign -- timeline [--keys 1000000] [--server walnut|etcd]
  *
  * Each key is one entry of the log, and a fiftieth of them is deleted by one request. The first chart must be there within two seconds, the
  * deletion must be marked with its count, and the command must need less than 300 MB of memory; otherwise the exit code is 1.

@@ -1,7 +1,7 @@
 /**
  * Damages a log of several segments: flips every bit, fills every sector with zeros and with ones, and truncates every file at every byte:
  *
- *     node dist/test/campaigns/wal-bits.js [STEP] [3.7]       STEP 1 (the default) flips every bit
+ *     npm run campaign -- wal-bits [STEP] [3.7]       STEP 1 (the default) flips every bit
  *
  * With `3.7` the log has the form of etcd 3.7, which omits zero values.
  */

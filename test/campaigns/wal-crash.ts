@@ -1,7 +1,7 @@
 /**
  * Simulates a power failure at every disk operation of a scripted run, and again during the next start:
  *
- *     node dist/test/campaigns/wal-crash.js [SAVES] [DRAWS] [SEED]       default: 200 saves, 3 draws per mode, seed 1
+ *     npm run campaign -- wal-crash [SAVES] [DRAWS] [SEED]       default: 200 saves, 3 draws per mode, seed 1
  */
 import { crashEverywhere, noCrashCounts, tellStory } from "../../src/storage/wal/testing/crash-campaign.js";
 

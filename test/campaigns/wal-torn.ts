@@ -1,7 +1,7 @@
 /**
  * Tests every subset of the sectors of a torn last save:
  *
- *     node dist/test/campaigns/wal-torn.js [SHAPES] [SECTORS] [SEED]       default: 20 shapes of up to 12 sectors
+ *     npm run campaign -- wal-torn [SHAPES] [SECTORS] [SEED]       default: 20 shapes of up to 12 sectors
  */
 import { shapes, tear, type TornCounts } from "../../src/storage/wal/testing/torn-campaign.js";
 

@@ -2,7 +2,7 @@
  * The Helm chart, against `helm`, a real API server, `promtool` and Walnut. No pod is run: `pods/main.ts` does that.
  *
  *     scripts/install-kubernetes.sh --promtool
- *     npm run test:chart
+ *     npm run campaign -- chart
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -3,7 +3,7 @@
  * Afterwards each cluster must serve requests and have the same data and members as before, and its processes about as much memory and as
  * many descriptors.
  *
- *   node dist/test/cluster/hostile.js [--server under-test] [--reference newest] [--table compared,deposing,stricter]
+ *   npm run campaign -- hostile [--server under-test] [--reference newest] [--table compared,deposing,stricter]
  *       [--only PART-OF-A-TITLE]
  *
  * The requests are in `hostile-table.ts`. With `--server etcd-3.5.30` both sides are real etcd, which checks the comparison itself. The

@@ -2,9 +2,9 @@
  * Kills the leader of three members repeatedly under load: no acknowledged write is lost, revisions have no gap, and at the end all members
  * have the same data.
  *
- *   node dist/test/cluster/leader-kill.js [--kills 100] [--server under-test] [--members 3] [--puts 800] [--rate 1000]
+ *   npm run campaign -- leader-kill [--kills 100] [--server under-test] [--members 3] [--puts 800] [--rate 1000]
  *        [--snapshot-count 2000] [--check-every 20] [--seed S]
- *   node dist/test/cluster/leader-kill.js --etcdctl [--kills 5]
+ *   npm run campaign -- leader-kill --etcdctl [--kills 5]
  *
  * Several clients put through all members continuously. The leader is killed with SIGKILL after a random number of acknowledged puts. It is
  * restarted immediately, or after the others have elected a new leader, at random. The cluster counts as unavailable from the kill until the

@@ -1,7 +1,7 @@
 /**
  * Tests members of other minor versions, and a removed member that is started again.
  *
- *   node dist/test/cluster/versions.js [--server under-test] [--only PART-OF-A-TITLE]
+ *   npm run campaign -- versions [--server under-test] [--only PART-OF-A-TITLE]
  *
  * The older member is real etcd 3.4 (`scripts/install-etcd.sh .cache/etcd bookworm`). Newer members are simulated by their headers: see
  * the requests from members of 3.6 and 4.0 in `hostile-table.ts`.

@@ -1,7 +1,7 @@
 /**
  * Several servers use one data directory in turn: the first one fills it, each of the others reads everything and then writes.
  *
- *   node dist/test/compat/handover.js [--puts 300000] [--keys 50000] [--key-bytes 200] [--swaps 10]
+ *   npm run campaign -- handover [--puts 300000] [--keys 50000] [--key-bytes 200] [--swaps 10]
  *        [--chain 3.5.16,under-test,3.5.30,under-test] [--stop clean|kill|both] [--snapshot-count 20000]
  *        [--more 2000] [--seed S]
  *

@@ -2,7 +2,7 @@
  * SIGKILL under load: every acknowledged put must exist at its acknowledged revision; revisions must have no gap; no put may be
  * applied twice.
  *
- *   node dist/test/compat/kill.js [--kills 50] [--puts 1500] [--in-flight 100] [--server under-test] [--snapshot-count 2000]
+ *   npm run campaign -- kill [--kills 50] [--puts 1500] [--in-flight 100] [--server under-test] [--snapshot-count 2000]
  *
  * Every put has a unique key, so the keys show the history of the store: sorted, their mod revisions must be 2, 3, 4, ... up
  * to the revision of the store. A put that was not acknowledged before the kill may exist or not.

@@ -1,5 +1,5 @@
 /**
- * `walnut recover` gives the state that real etcd had, and `walnut undo` returns what a request deleted. `npm run test:recover` does the same with more
+ * `walnut recover` gives the state that real etcd had, and `walnut undo` returns what a request deleted. `npm run campaign -- recover` does the same with more
  * revisions and keys.
  */
 import assert from "node:assert/strict";

@@ -3,7 +3,7 @@
  * authentication is enabled and disabled, and a watcher receives all changes. The callers have no token, a valid, revoked or outdated
  * one, or that of root.
  *
- *   node dist/test/compat/service-differential.js [--seed S] [--requests N] [--left SERVER] [--right SERVER] [--json SHARE]
+ *   npm run campaign -- service-differential [--seed S] [--requests N] [--left SERVER] [--right SERVER] [--json SHARE]
  *
  * Each server issues its own tokens. Answers are compared as in `differential.ts`, watch responses as in `watch-differential.ts`. JSON
  * answers must have the same fields in the same order, and equal values except for those that belong to one member or one moment.
@@ -488,7 +488,7 @@ export async function compareServices(
       await run.begin();
       for (let number = 1; number <= requests; number++) {
         await run.next(number).catch((cause: unknown) => {
-          const repeat = `node dist/test/compat/service-differential.js --seed ${seed} --requests ${number} --json ${jsonShare}`;
+          const repeat = `npm run campaign -- service-differential --seed ${seed} --requests ${number} --json ${jsonShare}`;
           const logs = servers.filter(({ running }) => !running).map(({ log }) => log.slice(-30).join("\n"));
           throw new Error([`request ${number}: ${String(cause)}`, `repeat: ${repeat}`, ...logs].join("\n"), { cause });
         });

@@ -1,4 +1,4 @@
-# Defines the commands for test/docs/commands.test.ts: a server that a reader would start in another terminal, or as a service, runs in the
+# Defines the commands for test/docs/commands.compat.test.ts: a server that a reader would start in another terminal, or as a service, runs in the
 # background, and a client waits until it is ready. The test sets STAGE (a folder), PROJECT, ETCD (the folder of real etcd's commands), and the
 # ports that replace 2379 and 2380 where a command does not specify one.
 set -eu -o pipefail

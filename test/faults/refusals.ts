@@ -2,7 +2,7 @@
  * Data directories that a member must reject: with an error that names the file, an exit code other than 0, and without changing anything on
  * the disk.
  *
- *   node dist/test/faults/refusals.js [--server under-test]      prints the server's error for each
+ *   npm run campaign -- refusals [--server under-test]      prints the server's error for each
  */
 import { createHash } from "node:crypto";
 import { chmodSync, cpSync, readFileSync, rmSync, statSync } from "node:fs";

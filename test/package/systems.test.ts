@@ -1,4 +1,4 @@
-/** The package on imitations of other systems, and what package managers need of it. `npm run test:installs` uses the real programs. */
+/** The package on imitations of other systems, and what package managers need of it. `npm run campaign -- installs` uses the real programs. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

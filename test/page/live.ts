@@ -1,4 +1,4 @@
-/** The live views in a real browser, against three members of Walnut and of real etcd. `npm run bench:page` measures the times. */
+/** The live views in a real browser, against three members of Walnut and of real etcd. `npm run bench -- page` measures the times. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, test } from "node:test";

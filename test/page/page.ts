@@ -1,8 +1,8 @@
 /**
  * The page of `walnut open` in a real browser: every view, by keyboard alone, with keys and values that look like HTML.
  *
- *     npm run test:page                                   needs Chromium: apt-get install chromium
- *     WALNUT_SCREENSHOTS=pictures npm run test:page       also writes a picture of each view, light and dark, wide and narrow
+ *     npm run campaign -- page                                   needs Chromium: apt-get install chromium
+ *     WALNUT_SCREENSHOTS=pictures npm run campaign -- page       also writes a picture of each view, light and dark, wide and narrow
  */
 import assert from "node:assert/strict";
 import {

@@ -1,8 +1,8 @@
 /**
  * Makes the picture of the Cluster view in the manual: three members with autopilot and a backup, under load, one of which has lost its disk.
  *
- *     npm run picture:page                                   writes docs/tools/open-cluster.png
- *     WALNUT_SCREENSHOTS=pictures npm run picture:page       also every live view, light and dark, wide and narrow, and with a member down
+ *     node dist/test/page/picture.js                                   writes docs/tools/open-cluster.png
+ *     WALNUT_SCREENSHOTS=pictures node dist/test/page/picture.js       also every live view, light and dark, wide and narrow, and with a member down
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,8 +1,8 @@
 /**
  * The Timeline of `walnut open` in a real browser. The commands that it gives are run in a shell, and must bring the deleted keys back.
  *
- *     npm run test:page
- *     WALNUT_SCREENSHOTS=pictures npm run test:page       also writes pictures of it, light and dark, wide and narrow
+ *     npm run campaign -- page
+ *     WALNUT_SCREENSHOTS=pictures npm run campaign -- page       also writes pictures of it, light and dark, wide and narrow
  */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -21,7 +21,7 @@ test("each release in the changelog has a record", () => {
   for (const start of named)
     assert.ok(
       recordedReleases().some((commit) => commit.startsWith(start)),
-      `run npm run record-release -- ${start}`,
+      `run node dist/test/released/record.js ${start}`,
     );
 });
 

@@ -7,12 +7,10 @@ import { test, type TestContext } from "node:test";
 import { PROJECT } from "../support/binaries.js";
 import { type Output, run } from "../support/tools.js";
 
-const { SUITES } = (await import(join(PROJECT, "scripts/test-suites.mjs"))) as {
+const { SUITES, testFiles } = (await import(join(PROJECT, "scripts/test-suites.mjs"))) as {
   SUITES: Record<string, { readonly command: string }>;
+  testFiles: (root: string) => { path: string; suite: string; module?: string }[];
 };
-
-/** In parts: written as a whole, it would move this file to `test:compat`. */
-const NEEDS_ETCD = ["skipReason", "()"].join("");
 
 /** A project with the scripts and these files. Returns a function that runs `scripts/test.mjs` there. */
 function project(t: TestContext, files: Record<string, string>): (...args: string[]) => Promise<Output> {
@@ -28,20 +26,20 @@ function project(t: TestContext, files: Record<string, string>): (...args: strin
   return (...args) => run(process.execPath, [join(root, "scripts/test.mjs"), ...args], { env });
 }
 
-test("each source file of tests is listed once, by its folder or by what it needs; what is only in dist is not", async (t) => {
+test("each source file of tests is listed once, by its folder or by its name; what is only in dist is not", async (t) => {
   const runner = project(t, {
     "dist/src/deleted.test.js": "",
     "src/unit.test.ts": "",
-    "test/cli/compared.test.ts": NEEDS_ETCD,
+    "test/cli/compared.compat.test.ts": "",
     "test/cli/plain.test.ts": "",
-    "test/cluster/three.test.ts": NEEDS_ETCD,
+    "test/cluster/three.test.ts": "",
     "test/package/bundled.test.ts": "",
     "test/peers/newer.test.ts": "",
   });
   const { stdout } = await runner("--list");
   assert.deepEqual(stdout.trim().replace(/ {2,}/g, ": ").split("\n"), [
     "npm test: src/unit.test.ts",
-    "npm run test:compat: test/cli/compared.test.ts",
+    "npm run test:compat: test/cli/compared.compat.test.ts",
     "npm run test:long: test/cli/plain.test.ts",
     "npm run test:cluster: test/cluster/three.test.ts",
     "npm run test:long: test/package/bundled.test.ts",
@@ -49,21 +47,37 @@ test("each source file of tests is listed once, by its folder or by what it need
   ]);
 });
 
+test("a name with an unknown suite is an error", async (t) => {
+  const { code, stderr } = await project(t, { "src/a.compact.test.ts": "" })("--list");
+  assert.equal(code, 1);
+  assert.match(stderr, /src\/a\.compact\.test\.ts: replace 'compact'/);
+});
+
+test("a file that needs another program, or a process of its own, is named so", () => {
+  for (const { path, suite, module } of testFiles(PROJECT)) {
+    const text = readFileSync(join(PROJECT, path), "utf8");
+    if (suite === "basic" || suite === "long")
+      assert.ok(!/\bskip(?:Reason|Without\w*)\(/.test(text), `rename ${path} to NAME.compat.test.ts`);
+    const usesProcess = /\/proc\/self\b|\bglobalThis\b|\bprocess\.(?:chdir|memoryUsage)\b/.test(text);
+    assert.ok(module === undefined || !usesProcess, `rename ${path} to NAME.alone.test.ts`);
+  }
+});
+
 test("a source file selects its test, and a filter that matches no source is an error", async (t) => {
-  const runner = project(t, { "src/a.test.ts": "", "src/ab.test.ts": "", "dist/src/deleted.test.js": "" });
-  assert.match((await runner("--list", "src/a.ts")).stdout, /^npm test +src\/a\.test\.ts\n$/);
+  const runner = project(t, { "src/a.alone.test.ts": "", "src/ab.test.ts": "", "dist/src/deleted.test.js": "" });
+  assert.match((await runner("--list", "src/a.ts")).stdout, /^npm test +src\/a\.alone\.test\.ts\n$/);
   const { code, stderr } = await runner("src/a", "deleted");
   assert.equal(code, 1);
   assert.match(stderr, /^no test file here matches 'deleted'/);
 });
 
 test("a command whose programs are missing runs no test, and says how to install them", async (t) => {
-  const runner = project(t, { "test/compared.test.ts": NEEDS_ETCD });
+  const runner = project(t, { "test/compared.compat.test.ts": "" });
   const { code, stdout, stderr } = await runner("--suite", "compat");
   assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
   assert.match(
     stderr,
-    /^'npm run test:compat' needs .*\n +scripts\/install-seaweedfs\.sh\n +scripts\/install-etcd\.sh .* trixie sid\n +apt-get install .*strace.*\n$/,
+    /^'npm run test:only -- --suite compat' needs .*\n +scripts\/install-seaweedfs\.sh\n +scripts\/install-etcd\.sh .* trixie sid\n +apt-get install .*strace.*\n$/,
   );
 });
 
@@ -82,7 +96,7 @@ function compiledTests(bodies: Record<string, string>): Record<string, string> {
   };
 }
 
-test("the files of a module share a process, each with its own hooks, unless one looks at the process", async (t) => {
+test("the files of a module share a process, each with its own hooks, unless one is named to run alone", async (t) => {
   const note = (text: string): string => `() => void (process.notes += " ${text}")`;
   const expect = (notes: string): string => `() => { if (String(process.notes) !== "${notes}") throw process.notes; }`;
   const runner = project(
@@ -90,7 +104,7 @@ test("the files of a module share a process, each with its own hooks, unless one
     compiledTests({
       "module/a": `after(${note("after")}); test("a", ${note("a")});`,
       "module/b": `test("b", ${expect("undefined a after")});`,
-      "module/c": `test("globalThis", ${expect("undefined")});`,
+      "module/c.alone": `test("c", ${expect("undefined")});`,
     }),
   );
   const { code, stdout } = await runner();
@@ -122,12 +136,19 @@ test("each suite has its command, and .ci/run calls all but that for etcd 3.6 an
   const { scripts } = JSON.parse(readFileSync(join(PROJECT, "package.json"), "utf8")) as {
     readonly scripts: Readonly<Record<string, string>>;
   };
-  const steps = readFileSync(join(PROJECT, ".ci/run"), "utf8").split("\n");
+  const steps = readFileSync(join(PROJECT, ".ci/run"), "utf8").match(/^part \w+ tests .*/gm)!;
   for (const [name, { command }] of Object.entries(SUITES).filter(([name]) => name !== "peers")) {
-    assert.ok(scripts[command.split(" ").at(-1)!]?.endsWith(`--suite ${name}`), command);
+    const expanded = command.replace(/^npm (?:run )?(\S+)(?: --)?/, (_, script: string) => scripts[script] ?? "");
+    assert.match(expanded, new RegExp(`scripts/test\\.mjs .*--suite ${name}$`));
     assert.ok(
-      steps.some((line) => line.startsWith("tests ") && line.endsWith(` ${command}`)),
+      steps.some((line) => line.endsWith(` ${command}`) || line.endsWith(` --suite ${name}`)),
       command,
     );
   }
+});
+
+test("the GitHub workflow runs every part of .ci/run", () => {
+  const parts = new Set(readFileSync(join(PROJECT, ".ci/run"), "utf8").match(/(?<=^part )\w+/gm));
+  const workflow = readFileSync(join(PROJECT, ".github/workflows/ci.yml"), "utf8");
+  assert.deepEqual(new Set(/part: \[(.*)\]/.exec(workflow)![1]!.split(", ")), parts);
 });

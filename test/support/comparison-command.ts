@@ -15,7 +15,7 @@ export class DifferenceError extends Error {
     super(
       [
         `request ${requests} of seed ${seed}: the servers differ.`,
-        `repeat: node dist/test/compat/${program}.js --seed ${seed} --requests ${requests}`,
+        `repeat: npm run campaign -- ${program} --seed ${seed} --requests ${requests}`,
         what,
         `reference:  ${left}`,
         `under test: ${right}`,

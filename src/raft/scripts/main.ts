@@ -1,5 +1,5 @@
 /**
- * Runs test scripts: `npm run raft:scripts -- [--rewrite] PATH ...`, where PATH is a folder or a file.
+ * Runs test scripts: `npm run campaign -- raft-scripts [--rewrite] PATH ...`, where PATH is a folder or a file.
  *
  * Prints a diff for each script with different output, and a summary. The exit code is 1 if a script differs or cannot be run, or if there
  * are no scripts. `--rewrite` writes the actual outputs into the files; review the changes before you keep them.
@@ -17,7 +17,9 @@ function main(args: readonly string[]): number {
   }
   const given = args.filter((arg) => !arg.startsWith("-"));
   if (given.length === 0) {
-    console.error("usage: npm run raft:scripts -- [--rewrite] PATH ...\nPATH is a script or a folder with scripts");
+    console.error(
+      "usage: npm run campaign -- raft-scripts [--rewrite] PATH ...\nPATH is a script or a folder with scripts",
+    );
     return 1;
   }
   const counts = { same: 0, differs: 0, broken: 0, rewritten: 0 };

@@ -3,7 +3,7 @@
  * convert bytes to bytes without a promise and without an object for each field. All other requests, and all errors,
  * take the general path.
  *
- * `npm run bench:member` measures the effect.
+ * `npm run bench -- member` measures the effect.
  */
 import type { Handler, UnaryCall } from "../../net/grpc/handler.js";
 import type { Clock } from "../../base/platform/clock.js";

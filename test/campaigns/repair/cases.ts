@@ -1,4 +1,4 @@
-/** Lets the mishaps of `test:mishaps` happen to members with autopilot. Nobody gives a command afterwards. */
+/** Lets the mishaps of the campaign `mishaps` happen to members with autopilot. Nobody gives a command afterwards. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,8 +1,8 @@
 /**
- * Runs the chart's pods under continuous writes. Start it with `npm run test:pods`, which gives it namespaces of its own.
+ * Runs the chart's pods under continuous writes. Start it with `npm run campaign -- pods`, which gives it namespaces of its own.
  *
  *     scripts/install-kubernetes.sh --promtool && scripts/install-seaweedfs.sh && scripts/install-etcd.sh && npm run package
- *     npm run test:pods -- [operations] [adoption] [--lag SECONDS]
+ *     npm run campaign -- pods [operations] [adoption] [--lag SECONDS]
  *
  * `--lag` is the time for which DNS answers, ConfigMaps and Secrets may be out of date: 5 by default, 30 to 90 in real clusters.
  */
@@ -29,7 +29,7 @@ const unknown = positionals.find((name) => !SCENARIOS.has(name));
 if (unknown !== undefined) throw new Error(`no scenario "${unknown}": choose of ${[...SCENARIOS.keys()].join(", ")}`);
 if (!(Number(values.lag) > 0)) throw new Error(`--lag ${values.lag}: it must be a number of seconds above 0`);
 if (process.ppid !== 1 || Object.keys(networkInterfaces()).join() !== "lo")
-  throw new Error("this test changes the network and the mounts: start it with 'npm run test:pods'");
+  throw new Error("this test changes the network and the mounts: start it with 'npm run campaign -- pods'");
 
 const logs = join(PROJECT, LOGS);
 rmSync(logs, { recursive: true, force: true });

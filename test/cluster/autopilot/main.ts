@@ -1,7 +1,7 @@
 /**
- * Autopilot's part `members` with real processes: `npm run test:autopilot`.
+ * Autopilot's part `members` with real processes: `npm run campaign -- autopilot`.
  *
- *   node dist/test/cluster/autopilot/main.js [SCENARIO...] [--rounds 50] [--megabytes 100] [--rate 100] [--election-timeout 1000] [--seed S]
+ *   npm run campaign -- autopilot [SCENARIO...] [--rounds 50] [--megabytes 100] [--rate 100] [--election-timeout 1000] [--seed S]
  *     [--kubernetes BIN_DIR]
  */
 import { resolve } from "node:path";

@@ -1,4 +1,4 @@
-/** A small part of `npm run test:autopilot`. */
+/** A small part of `npm run campaign -- autopilot`. */
 import test, { describe, type TestContext } from "node:test";
 import { skipReason } from "../../support/binaries.js";
 import { chooseSeed } from "../../support/random.js";

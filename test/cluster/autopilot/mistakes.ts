@@ -228,7 +228,7 @@ const shortList: Scenario = (options) =>
     assert.equal(existsSync(join(m1.config.dataDir, "member")), false);
   });
 
-/** By their names for `npm run test:autopilot`. */
+/** By their names for `npm run campaign -- autopilot`. */
 export const MISTAKES: readonly (readonly [name: string, scenario: Scenario])[] = [
   ["left-over-force", leftOverForce],
   ["volume-returns", volumeReturns],

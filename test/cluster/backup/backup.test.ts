@@ -1,4 +1,4 @@
-/** A small part of `npm run test:backup`, without its limits on times. */
+/** A small part of `npm run campaign -- backup`, without its limits on times. */
 import test from "node:test";
 import { chooseSeed } from "../../support/random.js";
 import { skipWithoutSeaweedfs } from "../../support/seaweedfs.js";

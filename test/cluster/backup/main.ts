@@ -1,7 +1,7 @@
 /**
- * The backup with real processes and a real S3 server: `npm run test:backup`. It checks times, so the machine must be idle.
+ * The backup with real processes and a real S3 server: `npm run campaign -- backup`. It checks times, so the machine must be idle.
  *
- *   node dist/test/cluster/backup/main.js [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S]
+ *   npm run campaign -- backup [SCENARIO...] [--rounds 10] [--rate 2000] [--seconds 300] [--seed S]
  */
 import { parseArgs } from "node:util";
 import { chooseSeed } from "../../support/random.js";

@@ -2,7 +2,7 @@
  * Installs the built package outside the checkout with each package manager, and uses it on each runtime. It needs the npm registry, and runs on
  * Linux, macOS and Windows.
  *
- *     npm run test:installs -- [--runtimes DIR] [NAME ...]
+ *     npm run campaign -- installs [--runtimes DIR] [NAME ...]
  *
  * DIR has `bun` and `deno`, if the `PATH` does not. The names are those of `setups.ts`; without any, all run.
  */

@@ -1,4 +1,4 @@
-/** Undoes the writes of `kubectl delete namespace`. `npm run test:kubernetes` does the same with real controllers. */
+/** Undoes the writes of `kubectl delete namespace`. `npm run campaign -- kubernetes` does the same with real controllers. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { bytesOf, textOf } from "../../../server/member/testing/fixture.js";

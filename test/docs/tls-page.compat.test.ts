@@ -1,4 +1,4 @@
-/** The certificates that docs/tls.md makes. `commands.test.ts` checks that a server and a client work with them. */
+/** The certificates that docs/tls.md makes. `commands.compat.test.ts` checks that a server and a client work with them. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { appendFileSync, readFileSync } from "node:fs";

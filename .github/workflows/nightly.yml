@@ -1,0 +1,34 @@
+# Runs the checks that are too long for CI, with fresh seeds (docs/testing.md).
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [simulation, campaigns, canaries]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    # ci.yml explains the container and the first steps.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: chown -R root:root .
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: .ci/run install
+      - run: npm run nightly -- ${{ matrix.group }}

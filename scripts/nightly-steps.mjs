@@ -1,0 +1,68 @@
+// What `npm run nightly` runs. A step has arguments for its `full` size and its `small` one, in which SEED stands for the seed of the run.
+
+function simulation(name, flags, seeds, smallSeeds) {
+  const [full, small] = [seeds, smallSeeds].map((count) => `${flags} --from SEED --seeds ${count}`.trim());
+  return { name, group: "simulation", script: "sim", full, small };
+}
+
+/** A campaign that checks limits at a certain size, or mostly waits, has no small size. */
+function campaign(name, full = "", small) {
+  return {
+    name,
+    group: "campaigns",
+    script: "campaign",
+    full: `${name} ${full}`.trim(),
+    small: small && `${name} ${small}`,
+  };
+}
+
+/** These seeds are fixed: whether 200 fresh ones meet a rare bug would be chance. */
+const CANARIES = "--canaries --seeds 200";
+
+/** In the order in which they run. */
+export const STEPS = [
+  simulation("sim", "", 3000, 12),
+  simulation("sim-autopilot", "--autopilot", 3000, 6),
+  simulation("sim-backup", "--backup", 1000, 6),
+  simulation("sim-careless", "--careless", 3000, 6),
+  campaign("mishaps", "--seed SEED", "--seed SEED --mishaps 4"),
+  campaign("repair", "--seed SEED", "--seed SEED --origin walnut-3 --only 'folder removed'"),
+  campaign("salvage", "--seed SEED", "--seed SEED --directories 1"),
+  campaign("salvage-large"),
+  campaign("recover", "--seed SEED", "--seed SEED --revisions 20 --samples 1 --keys 500"),
+  campaign("wal-bits", "", "499"),
+  campaign("wal-torn", "20 12 SEED", "4 6 SEED"),
+  campaign("wal-crash", "200 3 SEED", "20 1 SEED"),
+  campaign("bolt-crashes", "", "10 2 1"),
+  campaign("bolt-flips", "200000 SEED", "500 SEED"),
+  campaign("strace", "", "--kind mkdir"),
+  campaign("differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
+  campaign("watch-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
+  campaign("service-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
+  campaign("gateway-differential", "--seed SEED --requests 20000", "--seed SEED --requests 500"),
+  campaign("handover", "--seed SEED", "--seed SEED --puts 2000 --keys 300 --swaps 2 --snapshot-count 500 --more 300"),
+  campaign("kill", "--seed SEED", "--seed SEED --kills 3"),
+  campaign("archive", "", "--minutes 0.1 --per-second 500 --kills 1 --without-comparison"),
+  campaign("hostile-clients", "--seed SEED", "--seed SEED --scale 0.02"),
+  campaign("http2-fuzz", "--seed SEED --seconds 600", "--seed SEED --seconds 5"),
+  campaign("http2-hostile"),
+  campaign("leader-kill", "--seed SEED", "--seed SEED --kills 2 --puts 400"),
+  campaign("mixed", "--seed SEED", "--seed SEED --tested under-test --puts 5000"),
+  campaign("rolling", "--seed SEED", "--seed SEED --puts 3000 --snapshot-count 500"),
+  campaign("linearizable", "--seed SEED", "--seed SEED --minutes 0.25"),
+  campaign("network", "", "--puts 200 --only 'a leader that is disconnected'"),
+  campaign("learner"),
+  campaign("space", "--members 3", "--quota-mb 4 --live-mb 0.2 --write-mb 12 --value-bytes 40000 --in-flight 16"),
+  campaign("autopilot", "--seed SEED", "--seed SEED wipe --rounds 1 --megabytes 1 --rate 50"),
+  campaign("backup", "--seed SEED", "--seed SEED two-clusters --rate 50"),
+  campaign("client-failover", "", "--only 'leader is killed'"),
+  campaign("blocked-host", "", "--blocks 1"),
+  campaign("mirror", "--seed SEED", "--seed SEED --keys 2000"),
+  campaign("watch-hold", "--kill", "--kill --watchers 500 --rate 200 --seconds 8 --hang 2"),
+  campaign("leases"),
+  campaign("memory"),
+  campaign("open"),
+  campaign("timeline"),
+  campaign("kubernetes", ".cache/kubernetes/bin"),
+  { name: "canaries", group: "canaries", script: "sim", full: CANARIES, small: CANARIES },
+];

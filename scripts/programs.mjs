@@ -1,0 +1,157 @@
+// The programs of `npm run campaign` and `npm run bench`.
+
+/**
+ * @param {string} command arguments for the tested Node. With `node` in front it runs on the machine's Node, and a shell script runs by itself.
+ * @param {string} purpose
+ * @param {string} [duration] with the default options on two cores; omitted until somebody has measured it
+ */
+const program = (command, purpose, duration) => ({ words: command.split(" "), purpose, duration });
+
+/** Checks that are too long for the suites of tests, or need more than they do. */
+export const CAMPAIGNS = {
+  mishaps: program(
+    "dist/test/campaigns/mishaps.js",
+    "damages 1,000 data directories, and checks the verdicts of doctor",
+    "6 min",
+  ),
+  repair: program(
+    "--disable-warning=WalnutWarning dist/test/campaigns/repair.js",
+    "lets each mishap happen to a member with autopilot",
+  ),
+  salvage: program("dist/test/campaigns/salvage.js", "salvages 1,200 databases with random damage"),
+  "salvage-large": program("dist/test/campaigns/salvage-large.js", "salvages a db of 2 GB within a limit on memory"),
+  recover: program("dist/test/campaigns/recover.js", "compares replays of the log with the hashes that etcd reported"),
+  "wal-bits": program("dist/test/campaigns/wal-bits.js", "flips every bit of a log, and cuts it at every byte"),
+  "wal-torn": program("dist/test/campaigns/wal-torn.js", "opens every subset of the sectors of a torn save"),
+  "wal-crash": program("dist/test/campaigns/wal-crash.js", "cuts the power at each disk operation of the log"),
+  "bolt-crashes": program("dist/test/campaigns/bolt-crashes.js", "cuts the power at each disk operation of db"),
+  "bolt-flips": program("dist/test/campaigns/bolt-flips.js", "flips 200,000 bits of db"),
+  strace: program("dist/test/faults/strace.js", "makes system calls on the data directory fail", "5 min"),
+  differential: program("dist/test/compat/differential.js", "sends random requests for keys to etcd and Walnut"),
+  "watch-differential": program("dist/test/compat/watch-differential.js", "compares random watches with etcd"),
+  "service-differential": program(
+    "dist/test/compat/service-differential.js",
+    "compares random requests for all services with etcd",
+  ),
+  "gateway-differential": program(
+    "dist/test/compat/gateway-differential.js",
+    "compares random JSON requests with etcd",
+  ),
+  handover: program("dist/test/compat/handover.js", "lets etcd and Walnut use one directory in turns", "4 min"),
+  kill: program("dist/test/compat/kill.js", "kills a member under load 50 times", "2 min"),
+  archive: program(
+    "dist/test/compat/archive.js",
+    "runs an archiver beside etcd, and limits its cost to etcd",
+    "over 10 min",
+  ),
+  "hostile-clients": program("dist/test/compat/hostile-clients.js", "opens 100,000 hostile connections to a member"),
+  "http2-fuzz": program("dist/test/campaigns/http2-fuzz.js", "feeds random frames to HTTP/2", "1 min"),
+  "http2-hostile": program(
+    "dist/test/campaigns/http2-hostile.js",
+    "sends 10 million hostile frames, with limits on memory and latency",
+    "5 to 15 min",
+  ),
+  "leader-kill": program("dist/test/cluster/leader-kill.js", "kills the leader under load 100 times"),
+  mixed: program("dist/test/cluster/mixed.js", "makes 100,000 puts in clusters of etcd and Walnut"),
+  rolling: program("dist/test/cluster/rolling.js", "replaces etcd with Walnut and back during 100,000 puts"),
+  linearizable: program(
+    "dist/test/cluster/linearizable.js",
+    "checks the history of clients while members are killed and paused",
+    "10 min",
+  ),
+  network: program(
+    "dist/test/cluster/network.js",
+    "partitions a cluster, and drops and delays its packets; needs root",
+    "3 min",
+  ),
+  learner: program("dist/test/cluster/learner.js", "sends 80 MB to a learner, with a limit on the latency of puts"),
+  space: program("dist/test/cluster/space.js", "writes 4 GB into a quota of 200 MB, with autopilot"),
+  autopilot: program(
+    "dist/test/cluster/autopilot/main.js",
+    "wipes, resizes and mishandles clusters with autopilot",
+    "20 min",
+  ),
+  backup: program(
+    "dist/test/cluster/backup/main.js",
+    "takes a backup through lost disks and a failing store",
+    "12 min",
+  ),
+  "client-failover": program(
+    "dist/test/campaigns/client-failover.js",
+    "fails the member that clients use, in ten ways",
+    "3 min",
+  ),
+  "blocked-host": program(
+    "dist/test/campaigns/blocked-host.js",
+    "blocks a program whose embedded member leads",
+    "over 50 s",
+  ),
+  mirror: program(
+    "dist/test/campaigns/mirror.js",
+    "takes a client's mirror through cut connections, compactions and a kill",
+  ),
+  "watch-hold": program("dist/bench/watch-hold.js", "checks 10,000 watchers beside a client that hangs", "90 s"),
+  leases: program("dist/test/campaigns/leases.js", "lets 100,000 leases expire in time under load", "30 s"),
+  memory: program("dist/test/campaigns/memory.js", "limits the memory for a log of a million entries", "20 s"),
+  open: program("dist/test/campaigns/open.js", "limits the times of the page on 600 MB; needs Chromium", "1 min"),
+  timeline: program(
+    "dist/test/campaigns/timeline.js",
+    "limits the times of the timeline on a million requests; needs Chromium",
+  ),
+  kubernetes: program(
+    "dist/test/campaigns/kubernetes.js",
+    "undoes deleted namespaces; takes the folder of Kubernetes' programs",
+  ),
+  hostile: program("dist/test/cluster/hostile.js", "prints the effect of each invalid peer request"),
+  refusals: program("dist/test/faults/refusals.js", "prints the errors of directories that cannot be opened"),
+  versions: program("dist/test/cluster/versions.js", "runs clusters with a member of etcd 3.4"),
+  "bolt-go": program("dist/test/campaigns/bolt-go.js", "lets Go's bbolt and Walnut change one file in turns; needs Go"),
+  "memory-limit": program(
+    "dist/test/campaigns/memory-limit.js",
+    "runs members under a limit of 512 MiB; needs root and cgroup v1",
+    "5 min",
+  ),
+  "raft-scripts": program("dist/src/raft/scripts/main.js", "runs scripts of etcd's raft library; takes their folder"),
+  page: program(
+    "node --test --test-concurrency=2 --test-timeout=480000 dist/test/page/page.js dist/test/page/live.js dist/test/page/timeline.js",
+    "uses the page of walnut open; needs Chromium",
+  ),
+  chart: program(
+    "node --test --test-timeout=480000 dist/test/chart/chart.js",
+    "checks the Helm chart; needs scripts/install-kubernetes.sh --promtool",
+  ),
+  pods: program("scripts/test-pods.sh", "runs the chart's pods under writes; needs root and npm run package", "6 min"),
+  installs: program(
+    "node dist/test/package/installs/main.js",
+    "installs the package with each package manager, Bun and Deno",
+    "a few min",
+  ),
+};
+
+/** Each gives a figure to the manual, or guards a decision. */
+export const BENCHMARKS = {
+  headline: program("dist/bench/headline/main.js", "the executable beside etcd: a control plane, puts, lists and rest"),
+  backup: program("dist/bench/backup.js", "throughput with a backup, its requests, and a restore", "over 15 min"),
+  client: program("dist/bench/client.js", "gets and puts by Walnut's client and by npm etcd3"),
+  codec: program("dist/bench/backup-codec.js", "speed and memory of a backup's compression and encryption"),
+  cold: program("dist/bench/cold-list.js", "puts and gets beside a list, while reads of db are slow"),
+  fair: program("dist/bench/fair.js", "four clients beside one that lists everything in a loop"),
+  gigabytes: program(
+    "dist/bench/large-database.js",
+    "snapshot, compaction and defragmentation of 30 GB under load",
+    "over 1 h",
+  ),
+  grpc: program("dist/bench/grpc.js", "an empty call on Walnut's HTTP/2 and on Node's", "20 s"),
+  heartbeats: program("dist/bench/heartbeats.js", "the heartbeats of 100,000 nodes, on Walnut and etcd", "over 30 min"),
+  join: program("dist/bench/join.js", "a learner that joins a member of 5 GB over a slow link", "over 3 min"),
+  large: program("dist/bench/large-answers.js", "memory for large ranges, and how long puts wait meanwhile"),
+  member: program("dist/bench/member.js", "the fast paths of a member, without a network", "1 min"),
+  packages: program("dist/bench/packages.js", "sizes and start times of the packages"),
+  page: program("dist/bench/page.js", "the live page in Chromium, with a million keys"),
+  scale: program("dist/bench/scale.js", "restarts, maintenance and stalls with millions of keys"),
+  start: program("dist/bench/start.js", "start, restart and idle memory of Walnut and etcd"),
+  testing: program("dist/bench/testing.js", "start and reset of an etcd for tests"),
+  tools: program("dist/bench/tools.js", "memory and time of the commands on a data directory of 6 GB"),
+  usage: program("dist/bench/usage.js", "the cost of the accounting for walnut top", "20 min"),
+  written: program("dist/bench/written-bytes.js", "bytes written by small puts while db has many free pages"),
+};

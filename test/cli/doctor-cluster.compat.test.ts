@@ -7,7 +7,6 @@ import { nodePlatform } from "../../src/base/platform/node/index.js";
 import { layoutOf } from "../../src/storage/data-directory/index.js";
 import { Backend, boltEngine, BUCKETS, revisionBytes } from "../../src/storage/mvcc/index.js";
 import { etcd, skipReason, walnut } from "../support/binaries.js";
-import { clusterSeats } from "../support/clusters.js";
 import { peerUrl, TestServers } from "../support/servers.js";
 import { run, type Output } from "../support/tools.js";
 
@@ -17,7 +16,7 @@ const doctor = async (...words: string[]): Promise<string> => (await command("do
 
 test("a cluster in which one member has lost its log", async (t) => {
   const testServers = TestServers.for(t);
-  const configs = await clusterSeats(testServers, 3);
+  const configs = await testServers.threeMemberConfigs();
   const founding = { memberConfigs: configs, state: "new" } as const;
   const servers = await Promise.all(configs.map((each) => testServers.start(walnut(), each, { founding })));
   for (const { client } of servers) await client.put("key", "value");

@@ -1,7 +1,7 @@
 /** Command lines for a cluster of three, and how they are run: changes of members, leadership transfer, `--cluster`, endpoints that are down. */
 import assert from "node:assert/strict";
 import type { ServerBinary } from "../support/binaries.js";
-import { startCluster } from "../support/clusters.js";
+import { Cluster } from "../support/cluster.js";
 import type { Message } from "../support/messages.js";
 import { peerUrl, type MemberConfig, type Server, type TestServers } from "../support/servers.js";
 import { versionsSettled } from "../support/versions.js";
@@ -99,9 +99,15 @@ export async function runOnCluster(
   command: Command,
 ): Promise<string[]> {
   // Otherwise members can be added only after all voters have been connected for five seconds.
-  const servers = await startCluster(testServers, [binary], memberConfigs, {
-    flags: ["--strict-reconfig-check=false"],
-  });
+  const { members } = await Cluster.start(
+    testServers,
+    memberConfigs.map(() => binary),
+    {
+      memberConfigs,
+      flags: ["--strict-reconfig-check=false"],
+    },
+  );
+  const servers = members.map(({ server }) => server);
   await versionsSettled(servers);
   const outputs: string[] = [];
   for (const each of LINES) outputs.push(await runOne(servers, each, command));

@@ -6,7 +6,6 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import test from "node:test";
 import { etcd, reference, skipReason } from "../support/binaries.js";
-import { clusterSeats } from "../support/clusters.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { CLUSTER_LINES, runOnCluster } from "./cluster-command-lines.js";
@@ -18,7 +17,7 @@ test(
   async (t) => {
     const testServers = TestServers.for(t);
     // Both clusters use the same ports, one after the other, so that the members have the same IDs.
-    const memberConfigs = await clusterSeats(testServers, 3);
+    const memberConfigs = await testServers.threeMemberConfigs();
     const expected = await runOnCluster(testServers, reference(), memberConfigs, (args, { input }) => {
       // Debian's newest etcdctl is built with another table library than etcd's releases.
       const { etcdctl } = args.includes("table") ? etcd("3.5.16") : reference();

@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import test, { after } from "node:test";
 import { etcd, reference, skipReason, walnut } from "../support/binaries.js";
-import { clusterSeats, initialCluster, startCluster } from "../support/clusters.js";
+import { Cluster } from "../support/cluster.js";
 import { asBytes, CallError, type EtcdClient, type KeyValue } from "../support/client.js";
-import { filesBelow, peerUrl, TestServers } from "../support/servers.js";
+import { initialCluster, filesBelow, peerUrl, TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
 import { fingerprint } from "../support/tree.js";
 import { inAllFormats, line, normalized, runInProcess } from "./command-lines.js";
@@ -150,13 +150,20 @@ test(
 test("three members restored from one snapshot form a cluster", { skip: skipReason() }, async (t) => {
   const testServers = TestServers.for(t);
   const { file, ...source } = await snapshot();
-  const memberConfigs = await clusterSeats(testServers, 3);
+  const memberConfigs = await testServers.threeMemberConfigs();
   for (const memberConfig of memberConfigs) {
     const { name, dataDir } = memberConfig;
     const own = `--initial-advertise-peer-urls=${peerUrl(memberConfig)}`;
-    await restore([file, `--data-dir=${dataDir}`, `--name=${name}`, initialCluster(memberConfigs), own]);
+    await restore([
+      file,
+      `--data-dir=${dataDir}`,
+      `--name=${name}`,
+      `--initial-cluster=${initialCluster(memberConfigs)}`,
+      own,
+    ]);
   }
-  const servers = await startCluster(testServers, [etcd("3.5.16"), etcd("newest")], memberConfigs);
+  const binaries = [etcd("3.5.16"), etcd("newest"), etcd("3.5.16")];
+  const { members: servers } = await Cluster.start(testServers, binaries, { memberConfigs });
   for (const { client } of servers) assert.deepEqual(await contentsOf(client), source);
   await servers[0]!.client.put("after", "1");
   for (const { client } of servers) {

@@ -8,7 +8,6 @@ import { join } from "node:path";
 import test from "node:test";
 import { TestAuthority } from "../../src/net/tls/testing/authority.js";
 import { etcd, reference, skipReason, walnut } from "../support/binaries.js";
-import { clusterSeats } from "../support/clusters.js";
 import { TestServers } from "../support/servers.js";
 import { connectTls } from "../support/tls-client.js";
 import { run } from "../support/tools.js";
@@ -25,7 +24,7 @@ test("clients and members trust the system's authorities if no file is given", {
   const byFile = { SSL_CERT_FILE: authority.trustedAuthority.path, SSL_CERT_DIR: "/nowhere" };
   const byFolder = { SSL_CERT_FILE: "/nowhere", SSL_CERT_DIR: `/nowhere:${folder}` };
   const { certificate, key } = authority.issue();
-  const memberConfigs = (await clusterSeats(testServers, 3)).map((seat) => ({ ...seat, peerTls: undefined })); // set below
+  const memberConfigs = (await testServers.threeMemberConfigs()).map((seat) => ({ ...seat, peerTls: undefined })); // set below
   const secure = ({ peerPort }: { readonly peerPort: number }): string => `https://127.0.0.1:${peerPort}`;
   // The members verify each other and the client certificates with the system's authorities.
   const binaries = [walnut(), walnut(), etcd("newest")];

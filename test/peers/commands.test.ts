@@ -15,7 +15,6 @@ import { runCommand, RunningCommand } from "../compat/running-commands.js";
 import { normalized as normalizedWatch, WATCH_LINES, writeWatchedKeys } from "../compat/watch-command-lines.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import type { ServerBinary } from "../support/binaries.js";
-import { clusterSeats } from "../support/clusters.js";
 import { TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { versionReached } from "../support/versions.js";
 import {
@@ -232,7 +231,7 @@ for (const version of NEWER_VERSIONS) {
 
   test(`${version}: a cluster of three`, async (t) => {
     const testServers = TestServers.for(t);
-    const memberConfigs = await clusterSeats(testServers, 3);
+    const memberConfigs = await testServers.threeMemberConfigs();
     await compareThreeWays(t, version, CLUSTER_LINES, (binary, program) => {
       for (const { dataDir } of memberConfigs) rmSync(dataDir, { recursive: true, force: true });
       return runOnCluster(testServers, binary, memberConfigs, async (args, each) =>

@@ -9,7 +9,6 @@ import test from "node:test";
 import { ETCD_VERSIONS, SERVERS, type EtcdVersion } from "../../src/base/versions/index.js";
 import { asBytes } from "../support/client.js";
 import { Cluster, type ClusterMember } from "../support/cluster.js";
-import { clusterSeats } from "../support/clusters.js";
 import { decode } from "../support/messages.js";
 import { peerUrl, TestServers, type MemberConfig, type Server } from "../support/servers.js";
 import { run } from "../support/tools.js";
@@ -142,7 +141,7 @@ for (const version of ETCD_VERSIONS) {
   test(`a restored cluster of ${version} keeps its version while a member is missing`, async (t) => {
     const testServers = TestServers.for(t);
     const snapshot = await snapshotOf(version, testServers);
-    const configs = await clusterSeats(testServers, 3);
+    const configs = await testServers.threeMemberConfigs();
     for (const config of configs)
       await output(realEtcd(version).etcdutl, "snapshot", "restore", snapshot, ...restoreFlags(config, configs));
     const [first, second, late] = configs as [MemberConfig, MemberConfig, MemberConfig];

@@ -23,6 +23,8 @@ import {
 export interface ClusterOptions extends Omit<StartOptions, "founding"> {
   /** The members' certificates; by default new ones for 127.0.0.1. `false` for a test that reads or writes the peer protocol itself. */
   readonly peerTls?: PeerTls | false;
+  /** The first members, if the test has prepared their directories or needs their ports; by default new ones. */
+  readonly memberConfigs?: readonly MemberConfig[];
   /** Additional options of one member's process, such as its network namespace. Called before each start. */
   readonly placement?: (
     memberConfig: MemberConfig,
@@ -108,7 +110,10 @@ export class Cluster {
   private constructor(testServers: TestServers, options: ClusterOptions) {
     this.#testServers = testServers;
     this.#options = options;
-    this.#peerTls = options.peerTls === false ? undefined : (options.peerTls ?? testServers.peerTls());
+    this.#peerTls =
+      options.peerTls === false
+        ? undefined
+        : (options.peerTls ?? options.memberConfigs?.[0]?.peerTls ?? testServers.peerTls());
   }
 
   /** Starts a new cluster with one member for each of `binaries`, all together. Resolves when it has a leader. */
@@ -118,8 +123,8 @@ export class Cluster {
     options: ClusterOptions = {},
   ): Promise<Cluster> {
     const cluster = new Cluster(testServers, options);
-    const memberConfigs: MemberConfig[] = [];
-    for (const _ of binaries) memberConfigs.push(await cluster.memberConfig());
+    const memberConfigs = [...(options.memberConfigs ?? [])];
+    while (memberConfigs.length < binaries.length) memberConfigs.push(await cluster.memberConfig());
     const founding: Founding = { memberConfigs, state: "new" };
     const placed: StartOptions[] = [];
     for (const memberConfig of memberConfigs) placed.push(await cluster.#startOptions(memberConfig, founding));

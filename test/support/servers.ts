@@ -50,8 +50,11 @@ export interface Founding {
 
 export interface StartOptions {
   readonly snapshotCount?: number;
-  /** By default, a member starts a new cluster with one member. A member that was started before reads its cluster from its directory. */
-  readonly founding?: Founding;
+  /**
+   * By default, a member starts a new cluster with one member. A member that was started before reads its cluster from its directory.
+   * With `in-flags`, only `flags` say what the cluster is.
+   */
+  readonly founding?: Founding | "in-flags";
   /** Additional flags of etcd. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
@@ -78,6 +81,10 @@ export class StartError extends Error {
 export const peerUrl = ({ peerTls, peerPort }: MemberConfig, host = "127.0.0.1"): string =>
   `${peerTls === undefined ? "http" : "https"}://${host}:${peerPort}`;
 
+/** The value of `--initial-cluster`. */
+export const initialCluster = (memberConfigs: readonly MemberConfig[]): string =>
+  memberConfigs.map((each) => `${each.name}=${peerUrl(each)}`).join(",");
+
 /** The body of the response to a GET request on a member's peer port. */
 export async function getFromPeerPort(memberConfig: MemberConfig, path: string): Promise<string> {
   const url = peerUrl(memberConfig) + path;
@@ -87,7 +94,7 @@ export async function getFromPeerPort(memberConfig: MemberConfig, path: string):
 /** The flags that set a server's name, folder, ports, initial cluster and peer certificates. */
 export function seatFlags(
   memberConfig: MemberConfig,
-  founding: Founding = { memberConfigs: [memberConfig], state: "new" },
+  founding: StartOptions["founding"] = { memberConfigs: [memberConfig], state: "new" },
 ): string[] {
   const client = `http://127.0.0.1:${memberConfig.clientPort}`;
   const peer = peerUrl(memberConfig);
@@ -98,8 +105,10 @@ export function seatFlags(
     "--advertise-client-urls": client,
     "--listen-peer-urls": peer,
     "--initial-advertise-peer-urls": peer,
-    "--initial-cluster": founding.memberConfigs.map((each) => `${each.name}=${peerUrl(each)}`).join(","),
-    "--initial-cluster-state": founding.state,
+    ...(founding !== "in-flags" && {
+      "--initial-cluster": initialCluster(founding.memberConfigs),
+      "--initial-cluster-state": founding.state,
+    }),
   };
   return [...Object.entries(flags).flat(), ...(memberConfig.peerTls ? peerTlsFlags(memberConfig.peerTls) : [])];
 }
@@ -192,14 +201,16 @@ export class Server {
   }
 }
 
-interface Running {
+/** The process of a server, which may never become ready. */
+export interface Running {
   readonly child: ChildProcess;
   readonly ready: Promise<"ready">;
   readonly exited: Promise<Exit>;
   readonly log: string[];
 }
 
-function launch(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions): Running {
+/** Starts the process of a server, and collects its log. The caller must end it. */
+export function launch(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions): Running {
   const snapshotCount = options.snapshotCount === undefined ? [] : ["--snapshot-count", String(options.snapshotCount)];
   const [command, ...first] = [...(options.wrap ?? []), ...binary.command];
   const child = spawn(
@@ -313,6 +324,14 @@ export class TestServers {
   async memberConfig(name = "m1", peerTls?: PeerTls): Promise<MemberConfig> {
     const dataDir = join(this.folder, `${++this.#memberConfigs}.etcd`);
     return { name, dataDir, clientPort: await freePort(), peerPort: await freePort(), peerTls };
+  }
+
+  /** Returns the same for the members `a`, `b` and `c` of one cluster, with TLS between them. */
+  async threeMemberConfigs(): Promise<MemberConfig[]> {
+    const peerTls = this.peerTls();
+    const memberConfigs: MemberConfig[] = [];
+    for (const name of ["a", "b", "c"]) memberConfigs.push(await this.memberConfig(name, peerTls));
+    return memberConfigs;
   }
 
   async start(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions = {}): Promise<Server> {

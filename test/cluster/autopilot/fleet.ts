@@ -1,15 +1,19 @@
 /** Machines that run one command each, for ever: Walnut with autopilot, or real etcd. Nothing here changes the members of the cluster. */
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { until } from "../../../src/base/testing/until.js";
 import { AuthDefinition, Client, type Member, type StatusResponse } from "../../../src/client/index.js";
 import { CHEAP_PASSWORDS } from "../../support/auth.js";
 import { walnut, type ServerBinary } from "../../support/binaries.js";
 import type { PeerTls } from "../../support/peer-tls.js";
-import { peerUrl, seatFlags, type Exit, type MemberConfig, type TestServers } from "../../support/servers.js";
+import {
+  initialCluster,
+  launch,
+  type Exit,
+  type MemberConfig,
+  type Running,
+  type TestServers,
+} from "../../support/servers.js";
 import { run, type Output } from "../../support/tools.js";
 
 export const ROOT = { name: "root", password: "secret" };
@@ -18,7 +22,6 @@ const WITHIN = { withinMs: 120_000, everyMs: 100 };
 const DIAL_MS = 1_000;
 const CALL_MS = 20_000;
 const STEP = /"msg":"(starting an etcd|autopilot acts|applied snapshot|ready to serve)/;
-const LOG_LINES_KEPT = 2_000;
 
 export class Machine {
   readonly config: MemberConfig;
@@ -31,7 +34,7 @@ export class Machine {
   wipes = 0;
   /** Of the current process. */
   log: string[] = [];
-  #process: { readonly child: ChildProcess; readonly exited: Promise<Exit> } | undefined;
+  #process: Running | undefined;
 
   constructor(config: MemberConfig) {
     this.config = config;
@@ -54,18 +57,9 @@ export class Machine {
   }
 
   start(...extra: readonly string[]): void {
-    const [command, ...first] = this.binary.command;
-    const place = seatFlags(this.config);
-    place.splice(place.indexOf("--initial-cluster"), 4); // with --initial-cluster-state
-    const child = spawn(command!, [...first, ...place, ...CHEAP_PASSWORDS, ...this.flags, ...extra], {
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    const log: string[] = (this.log = []);
-    createInterface({ input: child.stderr }).on("line", (line) => {
-      if (log.push(line) > LOG_LINES_KEPT) log.splice(0, LOG_LINES_KEPT / 2);
-    });
-    const exited = once(child, "close").then(() => ({ code: child.exitCode, signal: child.signalCode }));
-    this.#process = { child, exited };
+    const flags = [...CHEAP_PASSWORDS, ...this.flags, ...extra];
+    this.#process = launch(this.binary, this.config, { founding: "in-flags", flags });
+    this.log = this.#process.log;
     this.run++;
   }
 
@@ -228,5 +222,5 @@ export class Fleet {
 
 /** The value of `--initial-cluster`. */
 export function listOf(machines: readonly Machine[]): string {
-  return machines.map(({ name, config }) => `${name}=${peerUrl(config)}`).join(",");
+  return initialCluster(machines.map(({ config }) => config));
 }

@@ -63,7 +63,6 @@ export class LoadConnection {
   readonly #load: Load;
   readonly #makers: readonly RequestMaker[];
   readonly #authority: string;
-  readonly #fields: readonly HeaderField[];
   readonly #socket: Socket;
   readonly #reader: FrameReader;
   readonly #headerReader = new HeaderReader();
@@ -105,16 +104,8 @@ export class LoadConnection {
   /**
    * @param address host and port
    * @param inFlight number of concurrent calls
-   * @param fields additional header fields of every request
    */
-  constructor(
-    address: string,
-    inFlight: number,
-    makers: readonly RequestMaker[],
-    load: Load,
-    fields: readonly HeaderField[] = [],
-  ) {
-    this.#fields = fields;
+  constructor(address: string, inFlight: number, makers: readonly RequestMaker[], load: Load) {
     this.#load = load;
     this.#makers = makers;
     this.#authority = address;
@@ -233,7 +224,6 @@ export class LoadConnection {
       { name: "content-type", value: "application/grpc" },
       { name: "user-agent", value: "walnut-bench" },
       { name: "te", value: "trailers" },
-      ...this.#fields,
     ];
     const paths = [...new Set(this.#makers.map(({ path }) => path))];
     const tableBytes = settings.get(Setting.headerTableBytes) ?? TABLE_BYTES_DEFAULT;

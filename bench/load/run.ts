@@ -8,7 +8,6 @@
  */
 import { LoadConnection, type Load } from "./connection.js";
 import { Histogram } from "./histogram.js";
-import type { HeaderField } from "./hpack.js";
 import { cpuSeconds } from "../process-stats.js";
 import { RequestMaker, type RequestKind } from "./requests.js";
 
@@ -23,8 +22,6 @@ export interface LoadJob {
   /** Request kinds, sent in turns according to their weights. */
   readonly requests: readonly RequestKind[];
   readonly seed: number;
-  /** Additional header fields of every request, such as an authentication token. */
-  readonly fields?: readonly HeaderField[];
   readonly until:
     | { readonly kind: "time"; readonly warmUpSeconds: number; readonly seconds: number }
     /** The whole run is measured. */
@@ -96,7 +93,7 @@ class Run implements Load {
     const { connections, inFlight } = job;
     this.#connections = Array.from({ length: connections }, (_, i) => {
       const share = Math.floor(inFlight / connections) + (i < inFlight % connections ? 1 : 0);
-      return new LoadConnection(job.address, share, makers, this, job.fields);
+      return new LoadConnection(job.address, share, makers, this);
     });
   }
 

@@ -39,10 +39,10 @@ test("each source file of tests is listed once, by its folder or by its name; wh
   const { stdout } = await runner("--list");
   assert.deepEqual(stdout.trim().replace(/ {2,}/g, ": ").split("\n"), [
     "npm test: src/unit.test.ts",
-    "npm run test:compat: test/cli/compared.compat.test.ts",
-    "npm run test:long: test/cli/plain.test.ts",
+    "npm run test:only -- --suite compat: test/cli/compared.compat.test.ts",
+    "npm run test:only -- --suite long: test/cli/plain.test.ts",
     "npm run test:cluster: test/cluster/three.test.ts",
-    "npm run test:long: test/package/bundled.test.ts",
+    "npm run test:only -- --suite long: test/package/bundled.test.ts",
     "npm run test:peers -- DIR: test/peers/newer.test.ts",
   ]);
 });

@@ -60,8 +60,12 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
       `the cluster has a leader, as ${namesOf(led)} reports, but it does not reach this member. ${advice}`,
     );
   const count = voters.length - missingVoters(facts).length;
-  if (present.length > 0 && voters.length > 1 && count >= majorityOf(voters.length))
-    return askFor("no-election", `a majority of the voters runs, but has elected no leader. ${advice}`);
+  if (present.length > 0 && voters.length > 1 && count >= majorityOf(voters.length)) {
+    const waiting = present.filter(({ cluster }) => cluster === undefined);
+    const next =
+      waiting.length === 0 ? advice : `The start of ${namesOf(waiting)} has not ended: the log there says why`;
+    return askFor("no-election", `a majority of the voters has its data, but has elected no leader. ${next}`);
+  }
   const better = present.find((answer) => {
     const other = maybeHistoryOf(answer);
     if (other === undefined) return false;

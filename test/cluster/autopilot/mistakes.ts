@@ -143,6 +143,23 @@ const leftOverForce = onCluster({}, async ({ fleet, options, writes, machines })
   await writes.check(m3);
 });
 
+/** A copy of the disk of m1 is given to m3, which starts first. */
+const clonedDisk = onCluster({}, async ({ fleet, writes, machines }) => {
+  const [m1, , m3] = machines;
+  await Promise.all([m1.end(), m3.wipe()]);
+  cpSync(m1.config.dataDir, m3.config.dataDir, { recursive: true });
+  m3.start();
+  await m3.waits("other-name");
+  m1.start();
+  await writes.add(m1);
+  const isAdvised = async (): Promise<boolean> =>
+    (await fleet.doctor(machines)).stdout.includes(`set-aside ${m3.config.dataDir}`);
+  await until(isAdvised, () => fleet.describe(), { withinMs: 120_000, everyMs: 500 });
+  await m3.order("set-aside", "--yes");
+  await fleet.untilVoters(machines);
+  await writes.check(m3);
+});
+
 /** All members come back with their data at other ports. */
 const newAddresses = onCluster({}, async ({ fleet, options, writes, machines }) => {
   await Promise.all(machines.map((machine) => machine.end()));
@@ -235,6 +252,7 @@ export const MISTAKES: readonly (readonly [name: string, scenario: Scenario])[] 
   ["survivor-behind", survivorBehind],
   ["old-and-destroyed", oldAndDestroyed],
   ["short-list", shortList],
+  ["cloned-disk", clonedDisk],
   ["new-addresses", newAddresses],
   ["expired-certificate", expiredCertificate],
   ["member-add", memberAdd],

@@ -171,7 +171,7 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
   };
 }
 
-/** Each member once, although it may have answered at several endpoints. */
+/** Each member once, although it may have answered at several endpoints. A process that waits with a copy of its files is another one. */
 async function pilotsOf(probes: readonly EndpointProbe[], roster: Roster, visits: Visits): Promise<PilotFacts[]> {
   const journals = await Promise.all(probes.map((probe) => probe.journal()));
   const pilots = probes.flatMap(({ endpoint }, i) => {
@@ -180,7 +180,8 @@ async function pilotsOf(probes: readonly EndpointProbe[], roster: Roster, visits
     return [{ ...journal, name: journal.name ?? (member?.name || null), endpoint, memberId: member?.id ?? null }];
   });
   return pilots.filter(
-    ({ memberId }, i) => memberId === null || pilots.findIndex((each) => each.memberId === memberId) === i,
+    ({ memberId, isServing }, i) =>
+      memberId === null || pilots.findIndex((each) => each.memberId === memberId && each.isServing === isServing) === i,
   );
 }
 

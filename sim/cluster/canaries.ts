@@ -712,8 +712,8 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/raft/quorum.js",
-        "return indexes[Math.ceil(count / 2) - 1];",
-        "return indexes[Math.ceil(count / 2)];",
+        "return indexes[count - majorityOf(count)];",
+        "return indexes[count - majorityOf(count) + 1];",
       ),
     ],
   },

@@ -25,6 +25,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          fetch-depth: 0 # the backup campaign builds the last release
       - run: chown -R root:root .
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -1,10 +1,11 @@
 /** Compares a member's log with the backup, and appends the entries that it lacks. */
 import { CodedError } from "../../base/errors.js";
+import type { Entry } from "../../base/proto/raft.js";
 import { mebibytes } from "../../base/units.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { LogPoint } from "../../storage/membership/forks.js";
 import { memberIdText } from "../../storage/membership/member.js";
-import { BackupError, type BackupComparison, type BackupService } from "../../backup/service/index.js";
+import { BackupError, isUnreadable, type BackupComparison, type BackupService } from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
@@ -12,14 +13,23 @@ import type { Notes } from "./notes.js";
 
 /** The longest time by which a store that does not answer delays a start. */
 export const STORE_TIMEOUT_MS = 5000;
-/** The next start holds the entries in memory. A member that lacks more is better restored. */
+/** The next start holds the entries in memory. A member that lacks more, or more than `snapshotBytes`, is better restored. */
 const CATCH_UP_BYTES_MAX = mebibytes(256);
+const ENTRY_OVERHEAD_BYTES = 200;
+
+interface Failure {
+  readonly code: string;
+  readonly detail: string;
+}
+
+const NOT_REACHED: Failure = { code: "BACKUP_NOT_FOUND", detail: "its log does not reach back to this member's" };
+const TOO_MANY: Failure = { code: "BACKUP_NOT_FOUND", detail: "they would need too much memory" };
 
 /** What the last look at the backup has shown. */
 export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
-  readonly failure?: { readonly code: string; readonly detail: string } | undefined;
+  readonly failure?: Failure | undefined;
 }
 
 export class BackupCheck {
@@ -29,6 +39,7 @@ export class BackupCheck {
   readonly #notes: Notes;
   /** A comparison that has taken too long. It goes on, so that a slow store gives an answer in the end. */
   #pending: Promise<BackupFacts> | undefined;
+  #isTooFarBehind = false;
 
   constructor(run: Run, service: BackupService, member: Member, notes: Notes) {
     this.#run = run;
@@ -51,35 +62,46 @@ export class BackupCheck {
    * @throws WalError, DiskError; the cause of the run's end
    */
   async catchUp(facts: BackupFacts, final: LogPoint): Promise<number | BackupFacts> {
-    const { log, clusterId } = this.#member;
-    let [after, appended, bytes] = [firstCompared(log, final.index) - 1, 0, 0];
-    try {
-      while (after < facts.end!.index) {
-        if (bytes > CATCH_UP_BYTES_MAX) break;
-        const batch = await this.#run.race(this.#service.entriesAfter(memberIdText(clusterId), after));
-        const own = appended === 0 ? log : { maybeEntry: (): undefined => undefined };
-        const decision = decideCatchUp(own, Math.max(final.index, after), batch);
-        if (decision.kind === "forked") return { ...facts, relation: "forked" };
-        if (decision.kind === "gap" || batch.length === 0)
-          throw new BackupError("BACKUP_NOT_FOUND", `its log does not reach back to entry ${final.index + 1}`);
-        after = batch.at(-1)!.index;
-        if (decision.entries.length === 0) continue;
-        await log.appendCommitted(decision.entries);
-        [appended, bytes] = [after, decision.entries.reduce((sum, { data }) => sum + data.length, bytes)];
-        this.#run.context.platform.log.info("took entries from the backup", {
-          index: after,
-          "last-index": facts.end!.index,
-        });
+    const { log } = this.#member;
+    const { entries, failure } = await this.#readEntries(firstCompared(log, final.index) - 1, facts.end!);
+    const decision = decideCatchUp(log, final.index, entries);
+    if (decision.kind === "forked") return { ...facts, relation: "forked" };
+    if (decision.kind === "gap") return { ...facts, failure: NOT_REACHED };
+    if (decision.entries.length === 0)
+      return failure === undefined
+        ? { ...facts, relation: "same" }
+        : { ...facts, failure: await this.#explain(failure, facts) };
+    await log.appendCommitted(decision.entries);
+    return decision.entries.at(-1)!.index;
+  }
+
+  /** With a failure there are entries only if the rest is damaged: a later attempt would get no further. */
+  async #readEntries(
+    index: number,
+    end: NonNullable<BackupFacts["end"]>,
+  ): Promise<{ readonly entries: Entry[]; readonly failure?: Failure }> {
+    const { options, platform } = this.#run.context;
+    const batches: Entry[][] = [];
+    for (let [after, bytes] = [index, 0]; !this.#isTooFarBehind;) {
+      if (after >= end.index) return { entries: batches.flat() };
+      try {
+        batches.push(await this.#run.race(this.#service.entriesAfter(end.clusterId, after)));
+      } catch (error) {
+        if (!(error instanceof BackupError)) throw error;
+        return { entries: isUnreadable(error) ? batches.flat() : [], failure: error };
       }
-    } catch (error) {
-      if (!(error instanceof BackupError)) throw error;
-      if (appended === 0) return { ...facts, failure: await this.#explain(error, facts) };
+      const batch = batches.at(-1)!;
+      if (batch.length === 0) return { entries: [], failure: NOT_REACHED };
+      after = batch.at(-1)!.index;
+      bytes = batch.reduce((sum, { data }) => sum + data.length + ENTRY_OVERHEAD_BYTES, bytes);
+      this.#isTooFarBehind = bytes > (options.snapshotBytes ?? CATCH_UP_BYTES_MAX);
+      platform.log.info("reading entries from the backup", { index: after, "last-index": end.index });
     }
-    return appended === 0 ? { ...facts, relation: "same" } : appended;
+    return { entries: [], failure: TOO_MANY };
   }
 
   /** If only earlier entries have another key, the key in the settings is right, and a restore is still a way out. */
-  async #explain(error: BackupError, { end }: BackupFacts): Promise<BackupFacts["failure"]> {
+  async #explain(error: Failure, { end }: BackupFacts): Promise<BackupFacts["failure"]> {
     if (error.code !== "BACKUP_WRONG_KEY") return error;
     try {
       await this.#run.race(this.#service.entriesAfter(end!.clusterId, end!.index - 1));

@@ -230,9 +230,7 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   // A member that runs has passed this check, so it has the entries.
   const hasPeer = answers.some((answer) => answer.cluster !== undefined && isOfCluster(own.clusterId, answer));
   if (!isOnlyVoter && force === undefined && (hasGrown || hasPeer)) return undefined;
-  const why = hasGrown
-    ? "another process is writing to it"
-    : (failure?.detail ?? "they are too many, or cannot all be read");
+  const why = hasGrown ? "another process is writing to it" : (failure?.detail ?? "a part of them cannot be read");
   return backupWait(facts, backup, "behind-backup", `has newer entries, which this member cannot take (${why})`);
 }
 

@@ -7,6 +7,7 @@ import type { PilotContext, RunningPart } from "../part.js";
 import { RecentEvents } from "../recent-events.js";
 import type { Run } from "../run.js";
 import { runningOf, type Answer } from "../survey.js";
+import { isListed } from "../wanted-list.js";
 import type { Admissions } from "./admissions.js";
 import { decideChange, type Change, type ClusterFacts, type Newcomer } from "./decide-change.js";
 import { Leaderless } from "./leaderless.js";
@@ -86,7 +87,11 @@ export class MembersPart implements RunningPart {
     const { lists, backup } = this.#context;
     const { steering, clusterId } = this.#member;
     const { leader, term } = this.#member.observe();
-    const listed = [...this.#notes.content.listedUrls, ...lists.list.places.flatMap(({ peerUrls }) => peerUrls)];
+    const named = steering.members().filter((member) => isListed(lists.list, member));
+    const listed = [
+      ...this.#notes.content.listedUrls,
+      ...[...lists.list.places, ...named].flatMap(({ peerUrls }) => peerUrls),
+    ];
     for (const answer of answers) {
       const peer = runningOf(answer);
       // Members with the same leader in the same term have the same history.

@@ -8,7 +8,7 @@ import { skipEarly } from "../../reading/walk.js";
 import { compareWithNewest, maybeNewest, maybeSuccession } from "./attach-facts.js";
 import { relationToBackup } from "./decide-attach.js";
 
-const BATCH_BYTES = mebibytes(32);
+const BATCH_BYTES = mebibytes(8);
 
 /** @throws BackupError, DiskError */
 export async function compareMember(d: BackupDependencies, member: StoredMember): Promise<BackupComparison> {

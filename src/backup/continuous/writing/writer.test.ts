@@ -385,3 +385,17 @@ test("the folder above a backup is not taken for an empty one", async () => {
   await assert.rejects(f.until(f.backup.find()), /there is one at \S+\/prod\. /);
   await f.stop();
 });
+
+test("a member that is behind the newest snapshot does not take over a backup that has lost its frames", async () => {
+  const first = await BackupFixture.start({ timing: { ...QUICK_UPKEEP, snapshotMsMax: 8000 } });
+  await first.write(12);
+  await first.stop();
+  for (const key of [...first.store.keys("log/"), ...first.store.keys("merged/")]) first.store.objects.delete(key);
+  const second = await BackupFixture.start({ objects: first.store.objects });
+  await second.pass(20);
+  assert.deepEqual([second.problems(), second.store.keys("timelines/").length], [["BACKUP_OTHER_CLUSTER"], 1]);
+  await second.put(20);
+  await second.pass(70);
+  assert.equal(second.store.keys("timelines/").length, 1, "nor when it has passed that entry");
+  await second.stop();
+});

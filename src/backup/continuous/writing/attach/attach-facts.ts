@@ -61,17 +61,25 @@ export async function compareWithNewest(
 ): Promise<Compared | undefined> {
   const { record, number } = newest.timeline;
   if (record.clusterId !== status.clusterId) return undefined;
-  const position = newest.head?.position ?? (await positionBeforeDamage(newest));
+  const position = await knownPosition(newest);
   const compared = await compareLog(d.disk, walDir, status, position);
-  if (compared.comparison !== "missing") return compared;
+  const isUnproven = compared.comparison === "continues" && newest.head === undefined;
+  if (compared.comparison !== "missing" && !isUnproven) return compared;
+  await compared.log?.close();
   // The log no longer shows whether it has the backup's entries, so an earlier sign that it has not decides.
   const isDisputed = (await maybeRecord(d.store, disputeKey(number), () => true)) === true;
   return isDisputed || position.index > (status.uncheckedAfter ?? Infinity) ? { comparison: "disputed" } : compared;
 }
 
-async function positionBeforeDamage({ timeline, end }: Newest): Promise<Position> {
+/** The end of a timeline. If its newest frame cannot be read, the last entry that it is still known to have. */
+export async function knownPosition({ timeline, end, head }: Newest): Promise<Position> {
+  if (head !== undefined) return head.position;
   const before = await headOrFault(timeline, { ...end, sequence: Math.max(0, end.sequence - 1) });
-  return before instanceof BackupError ? timeline.record.start : before.position;
+  const position = before instanceof BackupError ? timeline.record.start : before.position;
+  const { index = 0, at = 0, revision } = (await timeline.snapshots()).at(-1) ?? {};
+  return index > position.index
+    ? { index, at, revision, voters: position.voters, logBytes: position.logBytes }
+    : position;
 }
 
 /** @throws DiskError, BackupError */

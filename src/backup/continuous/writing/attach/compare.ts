@@ -5,7 +5,7 @@ import type { BackupComparison, StoredMember } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
 import { skipEarly } from "../../reading/walk.js";
-import { compareWithNewest, maybeNewest, maybeSuccession } from "./attach-facts.js";
+import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
 import { relationToBackup } from "./decide-attach.js";
 
 const BATCH_BYTES = mebibytes(8);
@@ -27,7 +27,7 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   });
   const isOwn = relation === "same" || relation === "behind" || relation === "ahead";
   const replaced = isOwn ? [...record.ancestors, record.clusterId].filter((id) => id !== clusterId) : [];
-  const { index, at, revision, voters, memberIds } = newest.head?.position ?? record.start;
+  const { index, at, revision, voters, memberIds } = await knownPosition(newest);
   return { relation, replaced, end: { clusterId: record.clusterId, index, at, revision, voters, memberIds } };
 }
 

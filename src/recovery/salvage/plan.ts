@@ -12,7 +12,7 @@ import type { Ledger } from "./keys/ledger.js";
 import { newRows } from "./keys/new-rows.js";
 import { PendingEntries } from "./keys/pending-entries.js";
 import { LogFacts } from "./log/log-facts.js";
-import type { Logged, RequestReader } from "./log/requests.js";
+import type { RequestReader } from "./log/requests.js";
 import { findSpans } from "./log/spans.js";
 import type { Pace } from "./pace.js";
 import { FATES, LISTED_KEYS_MAX, type Fate, type KeyLoss, type SalvageLoss, type SalvageReport } from "./report.js";
@@ -49,8 +49,7 @@ export async function makePlan(input: PlanInput): Promise<Plan> {
   const holes = [];
   for (const item of rows.readGaps()) if ("isHole" in item) holes.push(item);
   const spans = log === undefined || holes.length === 0 ? [] : await findSpans(log, state, rows, holes);
-  const isRestricted = tables.isRestricted || facts.hasSwitched;
-  const mayBeRejected = (): boolean => isRestricted;
+  const mayBeRejected = tables.isRestricted || facts.hasSwitched;
   const filler = new HoleFiller(state, rows, {
     mayBeRejected,
     hasLease: (id) => tables.hasLease(id),
@@ -106,7 +105,7 @@ async function settleDoubts(
   { found, donors, log, pace }: PlanInput,
   ledger: Ledger,
   tables: NewTables,
-  mayBeRejected: (logged: Logged) => boolean,
+  mayBeRejected: boolean,
 ): Promise<void> {
   if (ledger.doubts.size === 0) return;
   const { state, orphans } = found;
@@ -123,7 +122,7 @@ async function settleDoubts(
     }
   }
   await log?.visit(0, (logged) => {
-    if (logged.index <= state.index) doubts.seeEntry(logged, mayBeRejected(logged));
+    if (logged.index <= state.index) doubts.seeEntry(logged, mayBeRejected);
   });
   doubts.settle((id) => tables.isWhole(BUCKETS.lease) && !tables.hasLease(id));
 }

@@ -5,9 +5,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { compare, op, txnRequest } from "../../storage/mvcc/testing/requests.js";
 import { numberAxis, timeAxis } from "./timeline/axis.js";
 import { ChangeTable } from "./timeline/read/change-table.js";
 import { Change } from "./timeline/read/change.js";
+import { estimate } from "./timeline/read/estimate.js";
 import { LiveKeys } from "./timeline/read/live-keys.js";
 import { MassDeletions } from "./timeline/read/mass-deletions.js";
 import { Pace } from "./timeline/read/pace.js";
@@ -165,4 +167,12 @@ test("a prefix is cut where an argument cannot hold it", () => {
   assert.equal(prefixArgument(utf8FromText("größe/")), "größe/");
   assert.equal(prefixArgument(Uint8Array.of(0x61, 0xff, 0x62)), "a");
   assert.equal(prefixArgument(Uint8Array.of(0x61, 0, 0x62)), "a");
+});
+
+test("a put on the condition that its key exists is estimated to change only an existing key", () => {
+  const exists = compare(0, 1, { $case: "version", value: 0 }, "a");
+  const [keys, txn] = [new LiveKeys(), txnRequest({ compare: [exists], success: [op.put("a")] })];
+  assert.equal(estimate(keys, 1, { txn })!.creates, 0);
+  keys.put(exists.key, 0n);
+  assert.equal(estimate(keys, 2, { txn })!.updates, 1);
 });

@@ -7,7 +7,7 @@ import { isTombstoneKey, mainOf, revisionBytes } from "../../storage/mvcc/index.
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
-import type { KeyRow } from "./key-effects.js";
+import type { KeyRow } from "./match-versions.js";
 import type { DbSource } from "./log-source.js";
 
 interface DbDependencies {

@@ -2,7 +2,8 @@
 import { compareBytes } from "../../base/bytes.js";
 import { RequestField, type EntryParts } from "../../base/proto/entry-parts.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { forEachPut, mayChange, overlaps, spanOfKey, type Span } from "./key-span.js";
+import { isPut, pathOf } from "../../recovery/inference/index.js";
+import { overlaps, spanOfWrite, type Span } from "./key-span.js";
 
 /** An entry is shown if it matches all of these. */
 export interface FilterOptions {
@@ -55,18 +56,15 @@ export class EntryFilter {
 
   #changesKeys(request: InternalRaftRequest, keys: Span): boolean {
     if (request.leaseRevoke !== undefined) return this.#leases.delete(request.leaseRevoke.ID);
-    if (!mayChange(request, keys)) return false;
-    forEachPut(request, ({ key, lease }) => {
-      if (lease !== 0n && overlaps(spanOfKey(key), keys)) this.#leases.add(lease);
-    });
-    return true;
+    const writes = pathOf(request).writes.filter((write) => overlaps(spanOfWrite(write), keys));
+    for (const write of writes) if (isPut(write) && write.lease !== 0n) this.#leases.add(write.lease);
+    return writes.length > 0;
   }
 }
 
 function concernsLease(request: InternalRaftRequest, lease: bigint): boolean {
   if (request.leaseGrant !== undefined) return request.leaseGrant.ID === lease;
   if (request.leaseRevoke !== undefined) return request.leaseRevoke.ID === lease;
-  let isAttached = false;
-  forEachPut(request, (put) => (isAttached ||= put.lease === lease));
-  return isAttached;
+  if (request.put !== undefined) return request.put.lease === lease;
+  return pathOf(request).writes.some((write) => isPut(write) && write.lease === lease);
 }

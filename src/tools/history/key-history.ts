@@ -4,14 +4,14 @@
  * `db` has the versions since the last compaction, the log the requests. They are matched without replaying the log where that is certain
  * (`match-versions.ts`). Where it is not, or where the log has requests for older versions, the log is replayed, if it begins at entry 1.
  */
+import { effectsOn, UNKNOWN_KEY, type KeyFacts } from "../../recovery/inference/index.js";
 import { ReplayError, replay } from "../../recovery/replay/index.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { DiskError } from "../../base/platform/disk.js";
 import { listSegments } from "../../storage/wal/index.js";
 import { readDbVersions, type DbVersions } from "./db-versions.js";
-import { effectsOn, type KeyRow, type KeyState } from "./key-effects.js";
 import { sourceOf, type DbSource, type LogSource } from "./log-source.js";
-import { matchVersions, type Match } from "./match-versions.js";
+import { factsAfter, matchVersions, type KeyRow, type Match } from "./match-versions.js";
 import {
   readTouching,
   type TouchingDependencies,
@@ -69,7 +69,7 @@ export async function readKeyHistory(
   if (replayed !== undefined) return { versions: replayed, notes };
   if (db.kind === "unknown") notes.push(`The versions in db were not read: ${db.why}.`);
   else if (db.isCut) notes.push("Older versions in db were left out.");
-  if (matched === undefined) return { versions: versionsInLog(key, log.entries, "unknown"), notes };
+  if (matched === undefined) return { versions: versionsInLog(key, log.entries, UNKNOWN_KEY), notes };
   if (matched.unclear.length > 0) {
     const indexes = matched.unclear.slice(0, 10).join(", ");
     notes.push(
@@ -125,9 +125,9 @@ function combine(key: Uint8Array, db: Extract<DbVersions, { kind: "known" }>, lo
     else if (match.kind === "unclear") unclear.push(entry.index);
   });
   const versions = [
-    ...versionsInLog(key, older, "unknown"),
+    ...versionsInLog(key, older, UNKNOWN_KEY),
     ...rows.map((row, i) => versionOf(row, makers.get(i))),
-    ...versionsInLog(key, later, rows.at(-1) ?? "unknown"),
+    ...versionsInLog(key, later, factsAfter(rows.at(-1))),
   ];
   const isComplete = older.length + unclear.length + later.length === 0 && makers.size === rows.length;
   return { versions, unclear, isComplete };
@@ -146,7 +146,7 @@ function versionOf({ revision, version, deleted, value, lease }: KeyRow, entry: 
 }
 
 /** What entries did whose results are not in `db`, as far as it follows from the requests. */
-function versionsInLog(key: Uint8Array, entries: readonly TouchingEntry[], before: KeyState): KeyVersion[] {
+function versionsInLog(key: Uint8Array, entries: readonly TouchingEntry[], before: KeyFacts): KeyVersion[] {
   const versions: KeyVersion[] = [];
   let state = before;
   for (const entry of entries) {
@@ -160,7 +160,7 @@ function versionsInLog(key: Uint8Array, entries: readonly TouchingEntry[], befor
     const lease = put === undefined || put.ignoreLease ? undefined : put.lease;
     const deleted = change === "delete" && changes.length === 1;
     versions.push({ revision: undefined, version: undefined, deleted, value, lease, entry, isCertain });
-    state = "unknown";
+    state = UNKNOWN_KEY;
   }
   return versions;
 }

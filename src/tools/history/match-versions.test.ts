@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { bytesOf, deleteRequest, putRequest, txnRequest } from "../../server/member/testing/fixture.js";
-import type { KeyRow } from "./key-effects.js";
-import { matchVersions, type MatchableEntry } from "./match-versions.js";
+import { matchVersions, type KeyRow, type MatchableEntry } from "./match-versions.js";
 
 const KEY = bytesOf("k");
 const NOTHING = InternalRaftRequest.decode(new Uint8Array(0));

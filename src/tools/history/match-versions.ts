@@ -7,11 +7,29 @@
  */
 import { equalBytes } from "../../base/bytes.js";
 import type { InternalRaftRequest } from "../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { effectsOn, type KeyEffect, type KeyRow, type KeyState } from "./key-effects.js";
+import { effectsOn, MISSING_KEY, UNKNOWN_KEY, type KeyEffect, type KeyFacts } from "../../recovery/inference/index.js";
+
+/** A version of the key, as `db` has it. */
+export interface KeyRow {
+  readonly revision: number;
+  /** The number of changes since the key was created; 0 for a deletion, like the create revision. */
+  readonly version: number;
+  readonly createRevision: number;
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+  readonly deleted: boolean;
+}
+
+/** What is known of the key after a version; nothing without one. */
+export function factsAfter(row: KeyRow | undefined): KeyFacts {
+  if (row === undefined) return UNKNOWN_KEY;
+  const { deleted, version, createRevision, revision, value, lease } = row;
+  return deleted ? MISSING_KEY : { exists: true, version, createRevision, modRevision: revision, value, lease };
+}
 
 export interface MatchableEntry {
   readonly request: InternalRaftRequest;
-  /** Whether the server may have rejected it: for missing permissions, a lease that had expired, or a full database. */
+  /** Whether the server may have rejected it: for missing permissions or a full database. */
   readonly mayBeRejected: boolean;
 }
 
@@ -77,15 +95,18 @@ function matchOf(steps: readonly Step[]): Match {
 class Steps {
   readonly #key: Uint8Array;
   readonly #rows: readonly KeyRow[];
+  /** By the number of versions that exist. */
+  readonly #facts: readonly KeyFacts[];
 
   constructor(key: Uint8Array, rows: readonly KeyRow[]) {
     this.#key = key;
     this.#rows = rows;
+    this.#facts = [undefined, ...rows].map(factsAfter);
   }
 
   /** What the entry can do when `before` versions exist. */
   from({ request, mayBeRejected }: MatchableEntry, before: number): Step[] {
-    const state: KeyState = before === 0 ? "unknown" : this.#rows[before - 1]!;
+    const state = this.#facts[before]!;
     const effects = effectsOn(this.#key, request, state);
     const steps: Step[] = [];
     if (mayBeRejected || effects.includes("nothing")) steps.push({ before, after: before, changes: false });
@@ -100,11 +121,10 @@ class Steps {
   }
 }
 
-function isResult(effect: KeyEffect, row: KeyRow, state: KeyState): boolean {
+function isResult(effect: KeyEffect, row: KeyRow, previous: KeyFacts): boolean {
   if (effect === "delete" || effect === "nothing") return row.deleted && effect === "delete";
-  if (row.deleted) return false;
-  const previous = typeof state === "string" ? undefined : state;
-  const value = effect.ignoreValue ? previous?.value : effect.value;
-  const lease = effect.ignoreLease ? previous?.lease : effect.lease;
+  if (row.deleted || (previous.exists === false && (effect.ignoreValue || effect.ignoreLease))) return false;
+  const value = effect.ignoreValue ? previous.value : effect.value;
+  const lease = effect.ignoreLease ? previous.lease : effect.lease;
   return (value === undefined || equalBytes(value, row.value)) && (lease === undefined || lease === row.lease);
 }

@@ -12,7 +12,7 @@ import type { EntryFields } from "../../storage/wal/log-rules.js";
 import { EntryFilter } from "./entry-filter.js";
 import { EntryTimes } from "./entry-times.js";
 import { FileDates, type ReadFileTimes } from "./file-dates.js";
-import { forEachPut, spanOfKey } from "./key-span.js";
+import { spanOfKey } from "./key-span.js";
 import type { LogSource } from "./log-source.js";
 import { MemberNames } from "./member-names.js";
 import type { TimeBounds } from "./time-text.js";
@@ -28,7 +28,7 @@ export interface TouchingEntry {
   readonly request: InternalRaftRequest;
   /** Size of the data, in bytes. */
   readonly size: number;
-  /** Whether the server may have rejected it when it was applied. */
+  /** Whether the server may have rejected it for missing permissions or an alarm. */
   readonly mayBeRejected: boolean;
 }
 
@@ -167,8 +167,6 @@ class Collector extends IgnoringReceiver {
     const { userStart, userEnd } = this.#parts;
     const user = textFromUtf8(bytes.subarray(userStart, userEnd));
     const { member } = this.#times;
-    let mayBeRejected = user !== "" || this.#hadAlarm;
-    forEachPut(decoded.request, ({ lease }) => (mayBeRejected ||= lease !== 0n));
     this.#entries.push({
       index,
       time: this.#times.bounds(),
@@ -177,7 +175,7 @@ class Collector extends IgnoringReceiver {
       user,
       request: decoded.request,
       size: data.length,
-      mayBeRejected,
+      mayBeRejected: user !== "" || this.#hadAlarm,
     });
     this.#bytes += data.length;
     if (this.#entries.length > ENTRIES_MAX || (this.#bytes > BYTES_MAX && this.#entries.length > 1)) this.#dropOldest();

@@ -5,9 +5,8 @@
 import { crc32c } from "../../../base/crc32c.js";
 import { latin1FromBytes } from "../../../base/text.js";
 import { StoredPair } from "../../../base/proto/fast/stored-pair.js";
-import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import { holds, type KeyFacts } from "../log/rebuild.js";
-import { hasKey, writesOf, type Logged } from "../log/requests.js";
+import { effectsOn, hasKey } from "../../inference/index.js";
+import type { Logged } from "../log/requests.js";
 import { isBefore, type Row } from "../row.js";
 import type { Doubt, Ledger } from "./ledger.js";
 
@@ -16,8 +15,28 @@ import type { Doubt, Ledger } from "./ledger.js";
  * - `current`: no later entry has changed the key
  * - `unsure`: one may have
  * - `replaced`, `deleted`: one has
+ * - `expired`: its lease does not exist
  */
-type Finding = "open" | "current" | "unsure" | "replaced" | "deleted";
+type Finding = "open" | "current" | "unsure" | "replaced" | "deleted" | "expired";
+
+/**
+ * - `keep`: the key stays
+ * - `revived`, `renumbered`, `unverified`: it stays, and is listed with this fate
+ * - `drop`: it is left out
+ * - `lose`: it is left out, and listed as lost if its newer row may be in a lost revision; otherwise it was deleted after that row
+ */
+type Decision = "keep" | "revived" | "renumbered" | "unverified" | "drop" | "lose";
+
+/** What becomes of a key, by the trust in its row and by the finding. */
+// prettier-ignore
+const DECISIONS: Record<Doubt["trust"], Record<Finding, Decision>> = {
+  vouched:    { open: "keep",       current: "keep",       unsure: "keep",       replaced: "keep",       deleted: "keep",       expired: "lose" },
+  copy:       { open: "revived",    current: "keep",       unsure: "revived",    replaced: "lose",       deleted: "drop",       expired: "lose" },
+  logged:     { open: "revived",    current: "keep",       unsure: "revived",    replaced: "lose",       deleted: "drop",       expired: "lose" },
+  unnumbered: { open: "revived",    current: "renumbered", unsure: "revived",    replaced: "lose",       deleted: "drop",       expired: "lose" },
+  guessed:    { open: "unverified", current: "unverified", unsure: "lose",       replaced: "lose",       deleted: "drop",       expired: "lose" },
+  remnant:    { open: "unverified", current: "unverified", unsure: "unverified", replaced: "unverified", deleted: "unverified", expired: "unverified" },
+};
 
 export class Doubts {
   readonly #ledger: Ledger;
@@ -40,7 +59,7 @@ export class Doubts {
     const doubt = this.#ledger.doubts.get(slot);
     if (doubt === undefined || doubt.trust === "guessed" || !isBefore(doubt, row)) return;
     this.#ledger.doubts.delete(slot);
-    this.#drop(slot, doubt, row.isDeletion ? "deleted" : "replaced");
+    this.#carryOut(row.isDeletion ? "drop" : "lose", slot, doubt);
   }
 
   /** Considers the next applied entry of the log. */
@@ -60,41 +79,24 @@ export class Doubts {
     }
   }
 
-  #findingAfter({ txn, puts }: Logged, slot: number, doubt: Doubt, mayBeRejected: boolean): Finding {
+  #findingAfter({ request, puts }: Logged, slot: number, doubt: Doubt, mayBeRejected: boolean): Finding {
+    if (request.leaseRevoke !== undefined) return mayBeRejected ? "unsure" : "deleted";
     const { index, leases } = this.#ledger;
-    const before = this.#findingOf(slot, doubt);
-    const key = index.keyOf(slot);
-    const lease = leases.get(slot) ?? 0n;
-    const isOfKey = (put: PutRequest): boolean => index.find(put.key) === slot;
-    const isSame = (put: PutRequest): boolean =>
-      isOfKey(put) && (put.ignoreValue || crc32c(0, put.value) === doubt.checksum);
-    if (txn === undefined) return mayBeRejected ? "unsure" : "deleted";
+    const putsOfKey = puts.filter(({ key }) => index.find(key) === slot);
+    const same = putsOfKey.find(({ ignoreValue, value }) => ignoreValue || crc32c(0, value) === doubt.checksum);
     // Where the row's own entry is not known, it may be this one, and what came before says nothing.
-    if (doubt.entry === undefined && puts.some(isSame)) {
-      const isSure = !mayBeRejected && txn.compare.length === 0 && txn.success.length === 1 && !puts[0]!.ignoreValue;
-      return isSure && puts[0]!.lease === lease && txn.success[0]!.request?.$case === "requestPut"
-        ? "current"
-        : "unsure";
+    if (doubt.entry === undefined && same !== undefined) {
+      const { txn } = request;
+      const isPlain =
+        !txn || (txn.compare.length === 0 && txn.success.length === 1 && txn.success[0]!.request?.value === same);
+      const isExact = !same.ignoreValue && same.lease === (leases.get(slot) ?? 0n);
+      return isPlain && isExact && !mayBeRejected ? "current" : "unsure";
     }
-    if (before === "replaced" || before === "deleted") return puts.some(isOfKey) ? "replaced" : before;
-    const numbers =
-      doubt.trust === "unnumbered" ? undefined : { created: index.createdOf(slot), version: index.versionOf(slot) };
-    const facts: KeyFacts | "unknown" = doubt.trust === "guessed" ? "unknown" : { main: doubt.main, lease, numbers };
-    const results = txn.compare.map((each) =>
-      each.rangeEnd.length === 0 && index.find(each.key) === slot ? holds(each, facts) : undefined,
-    );
-    if (mayBeRejected || (results.includes(undefined) && !results.includes(false))) return "unsure";
-    const branch = results.includes(false) ? txn.failure : txn.success;
-    const writes = writesOf(branch);
-    const isPut = writes.puts.some(isOfKey);
-    if (!isPut && !writes.deletions.some((range) => hasKey(range, key))) return before;
-    // A nested transaction has conditions of its own, and a put fails if a lease has expired.
-    if (
-      branch.some(({ request }) => request?.$case === "requestTxn") ||
-      writes.puts.some((put) => put.lease !== 0n || put.ignoreValue || put.ignoreLease)
-    )
-      return "unsure";
-    return isPut ? "replaced" : "deleted";
+    const before = this.#findingOf(slot, doubt);
+    if (before === "replaced" || before === "deleted") return putsOfKey.length > 0 ? "replaced" : before;
+    const [effect, ...others] = effectsOn(index.keyOf(slot), request, this.#ledger.factsOf(slot));
+    if (mayBeRejected || others.length > 0) return "unsure";
+    return effect === "nothing" ? before : effect === "delete" ? "deleted" : "replaced";
   }
 
   #findingOf(slot: number, { entry }: Doubt): Finding {
@@ -105,29 +107,21 @@ export class Doubts {
   settle(isLeaseGone: (id: bigint) => boolean): void {
     const ledger = this.#ledger;
     for (const [slot, doubt] of ledger.doubts) {
-      const key = latin1FromBytes(ledger.index.keyOf(slot));
-      const { trust, main } = doubt;
       const lease = ledger.leases.get(slot);
-      const finding =
-        trust === "vouched" || (trust === "unnumbered" && main > this.#compacted)
-          ? "current"
-          : this.#findingOf(slot, doubt);
-      if (trust === "remnant") ledger.name(key, "unverified");
-      else if (lease !== undefined && isLeaseGone(lease)) this.#drop(slot, doubt, "replaced");
-      else if (finding === "replaced" || finding === "deleted") this.#drop(slot, doubt, finding);
-      else if (trust === "guessed" && finding === "unsure") this.#drop(slot, doubt, "replaced");
-      else if (trust === "guessed") ledger.name(key, "unverified");
-      else if (finding !== "current") ledger.name(key, "revived");
-      else if (trust === "unnumbered") ledger.name(key, "renumbered");
+      // A row after the last compaction is in doubt only for its numbers: a deletion would still have its row.
+      const isRecent = doubt.trust === "unnumbered" && doubt.main > this.#compacted;
+      const isExpired = lease !== undefined && isLeaseGone(lease);
+      const finding = isExpired ? "expired" : isRecent ? "current" : this.#findingOf(slot, doubt);
+      this.#carryOut(DECISIONS[doubt.trust][finding], slot, doubt);
     }
     ledger.doubts.clear();
   }
 
-  /** The row that replaced this one is not here: either the key was deleted after it, or it is in a lost revision. */
-  #drop(slot: number, { main }: Doubt, finding: "replaced" | "deleted"): void {
+  #carryOut(decision: Decision, slot: number, { main }: Doubt): void {
     const ledger = this.#ledger;
-    ledger.drop(slot);
-    if (finding === "replaced" && ledger.hasLostSince(main))
-      ledger.name(latin1FromBytes(ledger.index.keyOf(slot)), "lost");
+    const key = latin1FromBytes(ledger.index.keyOf(slot));
+    if (decision === "drop" || decision === "lose") ledger.drop(slot);
+    else if (decision !== "keep") ledger.name(key, decision);
+    if (decision === "lose" && ledger.hasLostSince(main)) ledger.name(key, "lost");
   }
 }

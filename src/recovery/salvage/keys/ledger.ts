@@ -10,14 +10,15 @@ import { StoredPair } from "../../../base/proto/fast/stored-pair.js";
 import type { Revision } from "../../../storage/mvcc/index.js";
 import { KeyIndex, NO_ROW } from "../../../storage/mvcc/key-index.js";
 import { RevisionSet } from "../../../storage/mvcc/revision.js";
+import { MISSING_KEY, UNKNOWN_KEY, type KeyFacts } from "../../inference/index.js";
 import type { Marks } from "../file/state.js";
-import type { KeysBefore, KeyState } from "../log/rebuild.js";
+import type { KeysBefore } from "../log/rebuild.js";
 import { FATES, type Fate, type KeyLoss, type LostRevisions } from "../report.js";
 import type { Row, Trust } from "../row.js";
 
 /** The newest row of a key, which may not belong into the new database as it is. */
 export interface Doubt extends Revision {
-  readonly trust: Trust;
+  readonly trust: Exclude<Trust, "stored" | "certain">;
   readonly entry: number | undefined;
   /** CRC-32C of the value. */
   readonly checksum: number;
@@ -79,7 +80,8 @@ export class Ledger {
     });
   }
 
-  #isDoubtful({ trust, main, isDeletion }: Row): boolean {
+  #isDoubtful(row: Row): row is Row & Pick<Doubt, "trust"> {
+    const { trust, main, isDeletion } = row;
     if (trust === "stored" || trust === "certain") return false;
     return trust === "remnant" || (!isDeletion && (trust !== "logged" || main <= this.#marks.scheduled));
   }
@@ -150,21 +152,27 @@ export class Ledger {
     return slot !== NO_ROW && index.isLive(slot) && !this.dropped.has(index.mainOf(slot), index.subOf(slot));
   }
 
+  /** What the newest row of a key says about it. That row must be a put. */
+  factsOf(slot: number): KeyFacts {
+    const { index } = this;
+    const trust = this.doubts.get(slot)?.trust;
+    if (trust === "guessed") return { exists: true };
+    const facts = { exists: true, modRevision: index.mainOf(slot), lease: this.leases.get(slot) ?? 0n };
+    if (trust === "unnumbered") return facts;
+    return { ...facts, createRevision: index.createdOf(slot), version: index.versionOf(slot) };
+  }
+
   /** The keys after `revision`, up to which the rows were added. */
   keysAfter(revision: number): KeysBefore {
     const { index } = this;
     const hasAll = revision >= this.#marks.scheduled;
-    const stateOf = (key: string): KeyState => {
+    const stateOf = (key: string): KeyFacts => {
       const slot = index.findText(key);
-      if (slot === NO_ROW) return hasAll && this.#lastLost === 0 ? "absent" : "unknown";
+      if (slot === NO_ROW) return hasAll && this.#lastLost === 0 ? MISSING_KEY : UNKNOWN_KEY;
       const main = index.mainOf(slot);
-      if (this.doubts.has(slot) || main <= this.#lastHiding) return "unknown";
-      if (!index.isLive(slot)) return hasAll && main > this.#lastLost ? "absent" : "unknown";
-      return {
-        main,
-        lease: this.leases.get(slot) ?? 0n,
-        numbers: { created: index.createdOf(slot), version: index.versionOf(slot) },
-      };
+      if (this.doubts.has(slot) || main <= this.#lastHiding) return UNKNOWN_KEY;
+      if (!index.isLive(slot)) return hasAll && main > this.#lastLost ? MISSING_KEY : UNKNOWN_KEY;
+      return this.factsOf(slot);
     };
     return {
       stateOf,

@@ -3,7 +3,8 @@
  * outcome than the client was told. So the keys that they write are listed, too.
  */
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
-import { hasKey, type KeyRange, type Logged } from "../log/requests.js";
+import { hasKey, type KeyRange } from "../../inference/index.js";
+import type { Logged } from "../log/requests.js";
 import type { Ledger } from "./ledger.js";
 
 export class PendingEntries {
@@ -19,19 +20,19 @@ export class PendingEntries {
   }
 
   /** Call it in the order of the log, after the fates of all keys are known. */
-  see({ txn, puts, deletions, request }: Logged): void {
+  see({ puts, deletions, request }: Logged): void {
     const ledger = this.#ledger;
     const revoked = request.leaseRevoke?.ID;
     if (revoked !== undefined && !this.#areTablesWhole) {
       const later = [...this.#written].filter(([, lease]) => lease === revoked).map(([key]) => key);
       for (const key of [...ledger.keysOf(revoked), ...later]) ledger.name(key, "stale");
     }
-    if (txn === undefined) return;
-    const isNested = [...txn.success, ...txn.failure].some(({ request: each }) => each?.$case === "requestTxn");
+    const { compare = [], success = [], failure = [] } = request.txn ?? {};
+    const isNested = [...success, ...failure].some(({ request: each }) => each?.$case === "requestTxn");
     const isSure =
       this.#areTablesWhole &&
       !isNested &&
-      txn.compare.every((each) => this.#isSure(each)) &&
+      compare.every((each) => this.#isSure(each)) &&
       puts.every(
         ({ key, ignoreValue, ignoreLease }) => !(ignoreValue || ignoreLease) || this.#isKeySure(latin1FromBytes(key)),
       );

@@ -41,7 +41,7 @@ export class LogFacts {
     if (!mayWrite(logged)) return;
     this.#pendingWrites++;
     for (const { key } of logged.puts) this.#pendingKeys.add(latin1FromBytes(key));
-    this.#isDeletionPending ||= logged.txn === undefined || logged.deletions.length > 0;
+    this.#isDeletionPending ||= logged.request.leaseRevoke !== undefined || logged.deletions.length > 0;
   }
 
   /**

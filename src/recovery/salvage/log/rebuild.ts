@@ -4,31 +4,29 @@
  * Where it is not known whether an entry changed anything, it is assumed that it did. So errors can only add revisions, and arriving at the
  * span's last revision proves every assumption.
  */
-import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.js";
+import { equalBytes } from "../../../base/bytes.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../../base/text.js";
 import { decodeKeyValue, encodeKeyValue } from "../../../base/proto/fast/key-value.js";
+import type { PutRequest, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
 import {
-  Compare_CompareResult as Result,
-  type Compare,
-  type PutRequest,
-  type TxnRequest,
-} from "../../../base/proto/generated/etcdserverpb/kv.js";
+  evaluateAll,
+  hasKey,
+  isPut,
+  MISSING_KEY,
+  pathOf,
+  requiredBy,
+  type KeyFacts,
+  type KeyRange,
+  type Truth,
+} from "../../inference/index.js";
 import { contains, type Row } from "../row.js";
-import { hasKey, mayWrite, writesOf, type KeyRange, type Logged } from "./requests.js";
+import { mayWrite, type Logged } from "./requests.js";
 import type { Span } from "./spans.js";
-
-/** A key that exists. `numbers` is undefined where its version and create revision are not known. */
-export interface KeyFacts {
-  readonly main: number;
-  readonly lease: bigint;
-  readonly numbers: { readonly created: number; readonly version: number } | undefined;
-}
-
-export type KeyState = KeyFacts | "absent" | "unknown";
 
 /** The keys before a span. They are in latin1. */
 export interface KeysBefore {
-  stateOf(key: string): KeyState;
+  stateOf(key: string): KeyFacts;
   /** Whether `stateOf` knows every key. */
   readonly isComplete: boolean;
   /** The existing keys that `matches`. */
@@ -39,8 +37,8 @@ export interface KeysBefore {
 
 /** What else decides the outcome of a request. */
 export interface Circumstances {
-  /** Whether permissions or an alarm may have made the server reject the entry. */
-  readonly mayBeRejected: (logged: Logged) => boolean;
+  /** Whether permissions or an alarm may have made the server reject an entry. */
+  readonly mayBeRejected: boolean;
   /** Whether the lease exists at the end of the log's applied entries. */
   readonly hasLease: (id: bigint) => boolean;
   /** Deletions before this revision have no rows any more. */
@@ -91,7 +89,7 @@ class Run {
   readonly #span: Span;
   readonly #before: KeysBefore;
   readonly #around: Circumstances;
-  readonly #changed = new Map<string, KeyState>();
+  readonly #changed = new Map<string, KeyFacts>();
   /** Of the current entry: whether its outcome depends on earlier ones of the span, whether it is assumed, and the keys that it requires to be absent. */
   #hasReadChanged = false;
   #isAssumed = false;
@@ -106,12 +104,8 @@ class Run {
 
   /** Returns false if the entry has several possible outcomes that one revision would not tell apart. */
   apply(logged: Logged): boolean {
-    [this.#hasReadChanged, this.#isAssumed, this.#absent] = [false, this.#around.mayBeRejected(logged), []];
-    const { txn, request, index } = logged;
-    const changes =
-      txn === undefined
-        ? this.#deletions(this.#before.keysOf(request.leaseRevoke!.ID), (_, lease) => lease === request.leaseRevoke!.ID)
-        : this.#changesOf(txn, index, false);
+    [this.#hasReadChanged, this.#isAssumed, this.#absent] = [false, this.#around.mayBeRejected, []];
+    const changes = this.#changesOf(logged);
     if (changes === undefined) return false;
     // After a wrong assumption this entry might have made the revision instead, and the count would still be right.
     if (changes.length === 0) return !(this.hasAssumed && this.#hasReadChanged);
@@ -120,35 +114,42 @@ class Run {
     const [first] = changes as [Change];
     if ("vague" in first && changes.length === 1) {
       this.hasAssumed = true;
-      for (const key of first.vague) this.#changed.set(key, "absent");
+      for (const key of first.vague) this.#changed.set(key, MISSING_KEY);
       return this.revision < this.#around.compacted;
     }
-    return changes.every((change, sub) => this.#record(change, sub, index));
+    return changes.every((change, sub) => this.#record(change, sub, logged.index));
   }
 
-  #changesOf({ compare, success, failure }: TxnRequest, index: number, isNested: boolean): Change[] | undefined {
-    const results = compare.map((each) =>
-      holds(each, each.rangeEnd.length > 0 ? "unknown" : this.#stateOf(latin1FromBytes(each.key))),
-    );
-    let branch = results.includes(false) ? failure : success;
-    if (!results.includes(false) && results.includes(undefined)) {
-      const writing = [success, failure].filter((each) => Object.values(writesOf(each)).flat().length > 0);
-      if (isNested || writing.length !== 1) return undefined;
-      [branch, this.#isAssumed] = [writing[0]!, true];
-      if (branch === success) this.#absent = compare.filter(requiresAbsence).map(({ key }) => latin1FromBytes(key));
-    }
-    const changes: Change[] = [];
-    for (const { request } of branch) {
-      let more: Change[] | undefined = [];
-      if (request?.$case === "requestPut") more = this.#put(request.value, index);
-      else if (request?.$case === "requestDeleteRange")
-        more = this.#delete(request.value, branch.length === 1 && !isNested);
-      else if (request?.$case === "requestTxn") more = this.#changesOf(request.value, index, true);
-      else if (request !== undefined && request.value.revision > 0) this.#isAssumed = true; // it may have been compacted
-      if (more === undefined) return undefined;
-      for (const change of more) changes.push(change);
-    }
-    return changes;
+  #changesOf({ request, index }: Logged): Change[] | undefined {
+    const revoked = request.leaseRevoke?.ID;
+    if (revoked !== undefined) return this.#deletions(this.#before.keysOf(revoked), (_, lease) => lease === revoked);
+    const decisions: Truth[] = [];
+    const { writes, readsAtRevision } = pathOf(request, (txn) => {
+      const succeeds = evaluateAll(txn.compare, (key) => this.#stateOf(latin1FromBytes(key)));
+      decisions.push(succeeds ?? (txn === request.txn ? this.#assume(txn) : undefined));
+      return decisions.at(-1);
+    });
+    if (decisions.includes(undefined)) return undefined;
+    this.#isAssumed ||= readsAtRevision;
+    const created: Uint8Array[] = [];
+    const changes = writes.map((write) => {
+      // Deletions are looked up in the keys before the entry, so they would miss one that it has just created.
+      if (!isPut(write))
+        return created.some((key) => hasKey(write, key)) ? undefined : this.#delete(write, writes.length === 1);
+      if (this.#stateOf(latin1FromBytes(write.key)).exists !== true) created.push(write.key);
+      return this.#put(write, index);
+    });
+    return changes.every((each) => each !== undefined) ? changes.flat() : undefined;
+  }
+
+  /** Assumes that a transaction took the branch that writes. Undefined if both do. */
+  #assume(txn: TxnRequest): Truth {
+    const writesIf = (succeeds: boolean): boolean =>
+      pathOf({ txn }, (each) => (each === txn ? succeeds : undefined)).writes.length > 0;
+    this.#isAssumed = true;
+    if (writesIf(false)) return writesIf(true) ? undefined : false;
+    this.#absent = txn.compare.filter((each) => requiredBy(each)?.value === 0).map(({ key }) => latin1FromBytes(key));
+    return true;
   }
 
   #put(put: PutRequest, index: number): Change[] | undefined {
@@ -165,22 +166,22 @@ class Run {
     const isInRange = (each: Uint8Array): boolean => hasKey(range, each);
     if (range.rangeEnd.length > 0) return this.#deletions(this.#before.select(isInRange), isInRange);
     const key = latin1FromBytes(range.key);
-    const state = this.#stateOf(key);
-    if (state !== "unknown") return state === "absent" ? [] : [{ deleted: key }];
+    const { exists } = this.#stateOf(key);
+    if (exists !== undefined) return exists ? [{ deleted: key }] : [];
     this.#isAssumed = true;
     return isAlone ? [{ deleted: key }] : undefined;
   }
 
-  #deletions(before: readonly string[], matches: (key: Uint8Array, lease: bigint) => boolean): Change[] {
+  #deletions(before: readonly string[], matches: (key: Uint8Array, lease?: bigint) => boolean): Change[] {
     this.#hasReadChanged = true;
     const keys = before.filter((key) => !this.#changed.has(key));
     for (const [key, state] of this.#changed) {
-      if (typeof state !== "string" && matches(bytesFromLatin1(key), state.lease)) keys.push(key);
+      if (state.exists === true && matches(bytesFromLatin1(key), state.lease)) keys.push(key);
     }
     return this.#before.isComplete ? keys.sort().map((deleted) => ({ deleted })) : [{ vague: keys }];
   }
 
-  #stateOf(key: string): KeyState {
+  #stateOf(key: string): KeyFacts {
     this.#hasReadChanged ||= this.#changed.has(key);
     return this.#changed.get(key) ?? this.#before.stateOf(key);
   }
@@ -190,53 +191,22 @@ class Run {
     if ("vague" in change) return false;
     if ("deleted" in change) {
       // Two ranges of one transaction may overlap.
-      if (sub > 0 && this.#changed.get(change.deleted) === "absent") return false;
-      this.#changed.set(change.deleted, "absent");
-      const pair = {
-        key: bytesFromLatin1(change.deleted),
-        value: EMPTY_BYTES,
-        createRevision: 0,
-        modRevision: 0,
-        version: 0,
-        lease: 0n,
-      };
+      if (sub > 0 && this.#changed.get(change.deleted) === MISSING_KEY) return false;
+      this.#changed.set(change.deleted, MISSING_KEY);
+      const pair = { ...KeyValue.create(), key: bytesFromLatin1(change.deleted) };
       this.rows.push({ main, sub, isDeletion: true, stored: encodeKeyValue(pair), trust: "logged", entry });
       return true;
     }
     const { key, value, lease } = change.put;
     const name = latin1FromBytes(key);
-    const state = this.#absent.includes(name) ? "absent" : this.#stateOf(name);
-    const earlier =
-      state === "absent" ? { created: main, version: 0 } : state === "unknown" ? undefined : state.numbers;
-    const numbers = earlier && { created: earlier.created, version: earlier.version + 1 };
-    this.#changed.set(name, { main, lease, numbers });
-    const pair = {
-      key,
-      value,
-      lease,
-      modRevision: main,
-      createRevision: numbers?.created ?? main,
-      version: numbers?.version ?? 1,
-    };
+    const state = this.#absent.includes(name) ? MISSING_KEY : this.#stateOf(name);
+    const { version, createRevision } = state.exists === false ? { version: 0, createRevision: main } : state;
+    const isNumbered = typeof version === "number" && typeof createRevision === "number";
+    const numbers = isNumbered ? { createRevision, version: version + 1 } : undefined;
+    this.#changed.set(name, { exists: true, modRevision: main, lease, ...numbers });
+    const pair = { key, value, lease, modRevision: main, createRevision: main, version: 1, ...numbers };
     const trust = numbers === undefined ? "unnumbered" : "logged";
     this.rows.push({ main, sub, isDeletion: false, stored: encodeKeyValue(pair), trust, entry });
     return true;
   }
-}
-
-function requiresAbsence({ result, rangeEnd, targetUnion: target }: Compare): boolean {
-  return result === Result.EQUAL && rangeEnd.length === 0 && target?.value === 0;
-}
-
-/** Whether a condition on one key holds; undefined if that is not known. */
-export function holds({ result, targetUnion: target }: Compare, state: KeyState): boolean | undefined {
-  if (state === "unknown" || target === undefined) return undefined;
-  if (target.$case === "value") return state === "absent" ? false : undefined;
-  const facts = state === "absent" ? { main: 0, lease: 0n, numbers: { created: 0, version: 0 } } : state;
-  const { main, lease, numbers } = facts;
-  const found = { version: numbers?.version, createRevision: numbers?.created, modRevision: main, lease }[target.$case];
-  if (found === undefined) return undefined;
-  if (result === Result.GREATER) return found > target.value;
-  if (result === Result.LESS) return found < target.value;
-  return (found === target.value) === (result === Result.EQUAL);
 }

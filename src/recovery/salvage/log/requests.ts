@@ -1,12 +1,12 @@
 /** Reads the requests of a log that bear on keys. */
-import { compareBytes, equalBytes } from "../../../base/bytes.js";
 import { CodedError } from "../../../base/errors.js";
-import type { PutRequest, RequestOp, TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import type { LogHistory } from "../../../storage/wal/history.js";
 import type { IndexRange, ReadDependencies } from "../../../storage/wal/index.js";
+import { isPut, pathOf, type KeyRange } from "../../inference/index.js";
 import { readCommitted } from "../../replay/committed-entries.js";
 import type { Pace } from "../pace.js";
 
@@ -16,34 +16,19 @@ export interface SalvageLog {
   readonly history: Pick<LogHistory, "ranges" | "lastIndex" | "restoredAt" | "snapshots" | "termAt">;
 }
 
-/** Keys as a request names them: an empty `rangeEnd` is the one key, and `\0` is no end. */
-export interface KeyRange {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
-
 /** An entry with a request. */
 export interface Logged {
   readonly index: number;
   readonly bytes: number;
   readonly request: InternalRaftRequest;
-  /** A put or a deletion is a transaction without conditions here. Undefined for one that writes nothing, and for other requests. */
-  readonly txn: TxnRequest | undefined;
-  /** What both of its branches would write. */
+  /** What all of its branches would write. */
   readonly puts: readonly PutRequest[];
   readonly deletions: readonly KeyRange[];
 }
 
 /** Whether the entry can make a revision. */
-export function mayWrite({ txn, request }: Logged): boolean {
-  return txn !== undefined || request.leaseRevoke !== undefined;
-}
-
-export function hasKey({ key: low, rangeEnd }: KeyRange, key: Uint8Array): boolean {
-  if (rangeEnd.length === 0) return equalBytes(low, key);
-  return (
-    compareBytes(key, low) >= 0 && ((rangeEnd.length === 1 && rangeEnd[0] === 0) || compareBytes(key, rangeEnd) < 0)
-  );
+export function mayWrite({ puts, deletions, request }: Logged): boolean {
+  return puts.length + deletions.length > 0 || request.leaseRevoke !== undefined;
 }
 
 /** The entries without a gap around a database that has applied `index`; undefined if the log does not meet it. */
@@ -85,19 +70,9 @@ export class RequestReader {
 function loggedOf({ type, index, data }: Entry): Logged | undefined {
   const request = type === EntryType.normal && data.length > 0 ? maybeRequest(data) : undefined;
   if (request === undefined) return undefined;
-  const { put, deleteRange } = request;
-  let { txn } = request;
-  if (put !== undefined) txn = only({ $case: "requestPut", value: put });
-  if (deleteRange !== undefined) txn = only({ $case: "requestDeleteRange", value: deleteRange });
-  const { puts, deletions } = writesOf([...(txn?.success ?? []), ...(txn?.failure ?? [])]);
-  return {
-    index,
-    bytes: data.length,
-    request,
-    txn: puts.length + deletions.length > 0 ? txn : undefined,
-    puts,
-    deletions,
-  };
+  const { writes } = pathOf(request);
+  const deletions = writes.filter((write) => "rangeEnd" in write);
+  return { index, bytes: data.length, request, puts: writes.filter(isPut), deletions };
 }
 
 function maybeRequest(data: Uint8Array): InternalRaftRequest | undefined {
@@ -108,20 +83,4 @@ function maybeRequest(data: Uint8Array): InternalRaftRequest | undefined {
     if (error instanceof CodedError) return undefined; // no server has applied it
     throw error;
   }
-}
-
-function only(request: RequestOp["request"]): TxnRequest {
-  return { compare: [], success: [{ request }], failure: [] };
-}
-
-/** Everything that operations may write, with both branches of nested transactions. */
-export function writesOf(operations: readonly RequestOp[]): Pick<Logged, "puts" | "deletions"> {
-  const [puts, deletions]: [PutRequest[], KeyRange[]] = [[], []];
-  const add = ({ request }: RequestOp): void => {
-    if (request?.$case === "requestPut") puts.push(request.value);
-    else if (request?.$case === "requestDeleteRange") deletions.push(request.value);
-    else if (request?.$case === "requestTxn") [...request.value.success, ...request.value.failure].forEach(add);
-  };
-  operations.forEach(add);
-  return { puts, deletions };
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { SeededRandom } from "../../../base/testing/seeded-random.js";
 import { textOf } from "../../../server/member/testing/fixture.js";
+import { op, txnRequest } from "../../../storage/mvcc/testing/requests.js";
 import { BACKUP, UndoFixture } from "../testing/fixture.js";
 import { changesIn } from "../timeline.js";
 import { SpanSet } from "./span-set.js";
@@ -92,6 +93,22 @@ for (const isPlain of [false, true]) {
     );
   });
 }
+
+test("the put of a transaction that failed for a read at a future revision is not taken for an old value", async () => {
+  const f = await UndoFixture.start();
+  await f.purge();
+  await f.put("a", "old");
+  const txn = txnRequest({ success: [op.put("a", "rejected"), op.range("a", "", { revision: 1_000_000 })] });
+  await assert.rejects(f.wait(f.member.writes.txn(txn)), { code: "MVCC_FUTURE_REVISION" });
+  await f.put("a", "new");
+  const { index } = f;
+  await f.compact();
+  await f.withDeduced(undefined, (timeline) => {
+    const { steps } = timeline.locate({ from: { index }, to: { index } }, "");
+    const { before } = [...changesIn(timeline, steps, () => true)][0]!;
+    assert.ok(typeof before === "object" && (before.doubt !== undefined || textOf(before.value) === "old"));
+  });
+});
 
 test("a set of spans joins those that overlap or touch", () => {
   const spans = new SpanSet();

@@ -3,11 +3,7 @@
  * revisions that the pass before has found.
  */
 import { equalBytes } from "../../../base/bytes.js";
-import {
-  Compare_CompareResult as CompareResult,
-  type Compare,
-  type PutRequest,
-} from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { Compare, PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
@@ -16,15 +12,8 @@ import {
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { latin1FromBytes } from "../../../base/text.js";
 import { spanOf, type KeySpan } from "../../../storage/mvcc/index.js";
-import {
-  pathThrough,
-  writingBranches,
-  type Guess,
-  type Interval,
-  type KeyFacts,
-  type Path,
-  type Write,
-} from "./conditions.js";
+import { isPut, MISSING_KEY, requiredBy, type Bounds } from "../../../recovery/inference/index.js";
+import { likelyPath, writingBranches, type Action, type LikelyFacts, type LikelyPath } from "./conditions.js";
 import { MISSING, type KeyRecord, type KnownKeys, type StoredRecord } from "./known-keys.js";
 import { Evidence, type RevisionBounds } from "./revision-bounds.js";
 import { SpanSet } from "./span-set.js";
@@ -46,7 +35,12 @@ export interface BlindDeletion {
   readonly span: KeySpan | undefined;
 }
 
-const ZERO: Interval = [0, 0];
+/** The likely answer to a question. */
+interface Guess {
+  readonly holds: boolean;
+  readonly isCertain: boolean;
+}
+
 const NO: Guess = { holds: false, isCertain: true };
 const YES: Guess = { holds: true, isCertain: true };
 const LIKELY: Guess = { holds: true, isCertain: false };
@@ -107,13 +101,13 @@ export class LogPass {
     if (request.leaseGrant !== undefined) this.#onGrant(request.leaseGrant.ID, request.header?.ID ?? 0n);
     for (const compare of request.txn?.compare ?? []) this.#contest(compare);
     const hasChanged = this.#options.bounds.hasChanged(position);
-    let path = this.#pathOf(request);
+    let path = likelyPath(request, (key) => this.#factsOf(key));
     if (hasChanged === true && request.txn !== undefined && !this.#changes(path.writes).holds) {
-      path = pathThrough(request.txn, (key) => this.#factsOf(key), true);
+      path = likelyPath(request, (key) => this.#factsOf(key), true);
     }
-    const accepted = this.#accepts(request, path.writes);
+    const accepted = this.#accepts(request, path);
     const changes = this.#changes(path.writes);
-    const branches = request.txn === undefined ? 1 : writingBranches(request.txn);
+    const branches = writingBranches(request);
     const isKnown = path.isCertain && accepted.isCertain;
     const isCertain = branches === 0 || (isKnown && changes.isCertain) || (path.isCertain && changes === NO);
     const holds = accepted.holds && changes.holds;
@@ -123,15 +117,6 @@ export class LogPass {
     if (!foundNothing && !(hasChanged ?? accepted.holds)) return;
     const isProven = isKnown || (hasChanged === true && (path.isCertain || branches === 1));
     await this.#carryOut(path, isProven, foundNothing);
-  }
-
-  #pathOf({ put, deleteRange, leaseRevoke, txn }: InternalRaftRequest): Path {
-    if (txn !== undefined) return pathThrough(txn, (key) => this.#factsOf(key));
-    const writes: Write[] = [];
-    if (put !== undefined) writes.push({ kind: "put", put });
-    if (deleteRange !== undefined) writes.push({ kind: "delete", range: deleteRange });
-    if (leaseRevoke !== undefined) writes.push({ kind: "revoke", lease: leaseRevoke.ID });
-    return { writes, met: [], isCertain: true };
   }
 
   /** If a client takes a key for missing, the first write of it in the log may have been the outdated one. */
@@ -159,48 +144,44 @@ export class LogPass {
   }
 
   /** Whether the server accepted the request. */
-  #accepts({ header }: InternalRaftRequest, writes: readonly Write[]): Guess {
+  #accepts({ header }: InternalRaftRequest, { writes, readsAtRevision }: LikelyPath): Guess {
     const alarms = [...this.#alarms.values()];
     if (alarms.includes(AlarmType.CORRUPT)) return NO;
-    let guess = this.#options.hasAuth && header?.username !== "root" ? LIKELY : YES;
-    for (const write of writes) {
-      if (write.kind !== "put") continue;
-      const { key, lease, ignoreValue, ignoreLease } = write.put;
+    let guess = readsAtRevision || (this.#options.hasAuth && header?.username !== "root") ? LIKELY : YES;
+    for (const { key, lease, ignoreValue, ignoreLease } of writes.filter(isPut)) {
       const facts = ignoreValue || ignoreLease ? this.#factsOf(key) : undefined;
       if (alarms.includes(AlarmType.NOSPACE) || this.hasRevoked(lease)) return NO;
-      if (facts?.value === "missing") return facts.isCertain ? NO : UNLIKELY;
-      if ((lease !== 0n && !this.#leases.has(lease)) || facts?.version[0] === 0 || facts?.isCertain === false)
-        guess = LIKELY;
+      if (facts?.exists === false) return facts.isCertain ? NO : UNLIKELY;
+      const mayBeMissing = facts !== undefined && !(facts.exists === true && facts.isCertain);
+      if (mayBeMissing || (lease !== 0n && !this.#leases.has(lease))) guess = LIKELY;
     }
     return guess;
   }
 
   /** Whether the writes change a key. */
-  #changes(writes: readonly Write[]): Guess {
+  #changes(writes: readonly Action[]): Guess {
     let guess = NO;
     for (const write of writes) {
-      if (write.kind === "put") return YES;
+      if (isPut(write)) return YES;
       for (const record of this.#targetsOf(write)) {
         if (this.#exists(record) && record.doubt === undefined) return YES;
         if (this.#exists(record)) guess = LIKELY;
         else if (record.doubt === "request" && guess === NO) guess = UNLIKELY;
       }
-      if (this.#isBlind(write)) guess = write.kind === "delete" || guess === LIKELY ? LIKELY : UNLIKELY;
+      if (this.#isBlind(write)) guess = "key" in write || guess === LIKELY ? LIKELY : UNLIKELY;
     }
     return guess;
   }
 
-  #targetsOf(write: Exclude<Write, { kind: "put" }>): Iterable<StoredRecord> {
-    return write.kind === "revoke"
-      ? this.keys.leasedTo(write.lease)
-      : this.keys.within(spanOf(write.range.key, write.range.rangeEnd));
+  #targetsOf(write: Exclude<Action, PutRequest>): Iterable<StoredRecord> {
+    return "ID" in write ? this.keys.leasedTo(write.ID) : this.keys.within(spanOf(write.key, write.rangeEnd));
   }
 
   /** Whether the write may delete a key without a record. */
-  #isBlind(write: Exclude<Write, { kind: "put" }>): boolean {
+  #isBlind(write: Exclude<Action, PutRequest>): boolean {
     if (this.#isComplete) return false;
-    if (write.kind === "revoke") return !this.#leases.has(write.lease) || this.#mayBeOlder.has(write.lease);
-    const { key, rangeEnd } = write.range;
+    if ("ID" in write) return !this.#leases.has(write.ID) || this.#mayBeOlder.has(write.ID);
+    const { key, rangeEnd } = write;
     return rangeEnd.length === 0 ? this.#stateOf(key) === "unknown" : !this.deleted.covers(spanOf(key, rangeEnd));
   }
 
@@ -221,49 +202,41 @@ export class LogPass {
       : "unknown";
   }
 
-  #factsOf(key: Uint8Array): KeyFacts {
+  #factsOf(key: Uint8Array): LikelyFacts {
     const state = this.#stateOf(key);
     const { bounds } = this.#options;
     if (state === "unknown") {
-      const older: Interval = [0, bounds.high(0)];
-      return {
-        modRevision: older,
-        createRevision: older,
-        version: older,
-        value: undefined,
-        lease: undefined,
-        isCertain: true,
-      };
+      const older: Bounds = [0, bounds.high(0)];
+      return { modRevision: older, createRevision: older, version: older, isCertain: true };
     }
     const isCertain = state === "missing" || state.doubt === undefined;
-    if (state === "missing" || !state.exists) {
-      return { modRevision: ZERO, createRevision: ZERO, version: ZERO, value: "missing", lease: 0n, isCertain };
-    }
+    if (state === "missing" || !state.exists) return { ...MISSING_KEY, isCertain };
     const { revision, value, lease } = state;
     const position = this.positionOf(state.step);
     const isOld = state.doubt === "backup";
-    const modRevision: Interval =
+    const modRevision: Bounds =
       position === 0
         ? [revision, isOld ? bounds.high(0) : revision]
         : [Math.max(bounds.low(position), state.revisionAbove + 1), bounds.high(position)];
-    const intervalOf = (known: number): Interval => (known === 0 || isOld ? [1, modRevision[1]] : [known, known]);
-    const [createRevision, version] = [intervalOf(state.createRevision), intervalOf(state.version)];
-    return { modRevision, createRevision, version, value: isOld ? undefined : value, lease, isCertain };
+    const boundsOf = (known: number): Bounds => (known === 0 || isOld ? [1, modRevision[1]] : known);
+    const [createRevision, version] = [boundsOf(state.createRevision), boundsOf(state.version)];
+    return { exists: true, modRevision, createRevision, version, value: isOld ? undefined : value, lease, isCertain };
   }
 
   /** @param foundNothing the revisions show that no key was deleted */
-  async #carryOut(path: Path, isProven: boolean, foundNothing: boolean): Promise<void> {
+  async #carryOut(path: LikelyPath, isProven: boolean, foundNothing: boolean): Promise<void> {
     const doubt = isProven ? undefined : "request";
-    for (const { key, rangeEnd, result, targetUnion: target } of path.met) {
-      if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || target?.$case !== "modRevision") continue;
-      const record = target.value === 0 ? undefined : this.#recordOf(key);
+    for (const compare of path.met) {
+      const required = requiredBy(compare);
+      if (required?.field !== "modRevision" || required.value === 0) continue;
+      const record = this.#recordOf(compare.key);
       const maker = record?.exists === true ? this.positionOf(record.step) : 0;
       if (maker === 0 || !(record!.isChained || (isProven && record!.doubt === undefined))) continue;
-      this.evidence.addAnchor(maker, target.value, "compare");
+      this.evidence.addAnchor(maker, required.value, "compare");
     }
     for (const write of path.writes) {
-      if (write.kind === "put") {
-        await this.#set(write.put.key, { ...this.#afterPut(write.put, path, isProven), doubt });
+      if (isPut(write)) {
+        await this.#set(write.key, { ...this.#afterPut(write, path, isProven), doubt });
         continue;
       }
       const isBlind = !foundNothing && this.#isBlind(write);
@@ -273,20 +246,24 @@ export class LogPass {
         const previous = foundNothing ? "missing" : previousOf(record, compared);
         await this.#set(record.key, { ...MISSING, doubt, previous, ...chainOf(record, compared, isProven) });
       }
-      const span = write.kind === "delete" ? spanOf(write.range.key, write.range.rangeEnd) : undefined;
-      if (write.kind === "revoke") {
-        this.#leases.set(write.lease, false);
-        this.#mayBeOlder.delete(write.lease);
-        this.keys.forgetLease(write.lease);
+      const span = "key" in write ? spanOf(write.key, write.rangeEnd) : undefined;
+      if ("ID" in write) {
+        this.#leases.set(write.ID, false);
+        this.#mayBeOlder.delete(write.ID);
+        this.keys.forgetLease(write.ID);
       } else if (span!.end === undefined) {
-        if (isBlind) await this.#set(write.range.key, { ...MISSING, doubt });
+        if (isBlind) await this.#set(write.key, { ...MISSING, doubt });
         continue;
       } else if (isProven) this.deleted.add(span!);
       if (isBlind) this.blindDeletions.push({ position: this.#position, span });
     }
   }
 
-  #afterPut({ key, value, lease, ignoreValue, ignoreLease }: PutRequest, path: Path, isProven: boolean): KeyRecord {
+  #afterPut(
+    { key, value, lease, ignoreValue, ignoreLease }: PutRequest,
+    path: LikelyPath,
+    isProven: boolean,
+  ): KeyRecord {
     const state = this.#stateOf(key);
     const compared = comparedIn(path, key);
     const old = typeof state === "string" ? undefined : state;
@@ -318,12 +295,11 @@ export class LogPass {
 type Compared = Partial<Record<"modRevision" | "createRevision" | "version", number>>;
 
 /** The numbers that a key had, according to the conditions that were met. */
-function comparedIn({ met }: Path, key: Uint8Array): Compared {
+function comparedIn({ met }: LikelyPath, key: Uint8Array): Compared {
   const compared: Compared = {};
-  for (const { key: other, rangeEnd, result, targetUnion: target } of met) {
-    if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || !equalBytes(key, other)) continue;
-    if (target !== undefined && target.$case !== "value" && target.$case !== "lease")
-      compared[target.$case] = target.value;
+  for (const compare of met) {
+    const required = requiredBy(compare);
+    if (required !== undefined && equalBytes(key, compare.key)) compared[required.field] = required.value;
   }
   return compared;
 }

@@ -42,7 +42,7 @@ export const BACKUP = "/data/backup.db";
 export type Selection = Partial<Pick<PlanOptions, "points" | "prefix" | "namespace" | "base" | "onProgress">>;
 
 /** A state as text: the value, with its doubt in brackets. */
-export function stateText(state: KeyState): string {
+function stateText(state: KeyState): string {
   if (typeof state === "string") return state;
   return state.doubt === undefined ? textOf(state.value) : `${textOf(state.value)} (${state.doubt})`;
 }

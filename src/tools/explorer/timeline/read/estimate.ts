@@ -1,28 +1,27 @@
 /**
  * Estimates what a request did from the requests before it. A log has no results, so a request is presumed to be accepted, and a condition to be
- * met unless it takes a key for missing that exists.
+ * met unless it is ruled out by whether its key exists.
  */
 import { compareBytes, EMPTY_BYTES } from "../../../../base/bytes.js";
+import type { Compare } from "../../../../base/proto/generated/etcdserverpb/kv.js";
 import {
-  type Compare,
-  Compare_CompareResult as CompareResult,
-  type DeleteRangeRequest,
-  type PutRequest,
-  type RequestOp,
-  type TxnRequest,
-} from "../../../../base/proto/generated/etcdserverpb/kv.js";
-import type { InternalRaftRequest } from "../../../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { type Span, spanOfKey, spanOfRange } from "../../../history/key-span.js";
+  evaluate,
+  MISSING_KEY,
+  pathOf,
+  requiredBy,
+  type KeyFacts,
+  type KeyRequest,
+  type Write,
+} from "../../../../recovery/inference/index.js";
+import { spanOfWrite } from "../../../history/key-span.js";
 import { Change, commonPrefix, keyOf } from "./change.js";
 import type { LiveKeys } from "./live-keys.js";
 
-/** The parts of a request that can change keys. */
-export type KeyRequest = Pick<InternalRaftRequest, "put" | "deleteRange" | "txn" | "leaseRevoke">;
-
-type Write = PutRequest | DeleteRangeRequest;
+const POSITIVE = [1, Infinity] as const;
+const LIVE_KEY: KeyFacts = { exists: true, version: POSITIVE, createRevision: POSITIVE, modRevision: POSITIVE };
 
 /** Applies the request to `keys`. Undefined for one that cannot change any. */
-export function estimate(keys: LiveKeys, index: number, request: Partial<KeyRequest>): Change | undefined {
+export function estimate(keys: LiveKeys, index: number, request: KeyRequest): Change | undefined {
   const { put, deleteRange, txn, leaseRevoke } = request;
   const effects = new Effects(keys, index);
   const single = put ?? deleteRange;
@@ -30,37 +29,23 @@ export function estimate(keys: LiveKeys, index: number, request: Partial<KeyRequ
     effects.limitTo([single]);
     effects.write(single);
   } else if (txn !== undefined) {
-    const possible = writesOf(txn, ({ success, failure }) => [...success, ...failure]);
+    const possible = pathOf(request).writes;
     if (possible.length === 0) return undefined;
     effects.limitTo(possible);
-    const branchOf = ({ compare, success, failure }: TxnRequest): RequestOp[] =>
-      compare.every((each) => mayHold(keys, each)) ? success : failure;
-    for (const write of writesOf(txn, branchOf)) effects.write(write);
+    const { writes } = pathOf(request, ({ compare }) => compare.every((each) => mayHold(keys, each)));
+    for (const write of writes) effects.write(write);
   } else if (leaseRevoke !== undefined) effects.revoke(leaseRevoke.ID);
   else return undefined;
   return effects.end();
 }
 
-function writesOf(txn: TxnRequest, operationsOf: (txn: TxnRequest) => readonly RequestOp[]): Write[] {
-  const writes: Write[] = [];
-  for (const { request } of operationsOf(txn)) {
-    if (request?.$case === "requestPut" || request?.$case === "requestDeleteRange") writes.push(request.value);
-    else if (request?.$case === "requestTxn") writes.push(...writesOf(request.value, operationsOf));
-  }
-  return writes;
-}
-
-function mayHold(keys: LiveKeys, { key, rangeEnd, result, targetUnion: target }: Compare): boolean {
-  if (result !== CompareResult.EQUAL || rangeEnd.length > 0 || typeof target?.value !== "number") return true;
-  if (target.value === 0) return !keys.has(key);
-  if (keys.has(key)) return true;
-  if (keys.isComplete) return false;
-  keys.put(key, undefined); // the client has read it, so it is older than the log
+function mayHold(keys: LiveKeys, compare: Compare): boolean {
+  const isLive = keys.has(compare.key);
+  if (isLive || keys.isComplete) return evaluate(compare, () => (isLive ? LIVE_KEY : MISSING_KEY)) ?? true;
+  // The client has read the key, so it is older than the log.
+  if ((requiredBy(compare)?.value ?? 0) !== 0) keys.put(compare.key, undefined);
   return true;
 }
-
-const spanOf = (write: Write): Span =>
-  "rangeEnd" in write ? spanOfRange(write.key, write.rangeEnd) : spanOfKey(write.key);
 
 class Effects {
   readonly #keys: LiveKeys;
@@ -80,11 +65,11 @@ class Effects {
     change.low = first.key;
     if (writes.length === 1) {
       change.kind = !("rangeEnd" in first) ? "put" : first.rangeEnd.length === 0 ? "delete" : "range";
-      if (change.kind === "range") change.high = spanOf(first).high ?? EMPTY_BYTES;
+      if (change.kind === "range") change.high = spanOfWrite(first).high ?? EMPTY_BYTES;
       return;
     }
     let end: Uint8Array | undefined = EMPTY_BYTES;
-    for (const { low, high } of writes.map(spanOf)) {
+    for (const { low, high } of writes.map(spanOfWrite)) {
       if (compareBytes(low, change.low) < 0) change.low = low;
       if (high === undefined || (end !== undefined && compareBytes(high, end) > 0)) end = high;
     }
@@ -98,7 +83,7 @@ class Effects {
       else change.creates++;
       this.#note(write.key);
     } else if (write.rangeEnd.length > 0) {
-      keys.deleteSpan(spanOf(write), (key) => this.#onDeleted(key));
+      keys.deleteSpan(spanOfWrite(write), (key) => this.#onDeleted(key));
       change.isBlind = change.deletes === 0;
       change.isLowerBound = !keys.isComplete;
     } else {

@@ -6,6 +6,7 @@ import { decodePut } from "../../../../base/proto/fast/put.js";
 import { decodeTxn } from "../../../../base/proto/fast/txn.js";
 import { decodeRaftRequest } from "../../../../base/proto/raft-request.js";
 import { EntryType } from "../../../../base/proto/raft.js";
+import type { KeyRequest } from "../../../../recovery/inference/index.js";
 import {
   IgnoringReceiver,
   LogReader,
@@ -21,7 +22,7 @@ import type { MemberNames } from "../../../history/member-names.js";
 import type { ExplorerDependencies } from "../../dependencies.js";
 import type { DamageView } from "../views.js";
 import type { ChangeTable } from "./change-table.js";
-import { estimate, type KeyRequest } from "./estimate.js";
+import { estimate } from "./estimate.js";
 import { LiveKeys } from "./live-keys.js";
 import type { Pace } from "./pace.js";
 import { TimeAccuracy } from "./time-accuracy.js";
@@ -153,7 +154,7 @@ function keyRequestOf(
   bytes: Uint8Array,
   dataStart: number,
   dataEnd: number,
-): Partial<KeyRequest> | undefined {
+): KeyRequest | undefined {
   if (kind === RequestField.put) {
     const put = decodePut(bytes, start, end);
     if (put !== undefined) return { put };

@@ -1,0 +1,7 @@
+/**
+ * Infers what a log entry did when the keys before it are known only in part. A log has requests, but no results.
+ *
+ * Invariant: whatever is called true or false here is so for the applier in `storage/mvcc`. Each caller has its own policy for what is unknown.
+ */
+export * from "./compares.js";
+export * from "./writes.js";

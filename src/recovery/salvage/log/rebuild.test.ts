@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
+import { op, putRequest, txnRequest } from "../../../storage/mvcc/testing/requests.js";
+import { MISSING_KEY } from "../../inference/index.js";
+import { END, FIRST } from "../row.js";
+import { rebuildRows } from "./rebuild.js";
+
+test("a key that one transaction creates and deletes is not rebuilt as an existing key", () => {
+  const rowCount = (...success: RequestOp[]): number | undefined => {
+    const request = { ...InternalRaftRequest.create(), txn: txnRequest({ success }) };
+    const entries = [{ index: 1, bytes: 0, request, puts: [putRequest("b")], deletions: [] }];
+    const holes = [{ from: FIRST, to: END }];
+    const span = { afterIndex: 0, lastIndex: 1, afterRevision: 1, lastRevision: 2, holes, entries };
+    const before = { stateOf: () => MISSING_KEY, isComplete: true, select: () => [], keysOf: () => [] };
+    return rebuildRows(span, [], before, { mayBeRejected: false, hasLease: () => false, compacted: 0 })?.length;
+  };
+  assert.equal(rowCount(op.delete("a", "\0"), op.put("b")), 1);
+  assert.equal(rowCount(op.put("b"), op.delete("a", "\0")), undefined);
+});

@@ -15,9 +15,10 @@ import {
   timePassesUntil,
   type RunningMember,
 } from "../../server/member/testing/fixture.js";
+import { decodeMeta } from "../../storage/bolt/format.js";
 import { lossLines, salvageJson, withSalvage, type SalvageReport } from "./index.js";
 import { checkReport, PAGE, purgeLog, runCampaign, salvageDb } from "./testing/campaign.js";
-import { DB, OPTIONS, serve, type Served } from "./testing/origin.js";
+import { DB, OPTIONS, randomOrigin, serve, type Served } from "./testing/origin.js";
 
 const BACKUP = "/backup.db";
 const name = (prefix: string, i: number): string => `${prefix}/${String(i).padStart(3, "0")}`;
@@ -275,6 +276,31 @@ test("without any list of the buckets the keys are found, and the first line say
   assert.equal(loss!.opensAccess, true);
   assert.match(lossLines(loss!)[0]!, /^AUTHENTICATION IS OFF/);
   assert.equal(await isAuthOn(disk), false);
+});
+
+test("an old root whose pages were used again does not pass for a whole state, with or without the meta pages", async () => {
+  const origin = await randomOrigin(14); // its third newest root points to the keys of the second newest
+  const roots = [0, 1].map((id) => {
+    const decoded = decodeMeta(origin.disk.readAll(DB).subarray(id * PAGE));
+    assert.ok(decoded.kind === "meta");
+    return decoded.meta.root;
+  });
+  for (const pages of [roots, [0, 1, ...roots]]) {
+    const disk = origin.disk.copy();
+    zeroPages(disk, (_, id) => pages.includes(id));
+    const report = await salvageDb(disk);
+    checkReport(report, origin.served, await serve(disk));
+    assert.match(lossLines(report.loss!).join("\n"), /those of an earlier transaction/);
+  }
+});
+
+test("a put that repeats one from before the log does not hide a lost deletion", async () => {
+  const { disk, served } = await randomOrigin(36); // its log deletes k73, and then repeats an old put of k82
+  await purgeLog(disk, 1);
+  zeroPages(disk, (page) => page.readUint16LE(8) === 1);
+  const report = await salvageDb(disk);
+  checkReport(report, served, await serve(disk));
+  assert.ok(keysWith(report, "stale").includes("k73"));
 });
 
 test("after random damage every key that differs is in the report", async () => {

@@ -8,13 +8,14 @@ import type { DatabaseFacts } from "../../storage/data-directory/index.js";
 import { BUCKETS, mainOf } from "../../storage/mvcc/index.js";
 import { replay, type ReplayDependencies } from "../replay/replay.js";
 import { SalvageError } from "./errors.js";
-import type { State } from "./file/state.js";
+import { hasTree, type State } from "./file/state.js";
 import { survey, type Survey } from "./file/survey.js";
 import { rangeAround, RequestReader, type SalvageLog } from "./log/requests.js";
 import { Pace, type OnSalvageProgress } from "./pace.js";
 import { makePlan, type Plan } from "./plan.js";
 import type { SalvageReport } from "./report.js";
 import { keyLossJson } from "./report-text.js";
+import type { Row } from "./row.js";
 import { findBase, readSource } from "./sources.js";
 import type { KnownCluster } from "./tables.js";
 
@@ -77,7 +78,7 @@ export async function withSalvage<Value>(
   try {
     const { path, log, cluster } = options;
     const pace = new Pace(d.clock, options.onProgress);
-    const found = await surveyFile(await open(path), options, pace);
+    const found = await surveyFile(d, await open(path), options, pace);
     const sources: State[] = [];
     for (const source of options.sources ?? [])
       sources.push(await readSource(await open(source), found.state, cluster, pace));
@@ -104,11 +105,25 @@ function isContinued(log: SalvageLog | undefined, index: number): boolean {
   );
 }
 
-async function surveyFile(file: DiskFile, { path, log }: SalvageOptions, pace: Pace): Promise<Survey> {
-  const found = await survey(new DamagedFile(file, path, await file.size()), pace, (index) => isContinued(log, index));
+async function surveyFile(
+  d: SalvageDependencies,
+  file: DiskFile,
+  { path, log }: SalvageOptions,
+  pace: Pace,
+): Promise<Survey> {
+  const mayBeLater = async (row: Row, index: number): Promise<boolean> => {
+    const range = log?.history.ranges.at(-1);
+    return range !== undefined && new RequestReader(d, log!.walFolder, range, pace).mayHaveMade(row, index + 1);
+  };
+  const found = await survey(
+    new DamagedFile(file, path, await file.size()),
+    pace,
+    (index) => isContinued(log, index),
+    mayBeLater,
+  );
   if (log === undefined) return found;
   const isBeforeLog = found.age === "outdated" && found.state.index + 1 < (log.history.ranges.at(-1)?.low ?? 0);
-  if (found.age !== "none" && !isBeforeLog) return found;
+  if (hasTree(found.state) && !isBeforeLog) return found;
   // It is not known how far the file had applied the log. The new one counts as having applied all of it, so that no entry is applied twice.
   const { lastIndex, termAt } = log.history;
   return { ...found, state: { ...found.state, index: lastIndex, term: termAt(lastIndex) ?? 0 } };

@@ -190,6 +190,11 @@ export async function readState(file: DamagedFile, root: Root, pace: Pace, phase
   return { ...rest, file, leaves, gaps, leafDepth, revision, damage, used };
 }
 
+/** Whether the state has a tree of keys. If not, all rows are from a scan, and neither its index nor its last compaction is known. */
+export function hasTree({ scheduled }: State): boolean {
+  return scheduled !== Infinity;
+}
+
 /** The page of a leaf, which is lent. */
 export function pageOf(file: DamagedFile, { page }: Pick<Leaf, "page">): Page {
   return typeof page === "number" ? file.lendAgain(page) : page;

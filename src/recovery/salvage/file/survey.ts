@@ -7,7 +7,7 @@ import type { DamagedFile } from "../../../storage/bolt/salvage/damaged-file.js"
 import { BUCKETS, type Revision } from "../../../storage/mvcc/index.js";
 import { SalvageError } from "../errors.js";
 import type { Pace } from "../pace.js";
-import { after, END, FIRST, hasOnlyRows, isBefore, revisionOf, type Stretch } from "../row.js";
+import { after, END, FIRST, hasOnlyRows, isBefore, revisionOf, rowsOf, type Row, type Stretch } from "../row.js";
 import { leavesOfOldRoots } from "./old-roots.js";
 import { pageOf, readRoot, readState, type Gap, type PageDamage, type Root, type State } from "./state.js";
 import { isTableRow } from "./table.js";
@@ -29,7 +29,7 @@ export interface Orphan extends Stretch {
  * - `newest`: that of the last transaction
  * - `unproven`: probably that one, but a meta page is damaged
  * - `earlier`: an earlier one, which the log continues
- * - `outdated`: an earlier one, which it does not. Later rows are in orphans, and later changes of the small buckets are lost
+ * - `outdated`: an earlier one, which it does not, or whose tree cannot be trusted. The other rows are in orphans, and later changes of the small buckets are lost
  * - `none`: none. All rows are in orphans, and the small buckets are lost
  */
 export type Age = "newest" | "unproven" | "earlier" | "outdated" | "none";
@@ -53,9 +53,15 @@ export interface Survey {
 
 /**
  * @param isContinued whether a log has the entries after a state that has applied `index`
+ * @param mayBeLater whether an entry after `index` may have made a row
  * @throws SalvageError `SALVAGE_NOTHING`
  */
-export async function survey(file: DamagedFile, pace: Pace, isContinued: (index: number) => boolean): Promise<Survey> {
+export async function survey(
+  file: DamagedFile,
+  pace: Pace,
+  isContinued: (index: number) => boolean,
+  mayBeLater: (row: Row, index: number) => Promise<boolean>,
+): Promise<Survey> {
   const roots = file.metas.map(({ root }) => readRoot(file, root));
   const damage = [...metaDamage(file), ...otherDamage(file), ...roots.slice(0, 1).filter((root) => "detail" in root)];
   const [first, second] = roots.filter((root) => "tables" in root);
@@ -73,16 +79,28 @@ export async function survey(file: DamagedFile, pace: Pace, isContinued: (index:
     [state, previous, age] = [previous, undefined, "earlier"];
   }
   const free = age === "newest" ? file.freePages(file.metas[0]!) : undefined;
-  const scanned = await scan(state, free, age !== "newest" || state.damage.length > 0, pace);
+  let scanned = await scan(state, free, age !== "newest" || state.damage.length > 0, pace);
   if (age === "none" && scanned.orphans.length === 0) {
     throw new SalvageError(
       "SALVAGE_NOTHING",
       `${file.path} has no readable page with keys: it is no database, or nothing is left of it`,
     );
   }
-  const end = endOf(state);
+  const last = lastRowOf(state);
+  const end = last === undefined ? FIRST : after(last);
   if (age === "unproven" && scanned.orphans.some(({ to }) => isBefore(end, to) && to.main > state.revision))
     age = "earlier";
+  if (first === undefined && root !== undefined) {
+    // The pages below an old root may have been used again for a later tree, which passes every check of a page.
+    if (
+      age === "earlier" ||
+      lacksFirstRows(state, scanned.orphans) ||
+      (last && (await mayBeLater(last, state.index)))
+    ) {
+      [state, age] = [{ ...emptyState(file), tables: root.tables }, "outdated"];
+      scanned = await scan(state, undefined, true, pace);
+    }
+  }
   if (age === "earlier" && !isContinued(state.index)) [state, age] = [withOpenEnd(state, end), "outdated"];
   return { ...scanned, state, age, previous, damage, areOrphansCurrent: free !== undefined };
 }
@@ -138,12 +156,17 @@ function emptyState(file: DamagedFile): State {
   };
 }
 
-/** The revision after the last row that can be reached. */
-function endOf({ file, leaves }: State): Revision {
+/** Whether rows that no compaction has removed come before the tree, which is then only a part of a later one. */
+function lacksFirstRows({ leaves, gaps, scheduled }: State, orphans: readonly Orphan[]): boolean {
+  return (
+    gaps[0]?.position !== 0 && orphans.some(({ from }) => from.main > scheduled && isBefore(from, leaves[0] ?? END))
+  );
+}
+
+/** The last row that can be reached. */
+function lastRowOf({ file, leaves }: State): Row | undefined {
   const last = leaves.at(-1);
-  if (last === undefined) return FIRST;
-  const page = pageOf(file, last);
-  return after(revisionOf(page.keyAt(page.count - 1)));
+  return last && rowsOf(pageOf(file, last).copy(), "stored").at(-1);
 }
 
 /** An earlier state lacks the newest rows. A commit never divides a revision. */

@@ -21,7 +21,7 @@ import {
   type Stretch,
   type Trust,
 } from "../row.js";
-import { leavesUpTo, pageOf, type Gap, type Leaf, type State } from "./state.js";
+import { hasTree, leavesUpTo, pageOf, type Gap, type Leaf, type State } from "./state.js";
 import type { Survey } from "./survey.js";
 
 /** The rows of one leaf within a stretch. */
@@ -50,7 +50,7 @@ export function witnessesOf(gap: Gap, found: Survey, donors: readonly State[]): 
       from,
       to,
       trust: isCurrent ? "certain" : "copy",
-      covers: age !== "earlier" && age !== "outdated",
+      covers: !hasTree(state) || (age !== "earlier" && age !== "outdated"),
     }));
   return [...own, ...donors.flatMap((donor) => donorWitnesses(gap, state, donor))]
     .map((witness) => ({ ...witness, from: laterOf(witness.from, gap.from), to: earlierOf(witness.to, gap.to) }))

@@ -80,7 +80,12 @@ export class Doubts {
   }
 
   #findingAfter({ request, puts }: Logged, slot: number, doubt: Doubt, mayBeRejected: boolean): Finding {
-    if (request.leaseRevoke !== undefined) return mayBeRejected ? "unsure" : "deleted";
+    const before = this.#findingOf(slot, doubt);
+    if (request.leaseRevoke !== undefined) {
+      // The key may have another lease than its row: a later put may have changed it, and a guessed put may have failed.
+      if (before !== "open" && before !== "current") return before;
+      return mayBeRejected || doubt.trust === "guessed" ? "unsure" : "deleted";
+    }
     const { index, leases } = this.#ledger;
     const putsOfKey = puts.filter(({ key }) => index.find(key) === slot);
     const same = putsOfKey.find(({ ignoreValue, value }) => ignoreValue || crc32c(0, value) === doubt.checksum);
@@ -92,7 +97,6 @@ export class Doubts {
       const isExact = !same.ignoreValue && same.lease === (leases.get(slot) ?? 0n);
       return isPlain && isExact && !mayBeRejected ? "current" : "unsure";
     }
-    const before = this.#findingOf(slot, doubt);
     if (before === "replaced" || before === "deleted") return putsOfKey.length > 0 ? "replaced" : before;
     const [effect, ...others] = effectsOn(index.keyOf(slot), request, this.#ledger.factsOf(slot));
     if (mayBeRejected || others.length > 0) return "unsure";

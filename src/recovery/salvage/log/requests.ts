@@ -1,14 +1,17 @@
 /** Reads the requests of a log that bear on keys. */
+import { equalBytes } from "../../../base/bytes.js";
 import { CodedError } from "../../../base/errors.js";
+import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 import type { PutRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
 import { decodeRaftRequest } from "../../../base/proto/raft-request.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import type { LogHistory } from "../../../storage/wal/history.js";
 import type { IndexRange, ReadDependencies } from "../../../storage/wal/index.js";
-import { isPut, pathOf, type KeyRange } from "../../inference/index.js";
+import { hasKey, isPut, pathOf, type KeyRange } from "../../inference/index.js";
 import { readCommitted } from "../../replay/committed-entries.js";
 import type { Pace } from "../pace.js";
+import type { Row } from "../row.js";
 
 /** The log of the member whose `db` is damaged. */
 export interface SalvageLog {
@@ -48,6 +51,18 @@ export class RequestReader {
     this.#folder = folder;
     this.range = range;
     this.#pace = pace;
+  }
+
+  /** Whether an entry from `first` on may have made the row. */
+  async mayHaveMade({ stored, isDeletion }: Row, first: number): Promise<boolean> {
+    const { key, value } = decodeKeyValue(stored);
+    let isFound = false;
+    await this.visit(first, ({ puts, deletions, request }) => {
+      isFound ||= isDeletion
+        ? request.leaseRevoke !== undefined || deletions.some((range) => hasKey(range, key))
+        : puts.some((put) => equalBytes(put.key, key) && (put.ignoreValue || equalBytes(put.value, value)));
+    });
+    return isFound;
   }
 
   /** Visits the entries from `first` on. Those that are not committed yet are included, because a start may commit them. */

@@ -69,9 +69,12 @@ export async function findSpans(
       }
     }
   });
-  // The row of an older entry, whose request was repeated, has more revisions after it than the log has entries after the repetition.
+  // A row from before the log also matches an entry that repeats its request. Two things expose such a row: no entry has made a later row,
+  // or more revisions follow it than entries follow the repetition.
+  const unlogged = candidates.findLastIndex(({ matches }) => matches === 0);
+  const revision = Math.max(state.revision, candidates.at(-1)?.main ?? 0);
   const anchors = consistent(
-    candidates.filter((each) => each.matches === 1 && state.revision - each.main <= writes - each.writes),
+    candidates.slice(unlogged + 1).filter((each) => each.matches === 1 && revision - each.main <= writes - each.writes),
   );
   return withEntries(log, spansOf(holes.slice(-HOLES_MAX), anchors, log.range.low - 1, state));
 }
@@ -134,8 +137,10 @@ function consistent(anchors: readonly Candidate[]): Candidate[] {
 function spansOf(holes: readonly Stretch[], anchors: readonly Candidate[], beforeLog: number, state: State): Span[] {
   const spans: Span[] = [];
   const revision = state.gaps.at(-1)?.to === END ? undefined : state.revision;
+  // A hole can hide both signs of a repeated request. So in a purged log, an anchor begins a span only if an earlier one agrees with it.
+  const confirmed = beforeLog > 0 ? anchors.slice(1) : anchors;
   for (const hole of holes) {
-    const low = anchors.findLast(({ main }) => main <= hole.from.main);
+    const low = confirmed.findLast(({ main }) => main <= hole.from.main);
     const high = anchors.find(({ main }) => main >= lastMainOf(hole));
     if (low === undefined && high === undefined && hole.to !== END) continue;
     const isShared = low?.main === hole.from.main; // the hole has further changes of the anchor's transaction

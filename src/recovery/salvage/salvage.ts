@@ -113,7 +113,7 @@ async function surveyFile(
 ): Promise<Survey> {
   const mayBeLater = async (row: Row, index: number): Promise<boolean> => {
     const range = log?.history.ranges.at(-1);
-    return range !== undefined && new RequestReader(d, log!.walFolder, range, pace).mayHaveMade(row, index + 1);
+    return range !== undefined && new RequestReader(d, log!.walFolder, range, pace).mayHaveWritten(row, index + 1);
   };
   const found = await survey(
     new DamagedFile(file, path, await file.size()),

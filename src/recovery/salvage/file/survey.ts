@@ -53,7 +53,7 @@ export interface Survey {
 
 /**
  * @param isContinued whether a log has the entries after a state that has applied `index`
- * @param mayBeLater whether an entry after `index` may have made a row
+ * @param mayBeLater whether an entry after `index` may have written the page of a row
  * @throws SalvageError `SALVAGE_NOTHING`
  */
 export async function survey(
@@ -92,8 +92,10 @@ export async function survey(
     age = "earlier";
   if (first === undefined && root !== undefined) {
     // The pages below an old root may have been used again for a later tree, which passes every check of a page.
+    // Those of the previous root are intact. A scan usually finds that root after an orderly stop, when both meta pages name the newest one.
+    const mayBePrevious = roots.length === 2 && file.metas[0]!.root === file.metas[1]!.root && isContinued(state.index);
     if (
-      age === "earlier" ||
+      (age === "earlier" && !mayBePrevious) ||
       lacksFirstRows(state, scanned.orphans) ||
       (last && (await mayBeLater(last, state.index)))
     ) {

@@ -53,11 +53,12 @@ export class RequestReader {
     this.#pace = pace;
   }
 
-  /** Whether an entry from `first` on may have made the row. */
-  async mayHaveMade({ stored, isDeletion }: Row, first: number): Promise<boolean> {
+  /** Whether an entry from `first` on may have written the page of a row: by making the row, or by a compaction. */
+  async mayHaveWritten({ stored, isDeletion }: Row, first: number): Promise<boolean> {
     const { key, value } = decodeKeyValue(stored);
     let isFound = false;
     await this.visit(first, ({ puts, deletions, request }) => {
+      isFound ||= request.compaction !== undefined;
       isFound ||= isDeletion
         ? request.leaseRevoke !== undefined || deletions.some((range) => hasKey(range, key))
         : puts.some((put) => equalBytes(put.key, key) && (put.ignoreValue || equalBytes(put.value, value)));

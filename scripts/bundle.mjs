@@ -49,6 +49,8 @@ const GROUPS = [
     name: "auth",
     modules: ["src/server/auth/**", "src/server/credentials/errors.js", "src/server/credentials/auth-token.js"],
   },
+  // In the host's own file, it would make a cycle with that of autopilot, which the bundlers of programs report.
+  { name: "stop-serving", modules: ["src/host/stop-serving.js"] },
   { name: "messages", modules: ["src/base/proto/**", "src/net/grpc/status.js"] },
   {
     name: "flags",
@@ -235,9 +237,11 @@ const { output } = await bundle.generate({
 });
 const chunks = output.filter(({ type }) => type === "chunk");
 const lazy = chunks.map(({ fileName, code }) => [fileName, withoutRequire(withLazyModules(code))]);
-// The SDK is the largest part of the package, which has it twice. Its source can be read in its own packages.
-const minified = (name, code) =>
-  name === "chunk-aws-sdk.cjs" ? minifySync(name, code, { compress: false }).code : code;
+// Other packages are the largest part of this one, which has most of them twice. Their source can be read in their own.
+const isForeign = ({ name, moduleIds }) =>
+  ["aws-sdk", "age"].includes(name) || (moduleIds.length > 0 && moduleIds.every((id) => id.includes("node_modules")));
+const foreign = new Set(chunks.filter(isForeign).map(({ fileName }) => fileName));
+const minified = (name, code) => (foreign.has(name) ? minifySync(name, code, { compress: false }).code : code);
 const codes = [...withDirectCalls(new Map(lazy))].map(([name, code]) => [name, minified(name, code)]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);

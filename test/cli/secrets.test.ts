@@ -123,6 +123,8 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["wal", "verify", dir],
     ["wal", "dump", dir],
     ["wal", "repair", dir],
+    ["autopilot", "continue", dir],
+    ["autopilot", "set-aside", dir],
     ["db", "check", dir],
     ["db", "stats", dir],
     ["db", "salvage", damaged, "-o", join(folder, "refused.db"), "--json"],
@@ -130,7 +132,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["export", damaged],
     ["archive", "verify", dir],
   ];
-  const withoutJson = /^(wal repair|wal verify|db|export|archive)/;
+  const withoutJson = /^(wal repair|wal verify|db|export|archive|autopilot)/;
   const all = [
     ["recover", dir, "--to", "rev:3", "-o", join(folder, "before.db")],
     ...commands,

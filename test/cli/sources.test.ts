@@ -101,7 +101,7 @@ function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp):
 }
 
 const UNCONFIRMED = prints(/data ends at entry \d+/, /Nothing was changed/, 2);
-const NO_MEMBER = fails(/has no member's data. Name the --data-dir/);
+const NO_MEMBER = fails(/(has no member's data|is a URL, not a path): name the --data-dir/);
 const ORDER: Row = {
   words: "SOURCE",
   directory: UNCONFIRMED,
@@ -109,7 +109,7 @@ const ORDER: Row = {
   snapshot: NO_MEMBER,
   archive: NO_MEMBER,
   server: NO_MEMBER,
-  backup: NO_MEMBER,
+  backup: fails(/is a URL, not a path: leave out file:/),
   empty: NO_MEMBER,
   missing: NO_MEMBER,
 };

@@ -1,5 +1,6 @@
 /** `walnut autopilot continue|set-aside`: shows what a decision would lose, asks, and gives it to the member. */
 import { resolve } from "node:path";
+import { urlAsPathFault } from "../../base/url-as-path.js";
 import type { OrderKind } from "../../autopilot/index.js";
 import { maybeDataDirAround } from "../../storage/data-directory/index.js";
 import { addCommand, type OfflineContext, type RegisterCommands } from "./offline-command.js";
@@ -32,8 +33,11 @@ async function runOrder(
   const { AutopilotError, planOrder } = await import("../../autopilot/index.js");
   const dataDir = await maybeDataDirAround(platform.disk, resolve(path));
   if (dataDir === undefined) {
-    const advice = "Name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";
-    throw new AutopilotError("AUTOPILOT_NO_CHOICE", `${path} has no member's data. ${advice}`);
+    const advice = "name the --data-dir of a member that has data; `walnut doctor --endpoints` says which";
+    throw new AutopilotError(
+      "AUTOPILOT_NO_CHOICE",
+      urlAsPathFault(path, advice) ?? `${path} has no member's data: ${advice}`,
+    );
   }
   const order = await planOrder(platform, kind, dataDir, flags.walDir && resolve(flags.walDir));
   print(...linesOf(order.situation), "", ...linesOf(order.effect), "");

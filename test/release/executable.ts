@@ -32,6 +32,8 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["snapshot status old.db", /^[0-9a-f]+, 2,/],
   ["snapshot restore backup.db --data-dir=restored.etcd", /^/],
   ["hashkv restored.etcd/member/snap/db", /^\d+, 3,/],
+  ["autopilot continue restored.etcd --yes", /The order lies in the data directory/],
+  ["autopilot set-aside restored.etcd --yes", /member\.kept-/],
   ["check v2store --data-dir=default.etcd", /No custom content/],
   ["defrag --data-dir=default.etcd", /^/],
   ["migrate --data-dir=default.etcd --target-version=3.5", /^/],

@@ -9,6 +9,9 @@ import { run } from "../support/tools.js";
 import { AUTH_LINES } from "./auth-command-lines.js";
 import { runInProcess, normalized, type CommandLine } from "./command-lines.js";
 
+/** With several changes of users in one uncommitted batch, etcd 3.5 at times denies root a request, also from its own etcdctl. */
+const FLAGS = [...CHEAP_PASSWORDS, "--backend-batch-limit=1"];
+
 test(
   "auth, user and role print the same as in etcdctl, with the same exit codes",
   { skip: skipReason() },
@@ -16,12 +19,12 @@ test(
     const testServers = TestServers.for(t);
     // Both servers use the same ports, one after the other, so that the members have the same IDs.
     const memberConfig = await testServers.memberConfig();
-    const first = await testServers.start(reference(), memberConfig, { flags: CHEAP_PASSWORDS });
+    const first = await testServers.start(reference(), memberConfig, { flags: FLAGS });
     const expected: string[] = [];
     for (const each of AUTH_LINES) expected.push(await etcdctl(first, each));
     await first.stop();
     rmSync(memberConfig.dataDir, { recursive: true });
-    const second = await testServers.start(reference(), memberConfig, { flags: CHEAP_PASSWORDS });
+    const second = await testServers.start(reference(), memberConfig, { flags: FLAGS });
     const differences: string[] = [];
     for (const [at, each] of AUTH_LINES.entries()) {
       const found = await walnut(second, each);

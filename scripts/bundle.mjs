@@ -188,7 +188,11 @@ function declarationsOf(paths) {
     const name = `types/${relative(compiled, path).replaceAll(sep, "/")}`;
     if (found.has(name)) return;
     const text = readFileSync(path, "utf8").replace(/\n\/\/# sourceMappingURL=.*/, "");
-    found.set(name, text);
+    // Tabs take a quarter of the space of the compiler's indentation.
+    found.set(
+      name,
+      text.replace(/^(?: {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4)),
+    );
     for (const [, other] of text.matchAll(/(?:from|import\() ?"(\.[^"]+)\.js"/g))
       visit(join(dirname(path), `${other}.d.ts`));
   };
@@ -237,11 +241,14 @@ const { output } = await bundle.generate({
 });
 const chunks = output.filter(({ type }) => type === "chunk");
 const lazy = chunks.map(({ fileName, code }) => [fileName, withoutRequire(withLazyModules(code))]);
-// Other packages are the largest part of this one, which has most of them twice. Their source can be read in their own.
-const isForeign = ({ name, moduleIds }) =>
-  ["aws-sdk", "age"].includes(name) || (moduleIds.length > 0 && moduleIds.every((id) => id.includes("node_modules")));
-const foreign = new Set(chunks.filter(isForeign).map(({ fileName }) => fileName));
-const minified = (name, code) => (foreign.has(name) ? minifySync(name, code, { compress: false }).code : code);
+// Other packages and the generated codecs are the largest part of this package, which has most of them twice. Nobody reads them here.
+const isMinified = ({ name, moduleIds }) =>
+  ["aws-sdk", "age", "ws", "prom-client", "messages"].includes(name) ||
+  (moduleIds.length > 0 && moduleIds.every((id) => id.includes("node_modules")));
+const toMinify = new Set(chunks.filter(isMinified).map(({ fileName }) => fileName));
+// Walnut's own classes and functions keep their names, for stack traces and for programs that print them.
+const minifyOptions = (name) => ({ compress: false, mangle: { toplevel: name !== "chunk-messages.cjs" } });
+const minified = (name, code) => (toMinify.has(name) ? minifySync(name, code, minifyOptions(name)).code : code);
 const codes = [...withDirectCalls(new Map(lazy))].map(([name, code]) => [name, minified(name, code)]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);

@@ -12,7 +12,12 @@ export function withDirectCalls(files) {
   const modules = new Map([...files].map(([name, code]) => [name, analyze(withInlineInvariants(code))]));
   const checked = new Set();
   for (const name of modules.keys()) rejectCircle(modules, [name], checked);
-  return new Map([...modules].map(([name, module]) => [name, withConstantImports(module, modules)]));
+  return new Map(
+    [...modules].map(([name, module]) => {
+      const exports = name.startsWith("chunk-") ? constantExports(module) : [];
+      return [name, edited(module.code, [...constantImports(module, modules), ...exports])];
+    }),
+  );
 }
 
 /** `invariant(holds, () => text)` becomes `(holds) || invariant(false, text)`: no call, and no closure with a context for its variables. */
@@ -43,7 +48,7 @@ function analyze(code) {
     const [, variable, file] = /^const (require_\w+) = require\("\.\/(.+\.cjs)"\);$/.exec(statement) ?? [];
     if (variable !== undefined) imports.set(variable, { file, end });
     const [, name, local] = GETTER.exec(statement) ?? [];
-    if (name !== undefined) exported.set(name, local);
+    if (name !== undefined) exported.set(name, { local, start, end });
   }
   const assigned = new Set();
   const uses = [];
@@ -52,7 +57,7 @@ function analyze(code) {
     const target = ASSIGNMENTS.has(node.type) ? (node.left ?? node.argument) : undefined;
     if (target !== undefined && target.type !== "MemberExpression") walk(target, ({ name }) => assigned.add(name));
   });
-  const constants = new Set([...exported].filter(([, local]) => !assigned.has(local)).map(([name]) => name));
+  const constants = new Map([...exported].filter(([, { local }]) => !assigned.has(local)));
   return { code, imports, uses, constants };
 }
 
@@ -61,17 +66,23 @@ const GETTER =
 const ASSIGNMENTS = new Set(["AssignmentExpression", "UpdateExpression", "ForOfStatement", "ForInStatement"]);
 
 /** The bundler reads an import through a getter at each use. Those that never change are read once, into a constant. */
-function withConstantImports({ code, imports, uses }, modules) {
+function constantImports({ imports, uses }, modules) {
   const edits = [];
   for (const [variable, { file, end }] of imports) {
     const { constants } = modules.get(file);
     const direct = uses.filter(({ object, property }) => object.name === variable && constants.has(property.name));
     if (direct.length === 0) continue;
-    for (const use of direct) edits.push({ start: use.start, end: use.end, text: `${variable}$${use.property.name}` });
-    const bindings = new Set(direct.map(({ property: { name } }) => `${name}: ${variable}$${name}`));
+    const prefix = variable.slice("require_".length);
+    for (const use of direct) edits.push({ start: use.start, end: use.end, text: `${prefix}$${use.property.name}` });
+    const bindings = new Set(direct.map(({ property: { name } }) => `${name}: ${prefix}$${name}`));
     edits.push({ start: end, end, text: ` const { ${[...bindings].join(", ")} } = ${variable};` });
   }
-  return edited(code, edits);
+  return edits;
+}
+
+/** An export that never changes needs no getter, whose text is several times as long as an assignment. */
+function constantExports({ constants }) {
+  return [...constants].map(([name, { local, start, end }]) => ({ start, end, text: `exports.${name} = ${local};` }));
 }
 
 function rejectCircle(modules, path, checked) {

@@ -20,10 +20,10 @@ ${["invariant", "count", "increment"].map(exported).join("\n")}`;
 
 /** Returns the changed text of a program that uses the library, and a function that runs it. */
 function bundle(program: string): { readonly code: string; readonly run: () => object } {
-  const source = `const require_library = require("./library.cjs");\n// Not ASCII: µs → 🌰\n${program}`;
+  const source = `const require_library = require("./chunk-library.cjs");\n// Not ASCII: µs → 🌰\n${program}`;
   const files = withDirectCalls(
     new Map([
-      ["library.cjs", LIBRARY],
+      ["chunk-library.cjs", LIBRARY],
       ["main.cjs", source],
     ]),
   );

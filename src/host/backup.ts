@@ -6,8 +6,7 @@
 import { ThreadBackup } from "../backup/continuous/thread/index.js";
 import type { Clock, Platform } from "../base/platform/index.js";
 import { absolutePath } from "../base/platform/node/systems.js";
-import type { HttpHandler } from "../net/grpc/index.js";
-import { onlyGet, type PrometheusMetrics } from "../server/api/index.js";
+import { onlyGet, type PageHandler, type PrometheusMetrics } from "../server/api/index.js";
 import {
   backupSamples,
   lagMsOf,
@@ -28,7 +27,7 @@ const RESTORE_SHOWN_MS = 24 * 3600 * 1000;
 export interface HostedBackup {
   readonly service: BackupService;
   showIn(metrics: PrometheusMetrics): void;
-  endpoints(member: Member): ReadonlyMap<string, HttpHandler>;
+  endpoints(member: Member): ReadonlyMap<string, PageHandler>;
   /** For a member without autopilot. */
   follow(member: Member, options: MemberOptions): void;
 }
@@ -76,9 +75,9 @@ function showBackup(backup: BackupService, metrics: PrometheusMetrics, clock: Cl
   });
 }
 
-function backupEndpoints(backup: BackupService, member: Member, clock: Clock): ReadonlyMap<string, HttpHandler> {
-  const page = onlyGet(async (request) => {
-    const mayRead = await isUser(member, request);
+function backupEndpoints(backup: BackupService, member: Member, clock: Clock): ReadonlyMap<string, PageHandler> {
+  const page = onlyGet(async (request, isStranger: boolean) => {
+    const mayRead = await isUser(member, request, isStranger);
     const body = JSON.stringify(contentOf(backup, mayRead, clock.wallNow()));
     return { status: 200, headers: { "content-type": "application/json" }, body };
   });

@@ -179,6 +179,7 @@ export class BoundClientPorts {
   readonly #metricsTls: PortTls | undefined;
   readonly #options: ClientPortsOptions;
   readonly #log: Log;
+  readonly #asksForCertificates: boolean;
   #isLent = false;
 
   private constructor(
@@ -190,6 +191,9 @@ export class BoundClientPorts {
     this.#options = options;
     this.#ports = ports;
     this.#log = log;
+    this.#asksForCertificates =
+      (tls?.clientCertificateRequired === true || tls?.trustedAuthority !== undefined) &&
+      ports.some((planned) => planned.traffic !== "metrics" && isSecure(planned));
     if (tls !== undefined) {
       // A client's certificate may be for any address, but not on the metrics port, where it is checked like that of a member.
       this.#clientTls = portTls({ ...tls, anyClientAddress: true }, log);
@@ -221,11 +225,12 @@ export class BoundClientPorts {
   }
 
   /** Serves the waiting and all further connections. It can be called only once, or once after each `standIn`. */
-  serve(dependencies: ClientPortDependencies): SharedPort[] {
+  serve(common: ClientPortDependencies): SharedPort[] {
     const { http, clientLimits } = this.#options;
     const limits = limitsOf(clientLimits);
     return this.#ports.map((planned) => {
       const { urls, traffic } = planned;
+      const dependencies = { ...common, expectsCertificate: this.#expectsCertificate(planned) };
       const port = this.#servable(planned);
       const { tls, allowPlaintext } = this.#securityOf(planned);
       if (traffic === "metrics") {
@@ -242,12 +247,19 @@ export class BoundClientPorts {
   }
 
   /** Answers in place of a member until the next `serve`. From now on the addresses stay bound until `close`. */
-  standIn(dependencies: StandInDependencies): SharedPort[] {
+  standIn(common: StandInDependencies): SharedPort[] {
     this.#isLent = true;
     return this.#ports.map((planned) => {
       const http = planned.traffic === "metrics" ? undefined : this.#options.http;
+      const dependencies = { ...common, expectsCertificate: this.#expectsCertificate(planned) };
       return serveStandIn(this.#servable(planned), dependencies, { http, ...this.#securityOf(planned) });
     });
+  }
+
+  /** A port that serves the keys without a certificate has nothing to hide on its pages. */
+  #expectsCertificate({ traffic }: PlannedPort): boolean {
+    const servesNoKeys = traffic === "metrics" || (traffic === "http" && this.#options.http?.gateway === false);
+    return servesNoKeys && this.#asksForCertificates;
   }
 
   #servable({ port }: BoundClientPort): ServablePort {

@@ -6,8 +6,8 @@
  */
 import { CodedError } from "../base/errors.js";
 import type { ClientSecurity } from "../net/grpc/handler.js";
-import type { HttpHandler, HttpRequest } from "../net/grpc/index.js";
-import { onlyGet } from "../server/api/index.js";
+import type { HttpRequest } from "../net/grpc/index.js";
+import { onlyGet, type PageHandler } from "../server/api/index.js";
 import type { AutopilotSettings, Journal, JournalRow } from "../autopilot/index.js";
 import type { Member } from "../server/member/index.js";
 
@@ -36,12 +36,15 @@ export class JournalPage {
   }
 
   /** @param member undefined while none serves */
-  endpoints(member: Member | undefined): ReadonlyMap<string, HttpHandler> {
+  endpoints(member: Member | undefined): ReadonlyMap<string, PageHandler> {
     return new Map([
       [
         JOURNAL_PATH,
-        onlyGet(async (request) => {
-          const mayRead = member === undefined ? this.#mayReadNow(request.security) : await isUser(member, request);
+        onlyGet(async (request, isStranger: boolean) => {
+          const mayRead =
+            member === undefined
+              ? this.#mayReadNow(request.security, isStranger)
+              : await isUser(member, request, isStranger);
           const body = JSON.stringify(this.#content(member !== undefined, mayRead));
           return { status: 200, headers: { "content-type": "application/json" }, body };
         }),
@@ -50,11 +53,11 @@ export class JournalPage {
   }
 
   /** Why no member serves. */
-  reason(security: ClientSecurity | undefined): string {
+  reason(security: ClientSecurity | undefined, isStranger: boolean): string {
     const { waits } = this.#journal.content();
     const wait = waits.find(({ needsPerson }) => needsPerson) ?? waits[0];
     if (wait === undefined) return "the member is starting or stopping";
-    const reason = this.#mayReadNow(security) ? wait.reason : "its log has the reason";
+    const reason = this.#mayReadNow(security, isStranger) ? wait.reason : "its log has the reason";
     return `the member waits (${wait.name}): ${reason}`;
   }
 
@@ -82,7 +85,8 @@ export class JournalPage {
    * Without a member no token can be checked, and without data it is unknown whether authentication is on. It is taken to be on if this member
    * is set up to join such a cluster.
    */
-  #mayReadNow(security: ClientSecurity | undefined): boolean {
+  #mayReadNow(security: ClientSecurity | undefined, isStranger: boolean): boolean {
+    if (isStranger) return false;
     const { settings, clientCertAuth } = this.#options;
     if (clientCertAuth && security?.commonName !== undefined) return true;
     const couldJoin = settings.checksPeerCertificates || settings.rootPasswordFile !== undefined;
@@ -90,8 +94,9 @@ export class JournalPage {
   }
 }
 
-/** The check of `MemberList`. */
-export async function isUser({ access }: Member, request: HttpRequest): Promise<boolean> {
+/** The check of `MemberList`. A stranger, who lacks the certificate that the client port asks for, passes only with a token. */
+export async function isUser({ access }: Member, request: HttpRequest, isStranger: boolean): Promise<boolean> {
+  if (isStranger && !access.isEnabled) return false;
   const token = request.header("authorization");
   const { signal, security } = request;
   try {

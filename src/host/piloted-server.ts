@@ -163,7 +163,7 @@ export class PilotedServer {
     const { emulate, electionMs } = this.#options;
     const ports = this.#surroundings.ports.standIn({
       clock,
-      reason: (security) => this.#page.reason(security),
+      reason: (security, isStranger) => this.#page.reason(security, isStranger),
       metricsPage: () => this.#surroundings.metrics.exposition(serverVersionOf(emulate, undefined)),
       monitoringEndpoints: this.#page.endpoints(undefined),
     });

@@ -3,7 +3,14 @@
  * serve when there is one.
  */
 import { urlAsPathFault } from "../base/url-as-path.js";
-import { ClientUsage, profileEndpoints, PrometheusMetrics, ServingState, SlowCalls } from "../server/api/index.js";
+import {
+  ClientUsage,
+  profileEndpoints,
+  PrometheusMetrics,
+  ServingState,
+  SlowCalls,
+  type PageHandler,
+} from "../server/api/index.js";
 import type { Credentials } from "../server/auth/index.js";
 import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../server/credentials/index.js";
 import type { HandlerTable, HttpHandler, SharedPort } from "../net/grpc/index.js";
@@ -221,7 +228,7 @@ export class Surroundings {
   serve(
     member: MemberServices,
     wrap?: (handlers: HandlerTable) => HandlerTable,
-    monitoringEndpoints?: ReadonlyMap<string, HttpHandler>,
+    monitoringEndpoints?: ReadonlyMap<string, PageHandler>,
   ): SharedPort[] {
     const platform = this.#platform;
     const metrics = this.#metrics;

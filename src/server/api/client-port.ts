@@ -28,8 +28,9 @@ import { createHandlers } from "./services.js";
 import type { ClientUsage } from "./usage/client-usage.js";
 import { USAGE_PATH } from "../usage/index.js";
 import type { ServingState } from "./serving-state.js";
+import { pageOn, type PortRule } from "./strangers.js";
 
-export interface ClientPortDependencies {
+export interface ClientPortDependencies extends PortRule {
   readonly clock: Clock;
   readonly member: MemberServices;
   readonly metrics: Metrics;
@@ -158,10 +159,7 @@ function httpServer(
   const sockets = gateway && new GatewaySockets(gateway, clock);
   const table = new Map([...createHttpTable(dependencies), ...(dependencies.moreEndpoints ?? [])]);
   if (usage !== undefined)
-    table.set(
-      USAGE_PATH,
-      onlyGet((request) => usage.answer(request)),
-    );
+    table.set(USAGE_PATH, onlyGet(pageOn(dependencies, (request, isStranger) => usage.answer(request, isStranger))));
   return new HttpServer(
     {
       bodyBytesMax: bytesMax,

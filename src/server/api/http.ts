@@ -7,6 +7,7 @@ import type { MemberServices } from "../member/services.js";
 import type { Metrics } from "../member/metrics.js";
 import type { EtcdVersion } from "../../base/versions/index.js";
 import { toClientError } from "./errors.js";
+import { type PageHandler, pageOn, type PortRule } from "./strangers.js";
 
 /** Metrics in Prometheus' text format. */
 export interface MetricsPage {
@@ -14,13 +15,13 @@ export interface MetricsPage {
   readonly text: string;
 }
 
-export interface HttpDependencies {
+export interface HttpDependencies extends PortRule {
   readonly member: MemberServices;
   readonly metrics: Metrics;
   /** The metrics of a version of etcd, in Prometheus' text format. */
   readonly exposition: (version: EtcdVersion) => Promise<MetricsPage>;
   /** Additional endpoints of the client and the metrics ports, by path. */
-  readonly monitoringEndpoints?: ReadonlyMap<string, HttpHandler> | undefined;
+  readonly monitoringEndpoints?: ReadonlyMap<string, PageHandler> | undefined;
 }
 
 /** Throws an error with the reason when the check fails. */
@@ -41,7 +42,10 @@ export function createMetricsTable(dependencies: HttpDependencies): ReadonlyMap<
   return new Map<string, HttpHandler>([
     ["/health", onlyGet((request) => health(dependencies, request))],
     ["/metrics", async (request) => metricsAnswer(await dependencies.exposition(member.ownVersion.version), request)],
-    ...(dependencies.monitoringEndpoints ?? []),
+    ...Array.from(
+      dependencies.monitoringEndpoints ?? [],
+      ([path, page]) => [path, pageOn(dependencies, page)] as const,
+    ),
     ...checkEndpoints(dependencies, "livez", new Map([["serializable_read", serializableRead]])),
     ...checkEndpoints(
       dependencies,
@@ -57,9 +61,11 @@ export function createMetricsTable(dependencies: HttpDependencies): ReadonlyMap<
 }
 
 /** Rejects other methods. */
-export function onlyGet(handler: HttpHandler): HttpHandler {
-  return (request) => {
-    if (request.method === "GET") return handler(request);
+export function onlyGet<More extends unknown[] = []>(
+  handler: (request: HttpRequest, ...more: More) => ReturnType<HttpHandler>,
+): typeof handler {
+  return (request, ...more) => {
+    if (request.method === "GET") return handler(request, ...more);
     return plainAnswer(405, "Method Not Allowed", { allow: "GET" });
   };
 }

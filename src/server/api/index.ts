@@ -20,3 +20,4 @@ export { serveStandIn, type StandInDependencies } from "./stand-in.js";
 export type { RequestLog } from "./usage/call-account.js";
 export { ClientUsage } from "./usage/client-usage.js";
 export { createHandlers } from "./services.js";
+export type { PageHandler } from "./strangers.js";

@@ -5,37 +5,33 @@
 import { kibibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { ClientSecurity, Handler } from "../../net/grpc/handler.js";
-import {
-  GRPC_SERVER_DEFAULTS,
-  GrpcServer,
-  type HttpHandler,
-  HttpServer,
-  plainAnswer,
-  type SharedPort,
-} from "../../net/grpc/index.js";
+import { GRPC_SERVER_DEFAULTS, GrpcServer, HttpServer, plainAnswer, type SharedPort } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus, NO_CONNECTION_TEXT } from "../../net/grpc/status.js";
 import { createGate } from "./access-control.js";
 import { CLIENT_HTTP_DEFAULTS, type ClientPortOptions, type ServablePort } from "./client-port.js";
 import { toClientError } from "./errors.js";
 import { metricsAnswer, onlyGet, type MetricsPage } from "./http.js";
+import { isStranger, type PageHandler, pageOn, type PortRule } from "./strangers.js";
 
-export interface StandInDependencies {
+export interface StandInDependencies extends PortRule {
   readonly clock: Clock;
   /** Why no member serves, in words that this client may read. */
-  readonly reason: (security: ClientSecurity | undefined) => string;
+  readonly reason: (security: ClientSecurity | undefined, isStranger: boolean) => string;
   readonly metricsPage: () => Promise<MetricsPage>;
   /** By path. */
-  readonly monitoringEndpoints: ReadonlyMap<string, HttpHandler>;
+  readonly monitoringEndpoints: ReadonlyMap<string, PageHandler>;
 }
+
+type Reason = (security: ClientSecurity | undefined) => string;
 
 /** Calls that clients repeat elsewhere whatever the text, and with which a person looks at a member. */
 const CALLS_WITH_REASON = /\/(Range|Status|MemberList)$|^\/grpc\.health\./;
 
 /** Refuses every call, at whatever path. */
 class Refusals extends Map<string, Handler> {
-  readonly #reason: StandInDependencies["reason"];
+  readonly #reason: Reason;
 
-  constructor(reason: StandInDependencies["reason"]) {
+  constructor(reason: Reason) {
     super();
     this.#reason = reason;
   }
@@ -60,10 +56,11 @@ export function serveStandIn(
   dependencies: StandInDependencies,
   { http: rules, tls, allowPlaintext = false }: Pick<ClientPortOptions, "http" | "tls" | "allowPlaintext">,
 ): SharedPort {
-  const { clock, reason } = dependencies;
+  const { clock } = dependencies;
+  const reason: Reason = (security) => dependencies.reason(security, isStranger(dependencies, security));
   const http = new HttpServer(
     { bodyBytesMax: MESSAGE_BYTES_MAX, gate: createGate({ ...CLIENT_HTTP_DEFAULTS, ...rules }, () => false) },
-    { clock, table: { get: (path) => endpointAt(path, dependencies) } },
+    { clock, table: { get: (path) => pageOn(dependencies, endpointAt(path, reason, dependencies)) } },
   );
   const grpc = new GrpcServer(
     { ...GRPC_SERVER_DEFAULTS, messageBytesMax: MESSAGE_BYTES_MAX },
@@ -72,7 +69,11 @@ export function serveStandIn(
   return port.serve({ clock, grpc, http, tls, allowPlaintext });
 }
 
-function endpointAt(path: string, { reason, metricsPage, monitoringEndpoints }: StandInDependencies): HttpHandler {
+function endpointAt(
+  path: string,
+  reason: Reason,
+  { metricsPage, monitoringEndpoints }: StandInDependencies,
+): PageHandler {
   if (path === "/metrics") return async (request) => metricsAnswer(await metricsPage(), request);
   if (/^\/livez(\/|$)/.test(path)) return onlyGet(() => plainAnswer(200, "ok"));
   if (/^\/readyz(\/|$)/.test(path))

@@ -26,16 +26,6 @@ export function parseDuration(text: string): number | undefined {
   return match[1] === "-" && total !== 0 ? -total : total;
 }
 
-const DAY_MS = 24 * 3_600_000;
-
-/** Milliseconds of a duration in Go's form, in days, or `forever`; undefined for other texts and for 0. */
-export function parseTime(text: string): number | undefined {
-  if (text === "forever") return Number.POSITIVE_INFINITY;
-  const days = /^(\d+(?:\.\d+)?)d$/.exec(text)?.[1];
-  const time = days === undefined ? parseDuration(text) : Number(days) * DAY_MS;
-  return time !== undefined && time > 0 ? time : undefined;
-}
-
 const NANOSECONDS_PER_MS = 1_000_000;
 
 /** A duration as Go prints it, also in etcd's log lines: `1h0m0s`, `1.5s`, `20.125ms`, `0s`. */

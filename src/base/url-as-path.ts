@@ -1,5 +1,5 @@
 /** A URL is never taken as a path: to the file system, `s3://bucket/etcd` is the folder `s3:` in the working directory. */
-import { MASK } from "./mask.js";
+import { maskEndpoint } from "./mask.js";
 
 const SCHEME = /^([a-z][a-z\d+.-]*):\/\//i;
 
@@ -19,6 +19,6 @@ export function urlAsPathFault(text: string, wayOut = COPY_FILES): string | unde
   const scheme = SCHEME.exec(text)?.[1];
   if (scheme === undefined) return undefined;
   const advice = scheme.toLowerCase() === "file" ? `leave out ${scheme}://` : wayOut;
-  const shown = text.replace(/(?<=:\/\/[^/:@]*:)[^/]*(?=@)/, MASK); // the message may end up in a log
+  const shown = maskEndpoint(text); // the message may end up in a log
   return `${shown} is a URL, not a path: ${advice}. If a local folder is named "${scheme}:", begin the path with ./`;
 }

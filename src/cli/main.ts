@@ -6,6 +6,7 @@
  * package, `start/launcher.ts` runs first.
  */
 import { basename } from "node:path";
+import { withoutPasswords } from "./given-passwords.js";
 import { escapeLines } from "../base/control-characters.js";
 import { describeFailure } from "../base/errors.js";
 import {
@@ -54,7 +55,7 @@ async function main(args: readonly string[]): Promise<void> {
     const { runClientCommand } = await import("./commands/index.js");
     process.exitCode = await runClientCommand(args);
   } else if (unknownCommand(args) !== undefined) {
-    process.stderr.write(describeUnknown(unknownCommand(args)!));
+    process.stderr.write(withoutPasswords(describeUnknown(unknownCommand(args)!)));
     process.exitCode = 1;
   } else if (hasNameOfClient()) {
     await answerWithoutCommand(args);
@@ -80,7 +81,7 @@ async function answerWithoutCommand(args: readonly string[]): Promise<void> {
   const [word] = commandWords(args);
   const flag = firstLocalFlag(args);
   if (word !== undefined) {
-    process.stderr.write(describeUnknown(word));
+    process.stderr.write(withoutPasswords(describeUnknown(word)));
     process.exitCode = 1;
   } else if (flag === undefined || ["--help", "-h", "--"].includes(flag)) {
     await printHelp();
@@ -88,7 +89,9 @@ async function answerWithoutCommand(args: readonly string[]): Promise<void> {
     writeOutput(clientVersions(commandVersion(emulateFlagIn(args), cleanEnvironment())));
   } else {
     process.stderr.write(
-      `Error: unknown flag: ${flag}\nwalnut: a command is missing; \`walnut --help\` lists them. Only \`walnut\` and \`etcd\` start a server\n`,
+      withoutPasswords(
+        `Error: unknown flag: ${flag}\nwalnut: a command is missing; \`walnut --help\` lists them. Only \`walnut\` and \`etcd\` start a server\n`,
+      ),
     );
     process.exitCode = 1;
   }
@@ -112,7 +115,8 @@ async function help(topic: readonly string[]): Promise<void> {
     process.exitCode = await runClientCommand([...topic, "--help"]);
   } else {
     const isKnown = first === undefined || ["help", "--help", "-h"].includes(first);
-    if (!isKnown) process.stderr.write(`Unknown help topic [\`${topic.join(" ")}\`]\n`);
+    const words = topic.join(" ").replace(/ -.*/s, ""); // the flags may have a password
+    if (!isKnown) process.stderr.write(withoutPasswords(`Unknown help topic [\`${words}\`]\n`));
     await printHelp();
   }
 }
@@ -146,7 +150,7 @@ keepIgnoredSignals();
 main(rawArguments()).then(
   () => process.off("beforeExit", unfinished),
   (error: unknown) => {
-    process.stderr.write(`walnut: ${escapeLines(describeFailure(error))}\n`);
+    process.stderr.write(`walnut: ${escapeLines(withoutPasswords(describeFailure(error)))}\n`);
     process.exit(exitCodeOfFailedStart(error));
   },
 );

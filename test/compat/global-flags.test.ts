@@ -80,7 +80,11 @@ test("commands can be abbreviated to a unique prefix, and --debug prints the eff
   const [expected, found] = await runBoth(["get", "a", "--debug", "--user", "x:y", "-w", "fields"], env);
   const flags = ({ stderr }: Output): string[] => stderr.split("\n").filter((line) => line.startsWith("ETCDCTL_"));
   assert.ok(flags(expected).length > 10);
-  assert.deepEqual(flags(found), flags(expected));
+  // Unlike etcdctl, Walnut does not repeat the password.
+  assert.deepEqual(
+    flags(found),
+    flags(expected).map((line) => line.replace("USER=x:y", "USER=x:***")),
+  );
   const [their, our] = await runBoth(["version"]);
   assert.deepEqual(our.stdout.split("\n").slice(0, 2), their.stdout.split("\n").slice(0, 2));
 });

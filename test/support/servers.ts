@@ -209,6 +209,11 @@ export interface Running {
   readonly log: string[];
 }
 
+/** Without the variables that control the tests, such as `WALNUT_SEED`, of which a server would warn. */
+function inheritedVariables(): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^WALNUT_(?!EMULATE$)/.test(name)));
+}
+
 /** Starts the process of a server, and collects its log. The caller must end it. */
 export function launch(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions): Running {
   const snapshotCount = options.snapshotCount === undefined ? [] : ["--snapshot-count", String(options.snapshotCount)];
@@ -218,7 +223,7 @@ export function launch(binary: ServerBinary, memberConfig: MemberConfig, options
     [...first, ...seatFlags(memberConfig, options.founding), ...snapshotCount, ...(options.flags ?? [])],
     {
       stdio: ["ignore", "pipe", "pipe"],
-      env: { ...process.env, ...binary.env, ...options.env },
+      env: { ...inheritedVariables(), ...binary.env, ...options.env },
     },
   );
   const log: string[] = [];

@@ -2,6 +2,8 @@
  * Finds the command in a command line, and converts the line to the order and the forms that the parser accepts. As in etcdctl and etcdutl, the flags
  * of a command may stand before its words and between them.
  */
+import { parseOnOff } from "../../base/typed-values.js";
+import { isOfflineCommand } from "../offline/is-offline-command.js";
 import { mayStandAlone } from "../server/flag-description.js";
 import { flagDescription, isFlagName } from "../server/flags.js";
 import { GROUPS, OFFLINE_GROUPS, OFFLINE_SINGLE, resolveCommand, resolveInGroup } from "./command-names.js";
@@ -110,7 +112,7 @@ const LOCAL_SWITCHES = new Set(
     .map((name) => `--${name}`),
 );
 
-/** Switches that take no `=true`: the short ones, and those of the commands for files. */
+/** The short switches, which take no value, and those of Walnut's own commands. */
 const OTHER_SWITCHES = new Set(
   ["accept-loss", "all", "browser", "fix", "follow", "help", "json", "revisions", "show-secrets", "show-values"]
     .map((name) => `--${name}`)
@@ -127,6 +129,10 @@ export function isKnownSwitch(flag: string): boolean {
 
 function isSwitch(flag: string, command: string): boolean {
   return LOCAL_SWITCHES.has(flag) && !(flag === "--prefix" && WITH_PREFIX_TEXT.includes(command));
+}
+
+function isOwnSwitch(flag: string, command: string): boolean {
+  return isOfflineCommand(command) && (OTHER_SWITCHES.has(flag) || isSwitch(flag, command));
 }
 
 function isOnByDefault(flag: string, command: string): boolean {
@@ -146,9 +152,11 @@ function plainSwitches(args: readonly string[], command: string): string[] {
     }
     afterFlags ||= word === "--";
     const [name, value] = word.split("=", 2) as [string, string | undefined];
+    const isOn = parseOnOff(value ?? "");
     // The parser would read the word after a switch with an optional value as that value.
     if (!afterFlags && /^-[a-z]=/.test(word)) plain.push(word.slice(0, 2), word.slice(3));
     else if (!afterFlags && SWITCH_FLAGS.has(word)) plain.push(`${word}=true`);
+    else if (!afterFlags && isOwnSwitch(name, command) && isOn !== undefined) plain.push(...(isOn ? [name] : []));
     else if (afterFlags || value === undefined || !isSwitch(name, command)) plain.push(word);
     else if (["1", "t", "T", "true", "TRUE", "True"].includes(value)) plain.push(name);
     else if (!["0", "f", "F", "false", "FALSE", "False"].includes(value)) plain.push(word);

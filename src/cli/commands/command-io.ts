@@ -1,5 +1,6 @@
 /** The commands' environment: streams, variables, signals, timers, processes and DNS. Tests replace it. */
 import { spawn } from "node:child_process";
+import { withoutPasswords } from "../given-passwords.js";
 import { escapeLines } from "../../base/control-characters.js";
 import { cleanEnvironment } from "../environment.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
@@ -62,7 +63,10 @@ export function processIo(): CommandIo {
     stdin: standardInput,
     out: (data) => void writeOutput(process.stdout.isTTY ? forTerminal(data) : printable(data)),
     setEcho,
-    err: (text) => void process.stderr.write(process.stderr.isTTY ? forTerminal(text) : printable(escapeLines(text))),
+    err: (message) => {
+      const text = withoutPasswords(message);
+      process.stderr.write(process.stderr.isTTY ? forTerminal(text) : printable(escapeLines(text)));
+    },
     errIsTerminal: process.stderr.isTTY,
     argumentBytes: bytesFromRaw,
     run: runCommand,

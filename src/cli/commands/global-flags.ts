@@ -1,5 +1,7 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
 import { type Command, Option } from "commander";
+import { maskEndpoint } from "../../base/mask.js";
+import { shownValue } from "../given-passwords.js";
 import { Client, type ClientOptions } from "../../client/index.js";
 import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../base/versions/index.js";
 import { proxyVariables } from "../proxy-variables.js";
@@ -90,7 +92,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
     domain === "" ? [] : await discoverEndpoints(domain, text("discovery-srv-name"), insecureDiscovery, io);
   const named = text("endpoints")
     .split(",")
-    .map((endpoint) => endpoint.trim());
+    .map((endpoint) => maskEndpoint(endpoint.trim())); // no connection uses a password in a URL
   const endpoints = discovered.length > 0 ? discovered : named;
   const anyServer = toggle("insecure-skip-tls-verify");
   const tls = await readTls({
@@ -137,11 +139,11 @@ function messageLimits(request: string, response: string): Pick<ClientOptions, "
   return { ...(requestBytesMax > 0 ? { requestBytesMax } : {}), ...(responseBytesMax > 0 ? { responseBytesMax } : {}) };
 }
 
-/** The output of etcdctl's --debug: sorted, with values in Go's form. */
+/** The output of etcdctl's --debug: sorted, with values in Go's form. Unlike there, secrets are masked. */
 function describeFlags(values: ReadonlyMap<string, string>, behaviour: CommandBehaviour): string {
   const flags = ETCDCTL_FLAGS.filter(({ name }) => !behaviour.flagsOmittedFromDebug.includes(name));
   const lines = flags.map(({ name, kind }) => {
-    const value = values.get(name)!;
+    const value = shownValue(`--${name}`, values.get(name)!);
     const shown = {
       text: name === "endpoints" ? `[${value.split(",").map(csvField).join(",")}]` : value,
       switch: String(parseSwitch(name, kind === "switch" ? value : "false")),

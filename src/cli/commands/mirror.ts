@@ -7,6 +7,7 @@
  * - Other keys at the destination are not changed.
  */
 import { type Command, Option } from "commander";
+import { maskEndpoint } from "../../base/mask.js";
 import { concatBytes } from "../../base/bytes.js";
 import { mebibytes } from "../../base/units.js";
 import { Client, prefixRange } from "../../client/index.js";
@@ -100,7 +101,7 @@ export const makeMirror: Run<MirrorFlags> = async (context, args, flags) => {
 };
 
 async function targetOptions({ globals, io }: CommandContext, destination: string, flags: MirrorFlags) {
-  const endpoints = destination.split(",").map((endpoint) => endpoint.trim());
+  const endpoints = destination.split(",").map((endpoint) => maskEndpoint(endpoint.trim()));
   const tls = await readTls({
     files: { cert: flags.destCert, key: flags.destKey, cacert: flags.destCacert },
     isOffByDefault: flags.notDestInsecureTransport !== true,

@@ -1,7 +1,9 @@
 /** The flags of `walnut archive`, for the module that parses them and those that use them. */
-export { parseTime } from "../../base/go-duration.js";
+import { parseSize, parseTime } from "../../base/typed-values.js";
 
-/** The values of the flags of `archive run`, as they were given; `parseTime` and `Number` read them. */
+export { parseInterval, parseTime } from "../../base/typed-values.js";
+
+/** The values of the flags of `archive run`, as they were given; the functions here read them. */
 export interface ArchiveFlags extends Readonly<Record<string, unknown>> {
   readonly to: string;
   readonly snapshotInterval: string;
@@ -30,4 +32,18 @@ export interface FetchFlags {
   readonly restoreCommand: string;
   readonly all?: boolean;
   readonly index?: number;
+}
+
+/** Milliseconds of a valid flag; undefined if it says `forever`, or disables something. */
+export function finiteTime(text: string): number | undefined {
+  const ms = parseTime(text);
+  return ms === Infinity ? undefined : ms;
+}
+
+const MEGABYTE = 1e6;
+
+/** Bytes per second of a number of MB, or of a size such as `20MiB/s`; undefined for other texts and for 0. */
+export function parseRate(text: string): number | undefined {
+  const size = text.trim().replace(/\/s$/i, "");
+  return Number(size) > 0 ? Number(size) * MEGABYTE : parseSize(size) || undefined;
 }

@@ -1,7 +1,14 @@
 /** `walnut archive run|hand-over|verify|fetch`: the arguments. The modules that do the work are loaded when a command runs. */
 import { type Command, InvalidArgumentError } from "commander";
 import { isBackupUrl } from "../../backup/continuous/node/url.js";
-import { type ArchiveFlags, type FetchFlags, parseTime, type VerifyFlags } from "./archive-flags.js";
+import {
+  type ArchiveFlags,
+  type FetchFlags,
+  parseInterval,
+  parseRate,
+  parseTime,
+  type VerifyFlags,
+} from "./archive-flags.js";
 import { addIdentityFlag } from "./backup/flags.js";
 import { addRecipients, parseClusterId, rejectOtherKind } from "./backup/writer-flags.js";
 import { addClientFlags } from "./client-flags.js";
@@ -91,15 +98,16 @@ function checkTime(text: string): string {
 }
 
 function checkInterval(text: string): string {
-  if (text === "forever") throw new InvalidArgumentError("It must be a time such as 100ms or 1s.");
+  if (parseTime(text) === Infinity) throw new InvalidArgumentError("It must be a time such as 100ms or 1s.");
   return checkTime(text);
 }
 
 function checkTimeout(text: string): string {
-  return text === "0" ? text : checkTime(text);
+  return parseInterval(text) === 0 ? text : checkTime(text);
 }
 
 function checkRate(text: string): string {
-  if (!(Number(text) > 0)) throw new InvalidArgumentError("It must be a number of MB per second.");
+  if (parseRate(text) === undefined)
+    throw new InvalidArgumentError("It must be a number of MB per second, or a rate such as 20MiB/s.");
   return text;
 }

@@ -1,6 +1,8 @@
 /** Lets an offline command read a running server, too: the flags for a connection, with the names and variables of the client's commands. */
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
+import { maskEndpoint } from "../../base/mask.js";
+import { withoutPasswords } from "../given-passwords.js";
 import { escapeLines } from "../../base/control-characters.js";
 import type { Client } from "../../client/index.js";
 import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
@@ -78,7 +80,7 @@ export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promi
   const opened: Client[] = [];
   return {
     open: (endpoint) => {
-      const client = openClient(globals, [endpoint]);
+      const client = openClient(globals, [maskEndpoint(endpoint)]);
       opened.push(client);
       return client;
     },
@@ -99,7 +101,7 @@ export async function withClientErrors(exitCode: number, work: () => Promise<num
     ]);
     const isExpected = [CommandFailure, RpcError, UnreachableError].some((kind) => error instanceof kind);
     if (!isExpected) throw error;
-    process.stderr.write(`${escapeLines(failureLines(error).lines.join("\n"))}\n`);
+    process.stderr.write(`${escapeLines(withoutPasswords(failureLines(error).lines.join("\n")))}\n`);
     return exitCode;
   }
 }

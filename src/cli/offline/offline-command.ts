@@ -1,5 +1,6 @@
 /** What the files of the offline commands share: how a command is registered. */
 import { Command, InvalidArgumentError } from "commander";
+import { withoutPasswords } from "../given-passwords.js";
 import { escapeLines } from "../../base/control-characters.js";
 import { openFileMemory } from "../../base/platform/node/file-memory.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
@@ -27,7 +28,7 @@ export function emptyProgram(): Command {
   return new Command("walnut")
     .exitOverride()
     .configureHelp(HELP_FORMAT)
-    .configureOutput({ outputError: (text, write) => write(escapeLines(text)) });
+    .configureOutput({ outputError: (text, write) => write(escapeLines(withoutPasswords(text))) });
 }
 
 /**

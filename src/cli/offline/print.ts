@@ -1,5 +1,6 @@
 /** Output of the offline commands. It has no control characters, even in a pipe: that often ends on a terminal, too. */
 import { once } from "node:events";
+import { withoutPasswords } from "../given-passwords.js";
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { writeOutput } from "../output.js";
 
@@ -18,5 +19,5 @@ export async function writeSlowly(text: string): Promise<void> {
 
 /** Prints an error or a remark on standard error. */
 export function note(text: string): void {
-  process.stderr.write(`walnut: ${escapeLines(text)}\n`);
+  process.stderr.write(`walnut: ${escapeLines(withoutPasswords(text))}\n`);
 }

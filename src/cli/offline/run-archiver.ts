@@ -16,13 +16,12 @@ import type { Client } from "../../client/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
 import { cleanEnvironment } from "../environment.js";
-import { type ArchiveFlags, parseTime } from "./archive-flags.js";
+import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "./archive-flags.js";
 import { clientsOf, type Clients } from "./client-flags.js";
 import { ShellCommand } from "./shell-command.js";
 import { sourceAt } from "./source.js";
 
 const ENDPOINT = "127.0.0.1:2379";
-const MEGABYTE = 1e6;
 /** How long the archive command may run after a signal; less than the 30 s after which Kubernetes kills a process. */
 const STOP_MS_MAX = 20_000;
 
@@ -46,8 +45,8 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
         server: new Endpoints(clients, endpoints),
         copyIntervalMs: parseTime(flags.copyInterval)!,
         snapshotIntervalMs: parseTime(flags.snapshotInterval)!,
-        keepMs: flags.keep === "forever" ? undefined : parseTime(flags.keep),
-        bytesPerSecondMax: Number(flags.maxReadRate) * MEGABYTE,
+        keepMs: finiteTime(flags.keep),
+        bytesPerSecondMax: parseRate(flags.maxReadRate)!,
         runCommand: command === undefined ? undefined : (path, name) => command.run(path, name),
         archiveTimeoutMs: parseTime(flags.archiveTimeout),
       },

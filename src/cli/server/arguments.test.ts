@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { warningsOfVariables } from "./unknown-variables.js";
 import { ArgumentError, parseArguments, parseEnvironment } from "./arguments.js";
 import { parseConfigFile } from "./config-file.js";
 import { parseDuration, parseGoBoolean, parseGoInteger } from "./go-values.js";
@@ -111,7 +112,7 @@ test("--help ends the parsing; --version needs a valid command line", () => {
 });
 
 test("a variable has its flag's name in capitals; unknown and empty variables cause a warning", () => {
-  const { given: flags, warnings } = parseEnvironment({
+  const environment = {
     ETCD_NAME: "m1",
     ETCD_SNAPSHOT_COUNT: "0x10",
     ETCD_PRE_VOTE: "f",
@@ -121,7 +122,9 @@ test("a variable has its flag's name in capitals; unknown and empty variables ca
     ETCD_VERIFY: "all",
     ETCDCTL_API: "3",
     HOME: "/root",
-  });
+  };
+  const flags = parseEnvironment(environment);
+  const warnings = warningsOfVariables(environment, flags, "flags");
   assert.deepEqual(Object.fromEntries(flags), { name: "m1", "snapshot-count": "16", "pre-vote": "false" });
   assert.deepEqual(
     warnings.map(({ message, fields }) => `${message} ${fields["environment-variable"]}`),
@@ -231,7 +234,11 @@ test("an invalid configuration file is rejected; unknown keys cause a warning", 
     warnings,
     ["cert-file", "client-transport-security.nosuch", "nosuch"].map((key) => ({
       message: "unrecognized key in the configuration file",
-      fields: { key, path: "etcd.yml" },
+      fields: {
+        key,
+        path: "etcd.yml",
+        ...(key === "cert-file" && { advice: "it has no effect; did you mean client-transport-security.cert-file?" }),
+      },
     })),
   );
 });

@@ -7,6 +7,7 @@
  *
  * Invariant: values are returned in their canonical form (`0x10` is `16`, `T` is `true`), so that they can be compared as text.
  */
+import { parseOnOff } from "../../base/typed-values.js";
 import { CodedError } from "../../base/errors.js";
 import { urlAsPathFault } from "../../base/url-as-path.js";
 import { closestWord } from "../../base/closest-word.js";
@@ -14,9 +15,10 @@ import { GLOBAL_FLAGS } from "../commands/global-flag-table.js";
 import { withoutEditorMarks } from "../environment.js";
 import { hasRawBytes } from "../raw-text.js";
 import { formatGates, parseGates } from "./feature-gates.js";
-import { mayStandAlone } from "./flag-description.js";
-import { flagDescription, isFlagName, SERVER_FLAGS, variablesOf, type FlagName } from "./flags.js";
+import { mayStandAlone, type FlagDescription } from "./flag-description.js";
+import { flagDescription, flagOfVariable, isFlagName, SERVER_FLAGS, variablesOf, type FlagName } from "./flags.js";
 import { parseDuration, parseGoBoolean, parseGoInteger } from "./go-values.js";
+import { meantFlag } from "./meant-flag.js";
 import { faultInUrl, splitUrls } from "./urls.js";
 
 /** An error in the flags, the environment or the configuration file. */
@@ -94,41 +96,19 @@ function unexpected(argument: string): ArgumentError {
   );
 }
 
-/** Variables of etcd that set no flag: internal checks, which are always on here, and permission to run on an unsupported processor. */
-const OTHER_VARIABLES: ReadonlySet<string> = new Set(["ETCD_VERIFY", "ETCD_UNSUPPORTED_ARCH"]);
-
-/** Unknown variables whose value may be a private key or a password. */
-const MAY_BE_SECRET = /_BACKUP|_ROOT_|PASSWORD/;
-
 /**
- * Reads the flags from the environment. Unknown and empty variables are ignored with a warning.
+ * Reads the flags from the environment. Unknown and empty variables are ignored; `warningsOfVariables` names them.
  *
  * @throws ArgumentError for an invalid value, and for a variable whose flag is set on the command line
  */
 export function parseEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   onCommandLine: GivenFlags = new Map(),
-): { readonly given: GivenFlags; readonly warnings: readonly Warning[] } {
+): GivenFlags {
   const given = new Map<FlagName, string>();
-  const warnings: Warning[] = [];
-  const byVariable = new Map(
-    (Object.keys(SERVER_FLAGS) as FlagName[]).flatMap((name) =>
-      variablesOf(name).map((variable) => [variable, name] as const),
-    ),
-  );
   for (const [variable, value = ""] of Object.entries(environment)) {
-    if (
-      !/^(ETCD_|WALNUT_AUTOPILOT|WALNUT_BACKUP|WALNUT_MEMORY|WALNUT_REQUEST_LOG|WALNUT_INITIAL_ROOT)/.test(variable) ||
-      OTHER_VARIABLES.has(variable)
-    )
-      continue;
-    const name = byVariable.get(variable);
-    if (name === undefined || value === "") {
-      const message = "unrecognized environment variable";
-      const shown = MAY_BE_SECRET.test(variable) && value !== "" ? variable : `${variable}=${value}`;
-      warnings.push({ message, fields: { "environment-variable": shown } });
-      continue;
-    }
+    const name = flagOfVariable(variable);
+    if (name === undefined || value === "") continue;
     if (onCommandLine.has(name)) {
       const detail = `${variable} is set and --${name} is given: unset the variable or leave out the flag`;
       throw new ArgumentError("FLAG_INVALID", detail);
@@ -137,7 +117,7 @@ export function parseEnvironment(
       throw new ArgumentError("FLAG_INVALID", `${variablesOf(name).join(" and ")} are both set: unset one of them`);
     given.set(name, checked(name, value, { where: variable }));
   }
-  return { given, warnings };
+  return given;
 }
 
 /** Where a value is set, for the error message and the exit code. */
@@ -157,7 +137,7 @@ function describeUnknownFlag(name: string, where: string): string {
   if (ofClient.includes(name)) {
     return `${where} is not a flag of the server but of client commands: add a command, such as \`walnut --${name}=… get KEY\``;
   }
-  const meant = closestWord(name, [...Object.keys(SERVER_FLAGS), ...ofClient]);
+  const meant = closestWord(name, [...Object.keys(SERVER_FLAGS), ...ofClient]) ?? meantFlag(name);
   const hint = meant === undefined ? ":" : `; did you mean --${meant}?`;
   return `${where} is not a flag of etcd${hint} \`walnut --help\` lists all flags`;
 }
@@ -172,7 +152,7 @@ export function checked(name: FlagName, value: string, source: Source): string {
       source,
     );
   }
-  const text = canonical(flag.kind, value, source);
+  const text = canonical(flag.kind, flag.isOwn === true ? inGoForm(flag.kind, value) : value, source);
   const reject = (why: string): never => {
     throw new ArgumentError("FLAG_INVALID", `${source.where}: "${value}" is ${why}`, source);
   };
@@ -180,9 +160,15 @@ export function checked(name: FlagName, value: string, source: Source): string {
   const { choices, max } = flag;
   if (flag.kind === "parts" && ["true", "false"].includes(text)) return text;
   if (choices !== undefined && !(flag.isSeveral ? text.split(",") : [text]).every((word) => choices.includes(word))) {
-    return reject(`neither ${choices.join(" nor ")}`);
+    return reject(`neither ${[...choices, ...(flag.kind === "parts" ? ["on", "off"] : [])].join(" nor ")}`);
   }
   return max !== undefined && Number(text) > max ? reject(`over ${max}`) : text;
+}
+
+/** The flags that only Walnut has accept more spellings than Go does. */
+function inGoForm(kind: FlagDescription["kind"], value: string): string {
+  if (kind === "boolean" || kind === "parts") return String(parseOnOff(value) ?? value);
+  return kind === "number" ? value.trim() : value;
 }
 
 /** The paths in the value of a flag. */
@@ -200,7 +186,7 @@ export function localPath(text: string, source: Source): string {
   return text;
 }
 
-function canonical(kind: ReturnType<typeof flagDescription>["kind"], value: string, source: Source): string {
+function canonical(kind: FlagDescription["kind"], value: string, source: Source): string {
   const reject = (what: string): never => {
     throw new ArgumentError("FLAG_INVALID", `${source.where}: "${value}" is not ${what}`, source);
   };
@@ -208,7 +194,7 @@ function canonical(kind: ReturnType<typeof flagDescription>["kind"], value: stri
     case "boolean":
       return String(parseGoBoolean(value) ?? reject("true or false"));
     case "parts":
-      return String(parseGoBoolean(value) ?? value.replaceAll(" ", ""));
+      return value.replaceAll(" ", "").toLowerCase();
     case "number": {
       const number = /^[+-]/.test(value) ? undefined : parseGoInteger(value);
       if (number === undefined) return reject("a whole number, 0 or more");

@@ -51,5 +51,8 @@ test("flags of the backup that would not do what they say are rejected", () => {
 
 test("the warning of a misspelt variable does not show its value", async () => {
   const { warnings } = await gatherFlags(new Map(), { WALNUT_BACKUP_IDENTITY: "AGE-SECRET-KEY-1" });
-  assert.deepEqual(warnings[0]?.fields, { "environment-variable": "WALNUT_BACKUP_IDENTITY" });
+  assert.deepEqual(warnings[0]?.fields, {
+    "environment-variable": "WALNUT_BACKUP_IDENTITY",
+    advice: "it has no effect; did you mean WALNUT_BACKUP_IDENTITY_FILE or --backup-identity-file?",
+  });
 });

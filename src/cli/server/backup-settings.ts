@@ -1,6 +1,6 @@
 /** Interprets the flags of the backup. Its own code checks the URL, the keys and the folder. */
 import { resolve } from "node:path";
-import { parseTime } from "../../base/go-duration.js";
+import { parseInterval } from "../../base/typed-values.js";
 import type { BackupOptions } from "../../backup/service/index.js";
 import { ArgumentError, type GivenFlags } from "./arguments.js";
 import { flagDescription, type FlagName } from "./flags.js";
@@ -15,8 +15,8 @@ export function backupOf(given: GivenFlags): BackupOptions | undefined {
   const path = (name: FlagName): string | undefined => (isSet(name) ? resolve(given.get(name)!) : undefined);
   const time = (name: FlagName, special: string, valueOfSpecial: number): number => {
     const text = given.get(name) || flagDescription(name).default;
-    const ms = text === special ? valueOfSpecial : parseTime(text);
-    if (ms === undefined || (ms === Infinity && text !== special))
+    const ms = parseInterval(text);
+    if (ms === undefined || ((ms === 0 || ms === Infinity) && ms !== valueOfSpecial))
       reject(`--${name}: "${text}" is neither a time such as 12h or 7d, nor ${special}`);
     return ms;
   };

@@ -10,14 +10,19 @@
  * Unlike etcd, it also accepts a time with a unit, such as `5s`.
  */
 import { type Document, type DocumentOptions, parseAllDocuments, type ParseOptions, type SchemaOptions } from "yaml";
+import { closestWord } from "../../base/closest-word.js";
 import { describeError } from "../../base/errors.js";
 import { ArgumentError, checked, type GivenFlags, type Warning } from "./arguments.js";
-import { meaningOfKey, type KeyMeaning } from "./config-keys.js";
+import { keyOfFlag, keysOf, meaningOfKey, type KeyMeaning, type Section } from "./config-keys.js";
 import { flagDescription, type FlagName } from "./flags.js";
 import { parseDuration } from "./go-values.js";
+import { adviceFor, meantFlag } from "./meant-flag.js";
 
 /** The units of the numbers that are times, in milliseconds. */
 const TIME_UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000 };
+
+/** Flags whose text is a size, a time or a version. */
+const QUANTITIES: readonly FlagName[] = ["memory-limit", "backup-retention", "backup-rehearsal-interval", "emulate"];
 
 const CLUSTER_DEFAULT = `${flagDescription("name").default}=${flagDescription("initial-advertise-peer-urls").default}`;
 
@@ -30,7 +35,12 @@ export function parseConfigFile(
 ): { readonly given: GivenFlags; readonly warnings: readonly Warning[] } {
   const given = new Map<FlagName, string>();
   const warnings: Warning[] = [];
-  const read = (key: string, meaning: KeyMeaning, value: unknown): void => {
+  const read = (key: string, meaning: KeyMeaning, value: unknown, section?: Section): void => {
+    // A template that has left the path out must not leave a cluster open without a word.
+    if (meaning.kind === "flag" && meaning.name === "initial-root-password-file" && (value ?? "") === "") {
+      const reason = "it is empty, so it does not enable authentication";
+      warnings.push({ message: "setting has no effect", fields: { name: key, reason } });
+    }
     if (value === null || value === undefined) return;
     const where = `${key} in ${path}`;
     switch (meaning.kind) {
@@ -43,17 +53,18 @@ export function parseConfigFile(
       case "section":
         if (!isMapping(value)) {
           const keys = Object.keys(meaning.section).join(", ");
-          throw new ArgumentError("FLAG_INVALID", `${where} is ${shown(value)}: it must be a mapping with ${keys}`);
+          const found = /^discovery/i.test(key) ? "of another type" : shown(value); // it may have a password
+          throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be a mapping with ${keys}`);
         }
         for (const [inner, field] of entriesInOrder(value))
-          read(`${key}.${inner}`, meaningOfKey(inner, meaning.section), field);
+          read(`${key}.${inner}`, meaningOfKey(inner, meaning.section), field, meaning.section);
         return;
       case "ignored":
         // Without the value, which may be a secret.
         if (value) warnings.push({ message: "setting has no effect", fields: { name: key, reason: meaning.reason } });
         return;
       case "unknown":
-        warnings.push({ message: "unrecognized key in the configuration file", fields: { key, path } });
+        warnings.push(unknownKey(key, path, section));
     }
   };
   const { mapping, documents } = readDocuments(text, path);
@@ -65,6 +76,31 @@ export function parseConfigFile(
     warnings.push({ message: "only the first document of the configuration file is read", fields: { path } });
   }
   return { given, warnings };
+}
+
+/** @param section that contains the key; undefined at the top of the file */
+function unknownKey(written: string, path: string, section: Section | undefined): Warning {
+  const key = written.replace(/[:=].*/s, ""); // without a space after its colon, a value becomes a part of the key
+  const advice = adviceOnKey(key, section);
+  return {
+    message: "unrecognized key in the configuration file",
+    fields: { key, path, ...(advice === undefined ? {} : { advice }) },
+  };
+}
+
+function adviceOnKey(key: string, section: Section | undefined): string | undefined {
+  const start = section === undefined ? 0 : key.lastIndexOf(".") + 1;
+  const word = key
+    .slice(start)
+    .toLowerCase()
+    .replaceAll("_", "-")
+    .replace(/^(--|etcd-|walnut-)/, "");
+  const sibling = closestWord(word, keysOf(section));
+  const ofPeers = section !== undefined && /^peer/i.test(key) ? meantFlag(`peer-${word}`) : undefined;
+  const flag = ofPeers ?? meantFlag(word);
+  if (sibling !== undefined && (section !== undefined || flag === undefined))
+    return `it has no effect; did you mean ${key.slice(0, start)}${sibling}?`;
+  return flag && adviceFor(flag, keyOfFlag(flag));
 }
 
 /** Whether an empty text is a value of this flag, or of a list's element. Elsewhere it selects the default. */
@@ -97,7 +133,7 @@ function readDocuments(text: string, path: string): { readonly mapping: Mapping;
     if (first?.errors[0] !== undefined) throw first.errors[0];
     content = first?.toJS();
   } catch (cause) {
-    throw new ArgumentError("CONFIG_FILE_INVALID", `${path} is not YAML: ${describeError(cause)}`, { cause });
+    throw new ArgumentError("CONFIG_FILE_INVALID", `${path} is not YAML: ${describeYamlError(cause)}`);
   }
   if (content === null || content === undefined) return { mapping: {}, documents: documents.length };
   if (isMapping(content)) return { mapping: content, documents: documents.length };
@@ -107,17 +143,28 @@ function readDocuments(text: string, path: string): { readonly mapping: Mapping;
   );
 }
 
+/** The fault and its place. The parser also quotes words and lines of the file, which may have a password. */
+function describeYamlError(error: unknown): string {
+  const [first = ""] = describeError(error).split("\n");
+  const [, fault = "", place = ""] = /^(.*?)( at line \d+, column \d+)?:?$/s.exec(first)!;
+  return fault.replace(/(?<=\S): .*|(?<=escape sequence) .*/, "").replace(/^The \S+ tag/, "A tag") + place;
+}
+
 function isMapping(value: unknown): value is Mapping {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Checks that a value has the type that etcd expects, and returns it as on the command line. */
 function textOf(name: FlagName, value: unknown, where: string): string {
-  const { kind, unit = "", isRepeatable } = flagDescription(name);
+  const { kind, unit = "", isRepeatable, isOwn } = flagDescription(name);
   const reject = (what: string): never => {
-    const found = name === "discovery-password" || name.startsWith("backup-") ? "of another type" : shown(value);
+    const found = /password|^discovery-user$|^backup-/.test(name) ? "of another type" : shown(value);
     throw new ArgumentError("FLAG_INVALID", `${where} is ${found}: it must be ${what}`);
   };
+  // etcd does not read Walnut's own keys, so their type need not be exact: to YAML, `off` is a boolean and `3.5` a number.
+  const isScalar = typeof value !== "object";
+  if (isScalar && (QUANTITIES.includes(name) || (isOwn === true && ["boolean", "parts", "number"].includes(kind))))
+    return integerText(value) ?? String(value as string | number | boolean);
   switch (kind) {
     case "list":
       if (isRepeatable === true && typeof value === "string") return value;
@@ -126,7 +173,6 @@ function textOf(name: FlagName, value: unknown, where: string): string {
     case "boolean":
       return typeof value === "boolean" ? String(value) : reject("true or false, without quotes");
     case "parts":
-      if (typeof value === "boolean" || typeof value === "string") return String(value);
       if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value.join(",") || "false";
       return reject("true, false or a list of parts, such as [space, repair]");
     case "number":
@@ -143,9 +189,6 @@ function textOf(name: FlagName, value: unknown, where: string): string {
       return reject("a duration such as 5s, or a whole number of nanoseconds without quotes");
     }
     case "text":
-      if (name === "emulate" && typeof value === "number") return String(value); // to YAML, 3.5 is a number
-      if (name === "backup-rehearsal-interval" && value === 0n) return "0";
-      return typeof value === "string" ? value : reject("a string; put it in quotes");
     case "gates":
     case "origins":
     case "urls":

@@ -109,3 +109,16 @@ function flagsIn(section: Section): FlagName[] {
     typeof entry === "string" ? [entry] : entry instanceof Ignored ? [] : flagsIn(entry),
   );
 }
+
+/** The key that sets a flag, after those of its mappings, such as `peer-transport-security.cert-file`. */
+export function keyOfFlag(name: FlagName, section: Section = SECTIONS): string {
+  for (const [key, entry] of Object.entries(section)) {
+    if (entry === name) return key;
+    if (typeof entry !== "string" && !(entry instanceof Ignored) && flagsIn(entry).includes(name))
+      return `${key}.${keyOfFlag(name, entry)}`;
+  }
+  return name;
+}
+
+/** The keys of a mapping; at the top of the file, those that are not the name of a flag. */
+export const keysOf = (section = TOP): string[] => Object.keys(section);

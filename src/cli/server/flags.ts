@@ -39,3 +39,12 @@ export function ignoredReason(
   const isUsual = value === usual || (kind === "duration" && parseDuration(value) === parseDuration(usual));
   return isUsual ? undefined : noEffect;
 }
+
+/** The flag that a variable sets, if any. */
+export function flagOfVariable(variable: string): FlagName | undefined {
+  const name = variable
+    .slice(variable.indexOf("_") + 1)
+    .toLowerCase()
+    .replaceAll("_", "-");
+  return isFlagName(name) && variablesOf(name).includes(variable) ? name : undefined;
+}

@@ -29,7 +29,7 @@ test("both names of a flag, and their variables, set the same option", () => {
     assert.deepEqual(settings(base, `--${former}=${value}`), expected, former);
     if (hasEffect) assert.notDeepEqual(expected, settings(base), current);
     for (const name of [former, current]) {
-      const { given } = parseEnvironment({ [variableOf(name)]: value, ETCD_FEATURE_GATES: "CompactHashCheck=true" });
+      const given = parseEnvironment({ [variableOf(name)]: value, ETCD_FEATURE_GATES: "CompactHashCheck=true" });
       assert.deepEqual(settingsOf(given), expected, name);
       assert.deepEqual(warned(`--${name}=${value}`), hasEffect ? [] : [`${name}=${value}`]);
     }

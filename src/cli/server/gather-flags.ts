@@ -6,6 +6,7 @@ import { ArgumentError, localPath, parseEnvironment, type GivenFlags, type Warni
 import { decodeConfigText } from "./config-text.js";
 import { flagDescription, SERVER_FLAGS, variableOf, variablesOf, type FlagName } from "./flags.js";
 import { warningsOfSettings } from "./ignored-settings.js";
+import { warningsOfVariables } from "./unknown-variables.js";
 
 interface Gathered {
   readonly given: GivenFlags;
@@ -19,7 +20,9 @@ export async function gatherFlags(commandLine: GivenFlags, asWritten: Environmen
   const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
   const { given, warnings } =
     path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
-  return { given, warnings: [...warnings, ...warningsOfSettings(given, path === undefined ? "flags" : "file")] };
+  const source = path === undefined ? "flags" : "file";
+  const unknown = warningsOfVariables(environment, given, source);
+  return { given, warnings: [...warnings, ...unknown, ...warningsOfSettings(given, source)] };
 }
 
 /** A shell reads a file whose lines end with CR alone as one variable. */
@@ -33,8 +36,8 @@ function rejectJoinedLines(environment: Environment): void {
 }
 
 function fromFlags(commandLine: GivenFlags, environment: Environment): Gathered {
-  const { given, warnings } = parseEnvironment(environment, commandLine);
-  return { given: new Map([...given, ...commandLine]), warnings };
+  const given = parseEnvironment(environment, commandLine);
+  return { given: new Map([...given, ...commandLine]), warnings: [] };
 }
 
 /** As in etcd, the file replaces flags and variables, except here those that etcd does not have. */

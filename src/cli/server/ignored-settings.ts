@@ -1,4 +1,5 @@
 /** Settings that are deprecated or have no effect here: the warnings in the log, and the two that a new member must not start with. */
+import { shownValue } from "../given-passwords.js";
 import { FLAG_BEHAVIOURS, type EtcdVersion } from "../../base/versions/index.js";
 import { ArgumentError, type GivenFlags, type Warning } from "./arguments.js";
 import { warningsOfCompaction } from "./compaction-settings.js";
@@ -54,7 +55,7 @@ function warningOfIgnored(given: GivenFlags, name: FlagName, usual?: string): Wa
 }
 
 function noEffect(name: FlagName, value: string, reason: string): Warning {
-  return { message: "setting has no effect", fields: { name, value, reason } };
+  return { message: "setting has no effect", fields: { name, value: shownValue(name, value), reason } };
 }
 
 /**

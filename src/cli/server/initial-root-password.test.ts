@@ -58,6 +58,7 @@ test("a file without a usable password is rejected, and its content is not shown
 test("the warning of a variable that has the password itself does not show it", async () => {
   for (const variable of ["WALNUT_INITIAL_ROOT_PASSWORD", "ETCD_INITIAL_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"]) {
     const { warnings } = await gatherFlags(new Map(), { [variable]: "secret" });
-    assert.deepEqual(warnings[0]?.fields, { "environment-variable": variable });
+    assert.equal(warnings[0]?.fields["environment-variable"], variable);
+    assert.doesNotMatch(JSON.stringify(warnings), /secret/);
   }
 });

@@ -4,6 +4,7 @@
  * Log collectors parse every line of standard output and standard error as JSON, and containers join the two. So text is written only to a terminal
  * with the default log, or where the log is written to files alone. Elsewhere the message is a line of the log.
  */
+import { withoutPasswords } from "../given-passwords.js";
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import { shellWord } from "../../base/shell-word.js";
@@ -43,10 +44,11 @@ export class Reporter {
   failure(message: string, error: unknown): void {
     const stderr = this.textStream("stderr");
     const isBug = error instanceof Error && !(error instanceof CodedError);
-    const stack = isBug ? { stacktrace: error.stack } : {};
+    const sentence = withoutPasswords(describeError(error));
+    const stack = isBug ? { stacktrace: withoutPasswords(error.stack ?? sentence) } : {};
     if (this.#log !== undefined || stderr === undefined) {
-      (this.#log ?? nodeLog()).error(message, { error: describeError(error), ...stack });
+      (this.#log ?? nodeLog()).error(message, { error: sentence, ...stack });
     }
-    stderr?.write(escapeLines(`walnut: ${isBug ? error.stack : describeError(error)}\n`));
+    stderr?.write(escapeLines(`walnut: ${stack.stacktrace ?? sentence}\n`));
   }
 }

@@ -439,6 +439,7 @@ test("with a configuration file flags and environment are ignored, with a warnin
         message: "variables are ignored because there is a configuration file",
         fields: { path, variables: "ETCD_NAME" },
       },
+      { message: "unrecognized environment variable", fields: { "environment-variable": "ETCD_NOSUCH=1" } },
     ]);
     const fromVariable = await gatherFlags(new Map(), { ETCD_CONFIG_FILE: path });
     assert.deepEqual([...fromVariable.given], [["name", "from-file"]]);

@@ -1,5 +1,6 @@
 /** The flags of `walnut top` (docs/tools/top.md). In a file of their own, so that they load little. */
 import { type Command, InvalidArgumentError } from "commander";
+import { parseTime } from "../../base/typed-values.js";
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.js";
 import { addClientFlags, withClientErrors } from "../offline/client-flags.js";
 import { addCommand, type OfflineContext } from "../offline/offline-command.js";
@@ -19,8 +20,8 @@ export function registerTop(program: Command, { exit }: OfflineContext): void {
 }
 
 function parseSeconds(text: string): number {
-  const seconds = Number(text);
-  if (!/^\d+$/.test(text) || seconds < 1 || seconds > USAGE_SECONDS_MAX)
+  const seconds = /^\d+$/.test(text) ? Number(text) : (parseTime(text) ?? 0) / 1000;
+  if (!Number.isInteger(seconds) || seconds < 1 || seconds > USAGE_SECONDS_MAX)
     throw new InvalidArgumentError(`It must be a number from 1 to ${USAGE_SECONDS_MAX}.`);
   return seconds;
 }

@@ -22,14 +22,13 @@ import {
 import { openBackupDependencies, scratchFolder } from "../../../backup/continuous/node/index.js";
 import { logOf } from "../../../tools/inspect/source-parts.js";
 import { cleanEnvironment } from "../../environment.js";
-import { type ArchiveFlags, parseTime } from "../archive-flags.js";
+import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "../archive-flags.js";
 import { clientsOf } from "../client-flags.js";
 import { endpointsOf, serveMetrics } from "../run-archiver.js";
 import { sourceAt } from "../source.js";
 import { IDENTITY_VARIABLE } from "./flags.js";
 import { ownerOfLog, ServerSource } from "./server-source.js";
 
-const MEGABYTE = 1e6;
 const CHECK_MS = 100;
 /** Time for the last upload. */
 const STOP_MS = 3000;
@@ -101,16 +100,15 @@ async function follow(
 export function timingOf(flags: ArchiveFlags): BackupTiming {
   const uploadMs = parseTime(flags.copyInterval)!;
   const snapshotMsMax = parseTime(flags.snapshotInterval)!;
-  const { backupRehearsalInterval: rehearsal } = flags;
   return {
     ...DEFAULT_TIMING,
     uploadMs,
     upkeepMs: Math.max(DEFAULT_TIMING.upkeepMs, uploadMs),
     snapshotMsMax,
     snapshotMsMin: Math.min(DEFAULT_TIMING.snapshotMsMin, snapshotMsMax),
-    rehearsalMs: rehearsal === "0" || rehearsal === "forever" ? undefined : parseTime(rehearsal),
-    keepMs: flags.keep === "forever" ? undefined : parseTime(flags.keep),
-    bytesPerSecondMax: Number(flags.maxReadRate) * MEGABYTE,
+    rehearsalMs: finiteTime(flags.backupRehearsalInterval),
+    keepMs: finiteTime(flags.keep),
+    bytesPerSecondMax: parseRate(flags.maxReadRate)!,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Interprets the flags by which the members of a new cluster find each other: a discovery service, or DNS. The errors are etcd's. */
+import { maskEndpoint } from "../../../base/mask.js";
 import type { TlsFlags } from "../../commands/tls-files.js";
 import { ArgumentError, type GivenFlags } from "../arguments.js";
 import type { SrvDiscovery } from "../discover-srv.js";
@@ -35,7 +36,7 @@ export function discoveryServiceOf(given: GivenFlags): DiscoveryService | undefi
   const text = (name: FlagName): string => given.get(name) ?? flagDescription(name).default;
   const isSet = (name: FlagName): boolean => text(name) !== "";
   const duration = (name: FlagName): number => parseDuration(text(name)) ?? 0;
-  const endpoints = [...new Set(given.get("discovery-endpoints")?.split(","))];
+  const endpoints = [...new Set(given.get("discovery-endpoints")?.split(",").map(maskEndpoint))];
   if (endpoints.length > 0 && (["initial-cluster", "discovery", "discovery-srv"] as const).some(isSet)) {
     throw conflict('"initial-cluster", "discovery", "discovery-endpoints" or "discovery-srv"');
   }

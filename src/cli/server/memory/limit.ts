@@ -1,6 +1,7 @@
 /** The memory limit of a server: that of `--memory-limit`, or of its control group. */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { parseOnOff, parseSize } from "../../../base/typed-values.js";
 import { mebibytes } from "../../../base/units.js";
 import { ArgumentError, type GivenFlags } from "../arguments.js";
 import { groupLimit } from "./cgroup.js";
@@ -11,33 +12,27 @@ export interface MemoryLimit {
   readonly source: string;
 }
 
-/** `M` and `G` alone are missing: they are powers of 1000 for Kubernetes, and of 1024 for systemd and Docker. */
-const UNITS: Readonly<Record<string, number>> = {
-  "": 1,
-  MB: 1e6,
-  GB: 1e9,
-  Mi: 2 ** 20,
-  MiB: 2 ** 20,
-  Gi: 2 ** 30,
-  GiB: 2 ** 30,
-};
 /** Node alone takes this much, so the unit was probably forgotten. */
 const GIVEN_BYTES_MIN = mebibytes(64);
 
 /** Undefined if there is none. @throws ArgumentError */
 export function memoryLimitOf(given: GivenFlags): MemoryLimit | undefined {
   const text = given.get("memory-limit") ?? "";
-  if (text === "off") return undefined;
+  if (isOff(text)) return undefined;
   if (text !== "") return { bytes: parseLimit(text), source: "--memory-limit" };
   const found = groupLimit(maybeRead, totalmem());
   return found && { bytes: found.bytes, source: found.file };
 }
 
+/** Includes the words of systemd and of control groups. 0 is rejected, because it could also select the default. */
+function isOff(text: string): boolean {
+  return /^(none|unlimited|infinity|max)$/i.test(text.trim()) || (parseOnOff(text) === false && Number(text) !== 0);
+}
+
 function parseLimit(text: string): number {
-  const [, count, unit = ""] = /^(\d+(?:\.\d+)?)([MG]i?B?)?$/.exec(text) ?? [];
-  const bytes = Math.floor(Number(count) * (UNITS[unit] ?? Number.NaN));
-  if (Number.isSafeInteger(bytes) && bytes >= GIVEN_BYTES_MIN) return bytes;
-  const fault = bytes < GIVEN_BYTES_MIN ? "is less than 64MiB" : "is not a size";
+  const bytes = parseSize(text);
+  if (bytes !== undefined && bytes >= GIVEN_BYTES_MIN) return bytes;
+  const fault = bytes === undefined ? "is not a size" : "is less than 64MiB";
   const detail = `--memory-limit: "${text}" ${fault}: give one such as 512MiB or 2GiB, a number of bytes, or off`;
   throw new ArgumentError("FLAG_INVALID", detail);
 }

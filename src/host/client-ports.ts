@@ -19,7 +19,7 @@ import { RESERVED_FILE_DESCRIPTORS, PEER_CONNECTIONS_MAX } from "../base/limits.
 import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../net/grpc/index.js";
 import type { Address, Log, Platform } from "../base/platform/index.js";
 import { openFilesMax } from "../base/platform/node/index.js";
-import { loadTls, logRejectedConnection, type TlsSettings, http2CipherProblem } from "../net/tls/index.js";
+import { loadTls, logRejectedConnection, type Tls, type TlsSettings, http2CipherProblem } from "../net/tls/index.js";
 import { checkTlsOptions, type ClientTls, usesGeneratedCertificate, throwInvalidOptions, tlsSettings } from "./tls.js";
 
 /** Limits of client connections, as in etcd's flags of these names. */
@@ -41,6 +41,7 @@ export interface ClientPortsOptions {
   /** If there are any, HTTP is served only at these, and `listenClientUrls` serve only gRPC. */
   readonly listenClientHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
+  readonly advertiseClientUrls?: readonly string[] | undefined;
   readonly clientTls: ClientTls | undefined;
   readonly clientLimits: ClientLimits | undefined;
   /** The JSON gateway, and the access rules for HTTP. */
@@ -77,10 +78,10 @@ export function checkClientPorts(options: ClientPortsOptions): void {
   const { certFile, keyFile, clientCertFile, clientKeyFile, cipherSuites = [] } = clientTls;
   const ports = plannedPorts(options);
   const urls = ports.flatMap((planned) => planned.urls);
-  checkTlsOptions(clientTls);
+  checkTlsOptions(clientTls, "--");
   const secure = urls.find((url) => url.secure);
   if (secure === undefined) return; // etcd ignores the files then
-  if (!usesGeneratedCertificate(clientTls) && certFile === undefined && keyFile === undefined) {
+  if (!usesGeneratedCertificate(clientTls) && (certFile ?? keyFile ?? clientTls.caKeyFile) === undefined) {
     throwInvalidOptions(
       secure.flag === "--listen-metrics-urls"
         ? `${secure.flag}=${secure.text}: client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url`
@@ -174,6 +175,8 @@ export class BoundClientPorts {
   readonly clientUrls: readonly string[];
   readonly httpUrls: readonly string[];
   readonly metricsUrls: readonly string[];
+  /** Of the client URLs; undefined if no URL uses TLS. */
+  readonly tls: Tls | undefined;
   readonly #ports: readonly BoundClientPort[];
   readonly #clientTls: PortTls | undefined;
   readonly #metricsTls: PortTls | undefined;
@@ -196,9 +199,10 @@ export class BoundClientPorts {
       ports.some((planned) => planned.traffic !== "metrics" && isSecure(planned));
     if (tls !== undefined) {
       // A client's certificate may be for any address, but not on the metrics port, where it is checked like that of a member.
-      this.#clientTls = portTls({ ...tls, anyClientAddress: true }, log);
+      this.tls = loadTls({ ...tls, anyClientAddress: true }, log);
+      this.#clientTls = portTls(this.tls, log);
       if (ports.some((planned) => planned.traffic === "metrics" && isSecure(planned)))
-        this.#metricsTls = portTls(tls, log);
+        this.#metricsTls = portTls(loadTls(tls, log), log);
     }
     const urlsOf = (traffics: readonly PlannedPort["traffic"][]): string[] =>
       ports
@@ -324,13 +328,12 @@ async function settingsOf(
   if (!urls.some(({ secure }) => secure)) return undefined;
   if (given && clientTls.auto === true) platform.log.warn("ignoring client auto TLS since certs given");
   const hosts = urls.map(({ host }) => host).filter((host) => host !== "");
-  return tlsSettings(clientTls, { dataDir, port: "client", hosts }, platform);
+  return tlsSettings(clientTls, { dataDir, port: "client", hosts, advertiseUrls: options.advertiseClientUrls }, platform);
 }
 
 const PLAIN = "scheme is http or unix";
 
-function portTls(settings: TlsSettings, log: Log): PortTls {
-  const { server } = loadTls(settings, log);
+function portTls({ server }: Tls, log: Log): PortTls {
   return {
     options: () => server.options(),
     refresh: (listening) => server.refresh(listening),

@@ -87,7 +87,10 @@ async function startOnce(options: ServerOptions, { platform, control, backup }: 
   try {
     const member = await surroundings.startMember(platform, {}, undefined, {
       ...control,
-      onBooted: ({ clusterId }) => Promise.resolve(backup?.service.answerFor(clusterId.toString(16))),
+      onBooted: (booted) => {
+ control.checkMember?.(booted);
+ return Promise.resolve(backup?.service.answerFor(booted.clusterId.toString(16)));
+},
     });
     backup?.showIn(surroundings.metrics);
     const ports = surroundings.serve(member, undefined, backup?.endpoints(member));

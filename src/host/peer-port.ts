@@ -4,9 +4,10 @@
 import { isIP } from "node:net";
 import { HttpPeers, isPeerUrl, type PeerMetrics, peerAddress } from "../server/peer/index.js";
 import type { Log, Platform } from "../base/platform/index.js";
-import { loadClientTls, loadTls, type TlsSettings } from "../net/tls/index.js";
+import { loadClientTls, loadTls, type Tls, type TlsSettings } from "../net/tls/index.js";
 import {
   checkTlsOptions,
+  requiresCertificates,
   usesGeneratedCertificate,
   type PeerTls,
   throwInvalidOptions,
@@ -34,6 +35,7 @@ export interface OpenPeerPort {
   readonly peers: HttpPeers;
   /** The URLs, with the ports that the system chose. */
   readonly urls: readonly string[];
+  readonly tls: Tls | undefined;
 }
 
 /** Binds the peer port; undefined where there are no URLs. @throws PeerError, TlsError, DiskError */
@@ -49,38 +51,28 @@ export async function openPeerPort(
 ): Promise<OpenPeerPort | undefined> {
   const { listenPeerUrls, peerTimeouts } = options;
   if (listenPeerUrls.length === 0) return undefined;
-  const settings = await settingsOf(options, dependencies);
+  const settings = await settingsOf(options, advertiseUrls, dependencies);
   const { log } = dependencies;
-  const tls =
-    settings === undefined
-      ? { client: loadClientTls(peerTrustSettings(options.peerTls), log) }
-      : loadTls(settings, log);
+  const tls = settings && loadTls(settings, log);
   const localAddress =
     options.dialFromAdvertisedAddress === true ? chooseLocalAddress(advertiseUrls ?? listenPeerUrls, log) : undefined;
   const peers = await HttpPeers.open(
     {
       listenUrls: listenPeerUrls,
       ...(advertiseUrls === undefined ? {} : { advertiseUrls }),
-      tls,
+      tls: tls ?? { client: loadClientTls(peerTrustSettings(options.peerTls), log) },
       localAddress,
       electionMs: options.electionMs,
       ...(peerTimeouts === undefined ? {} : { timeouts: { connectionMs: peerTimeouts.readMs } }),
     },
     dependencies,
   );
-  return { peers, urls: peers.listenUrls };
+  return { peers, urls: peers.listenUrls, tls };
 }
 
-/** Whether every listener accepts only clients with a certificate of the cluster's authority, or of allowed names: the system's authorities sign for anybody. */
+/** Whether every listener accepts only members with a certificate. */
 export function checksPeerCertificates({ listenPeerUrls, peerTls = {} }: PeerPortOptions): boolean {
-  const { certFile, trustedCaFile, clientCertAuth, allowedCommonNames = [], allowedHostnames = [] } = peerTls;
-  const allowsFew = clientCertAuth === true && allowedCommonNames.length + allowedHostnames.length > 0;
-  return (
-    listenPeerUrls.length > 0 &&
-    listenPeerUrls.every((url) => peerAddress(url).secure) &&
-    certFile !== undefined &&
-    (trustedCaFile !== undefined || allowsFew)
-  );
+  return listenPeerUrls.length > 0 && listenPeerUrls.every((url) => peerAddress(url).secure) && requiresCertificates(peerTls);
 }
 
 /** The first IP address in these URLs that other hosts can reach; undefined leaves the choice to the system. */
@@ -98,15 +90,16 @@ export function chooseLocalAddress(urls: readonly string[], log: Log): string | 
 /** The settings for TLS; undefined where no URL uses it. Certificates are not read then, as in etcd. */
 async function settingsOf(
   { listenPeerUrls, peerTls = {}, dataDir }: PeerPortOptions & { readonly dataDir: string },
+  advertiseUrls: readonly string[] | undefined,
   platform: Platform,
 ): Promise<TlsSettings | undefined> {
-  const { certFile, keyFile } = peerTls;
+  const { certFile, keyFile, caKeyFile } = peerTls;
   const secure = listenPeerUrls.some((url) => /^(https|unixs):/.test(url));
-  if (certFile === undefined || keyFile === undefined) {
+  if (caKeyFile === undefined && (certFile === undefined || keyFile === undefined)) {
     if (!usesGeneratedCertificate(peerTls) || !secure) return undefined;
   }
   const hosts = listenPeerUrls.map((url) => peerAddress(url).host);
-  return tlsSettings(peerTls, { dataDir, port: "peer", hosts }, platform);
+  return tlsSettings(peerTls, { dataDir, port: "peer", hosts, advertiseUrls }, platform);
 }
 
 /**
@@ -119,10 +112,10 @@ export function checkPeerPort({ listenPeerUrls, peerTls = {} }: PeerPortOptions)
     if (!isPeerUrl(url))
       throwInvalidOptions(`--listen-peer-urls: "${url}" is not supported; use http(s):// or unix(s)://`);
   }
-  checkTlsOptions(peerTls);
+  checkTlsOptions(peerTls, "--peer-");
   const { certFile, keyFile, clientCertFile, clientKeyFile, allowedCommonNames, allowedHostnames, auto } = peerTls;
   const secure = listenPeerUrls.find((url) => url.startsWith("https:"));
-  if (secure !== undefined && auto !== true && (certFile === undefined || keyFile === undefined)) {
+  if (secure !== undefined && auto !== true && peerTls.caKeyFile === undefined && (certFile === undefined || keyFile === undefined)) {
     throwInvalidOptions(
       `--listen-peer-urls: "${secure}" needs --peer-cert-file and --peer-key-file (or --peer-auto-tls)`,
     );

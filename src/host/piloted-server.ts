@@ -17,6 +17,8 @@ import type { Surroundings } from "./surroundings.js";
 
 /** For a caller that follows the member through its starts. */
 export interface PilotControl extends StartControl {
+  /** Called when a member has read its data, before it changes anything in the cluster. An error ends the start. */
+  readonly checkMember?: ((member: Member) => void) | undefined;
   /** Called when a member begins to serve, and with undefined when it stops. */
   readonly onMember?: (member: Member | undefined) => void;
   /** Called at intervals while autopilot keeps the member from serving. */
@@ -137,6 +139,7 @@ export class PilotedServer {
       initialRootPassword,
       ...(onWaiting === undefined ? {} : { onWaiting }),
       onBooted: async (booted) => {
+        control.checkMember?.(booted);
         this.#page.onBooted(booted);
         await hooks.onBooted?.(booted);
       },

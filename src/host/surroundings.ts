@@ -34,6 +34,7 @@ import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
 import { RequestLogFile } from "./request-log-file.js";
+import { type ListeningPort, securityEndpoint, warnIfOpen } from "./security.js";
 import { throwInvalidOptions, usesGeneratedCertificate } from "./tls.js";
 import { VERSION } from "./version.js";
 
@@ -88,6 +89,7 @@ export class Surroundings {
       listenClientUrls: options.listenClientUrls ?? ["http://127.0.0.1:0"],
       listenClientHttpUrls: options.listenClientHttpUrls ?? [],
       listenMetricsUrls: options.listenMetricsUrls ?? [],
+      advertiseClientUrls: options.advertiseClientUrls,
       clientTls: options.clientTls,
       clientLimits: options.clientLimits,
       http: options.http,
@@ -132,7 +134,9 @@ export class Surroundings {
       if (options.requestLog !== undefined)
         requestLog ??= await RequestLogFile.open(options.requestLog, platform.clock);
       const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
-      return new Surroundings(options, platform, { metrics, credentials, peerPort, ports, requestLog });
+      const surroundings = new Surroundings(options, platform, { metrics, credentials, peerPort, ports, requestLog });
+      if (former === undefined) warnIfOpen("peer", surroundings.#listening().peer, platform.log);
+      return surroundings;
     } catch (error) {
       await requestLog?.close();
       await peerPort?.peers.close();
@@ -232,6 +236,7 @@ export class Surroundings {
   ): SharedPort[] {
     const platform = this.#platform;
     const metrics = this.#metrics;
+    if (!member.access.isEnabled) warnIfOpen("client", this.#listening().client, platform.log);
     return this.ports.serve({
       clock: platform.clock,
       member,
@@ -242,10 +247,18 @@ export class Surroundings {
       log: platform.log,
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
-      moreEndpoints: this.#options.enablePprof === true ? profileEndpoints() : new Map<string, HttpHandler>(),
+      moreEndpoints: new Map([securityEndpoint(member, () => this.#listening()), ...(this.#options.enablePprof === true ? profileEndpoints() : [])]),
       monitoringEndpoints,
       ...(wrap === undefined ? {} : { wrap }),
     });
+  }
+
+  #listening(): Record<"client" | "peer", ListeningPort> {
+    const { clientUrls, httpUrls, tls } = this.ports;
+    return {
+      client: { urls: [...clientUrls, ...httpUrls], options: this.#options.clientTls, tls },
+      peer: { urls: this.peerUrls, options: this.#options.peerTls, tls: this.#peerPort?.tls },
+    };
   }
 
   /** Closes the ports of a member that did not start. */

@@ -1,5 +1,9 @@
 /** The TLS options of a port, for a program and for the server's flags, and the checks before anything is opened. */
-import { autoTls, cipherList, type TlsSettings, type TlsVersion, versionsProblem } from "../net/tls/index.js";
+import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { wallNow } from "../base/platform/node/real-time.js";
+import { hostOfUrl } from "../base/security-page.js";
+import { autoTls, issue, MEMBER_NAME, type Pair, readAuthorities, cipherList, type TlsSettings, type TlsVersion, versionsProblem } from "../net/tls/index.js";
 import type { Platform } from "../base/platform/index.js";
 import { makeFolderWithParents, MemberError } from "../server/member/index.js";
 
@@ -12,6 +16,10 @@ export interface PortTlsOptions {
   readonly clientKeyFile?: string | undefined;
   /** CA certificates that the certificates of the other side are verified against; the system's by default. If set, a client certificate is required. */
   readonly trustedCaFile?: string | undefined;
+  /** Instead of `certFile` and `keyFile`: the key of an authority in `trustedCaFile`, with which the member issues its own certificate at each start and daily. */
+  readonly caKeyFile?: string | undefined;
+  /** Host names and addresses for that certificate, in addition to those of the port's URLs and localhost. */
+  readonly certificateHosts?: readonly string[];
   /** Whether a client certificate is required. */
   readonly clientCertAuth?: boolean;
   /** A list of revoked certificates, PEM or DER. */
@@ -54,19 +62,33 @@ export function peerTrustSettings({ trustedCaFile, serverName }: PeerTls = {}): 
 }
 
 /** Whether the port uses a generated certificate. Files take precedence. */
-export function usesGeneratedCertificate({ auto, certFile, keyFile }: PortTlsOptions): boolean {
-  return auto === true && certFile === undefined && keyFile === undefined;
+export function usesGeneratedCertificate({ auto, certFile, keyFile, caKeyFile }: PortTlsOptions): boolean {
+  return auto === true && (certFile ?? keyFile ?? caKeyFile) === undefined;
+}
+
+/** Whether TLS admits only certificates of the cluster's authority, or of allowed names: the system's authorities sign for anybody. */
+export function requiresCertificates(tls: PortTlsOptions): boolean {
+  const { certFile, caKeyFile, trustedCaFile, clientCertAuth, allowedCommonNames = [], allowedHostnames = [] } = tls;
+  const allowsFew = clientCertAuth === true && allowedCommonNames.length + allowedHostnames.length > 0;
+  return (certFile ?? caKeyFile) !== undefined && (trustedCaFile !== undefined || allowsFew);
+}
+
+/** A client certificate with which a program reaches its own member, if that issues certificates. @throws TlsError, or the error of a file */
+export function maybeIssueOwnClient({ trustedCaFile, caKeyFile }: PortTlsOptions): Pair | undefined {
+  if (trustedCaFile === undefined || caKeyFile === undefined) return undefined;
+  const [certificates, keys] = [trustedCaFile, caKeyFile].map((name) => ({ name, bytes: readFileSync(name) }));
+  return issue(readAuthorities(certificates!, keys!).signer, { commonName: MEMBER_NAME, uses: ["client"] }, wallNow());
 }
 
 /**
  * Converts the options to settings. A certificate is generated where the options ask for one.
  *
- * @param own `hosts` are the names and addresses in a generated certificate
+ * @param own `hosts` are those of the listen URLs
  * @throws TlsError, DiskError
  */
 export async function tlsSettings(
   tls: PeerTls,
-  own: { readonly dataDir: string; readonly port: "client" | "peer"; readonly hosts: readonly string[] },
+  own: { readonly dataDir: string; readonly port: "client" | "peer"; readonly hosts: readonly string[]; readonly advertiseUrls: readonly string[] | undefined },
   platform: Platform,
 ): Promise<TlsSettings> {
   const { minVersion, maxVersion } = tls;
@@ -82,10 +104,13 @@ export async function tlsSettings(
   }
   const file = <Name extends string>(name: Name, path: string | undefined): Partial<Record<Name, { path: string }>> =>
     path === undefined ? {} : ({ [name]: { path } } as Record<Name, { path: string }>);
+  const advertised = own.advertiseUrls?.flatMap((url) => hostOfUrl(url) ?? []) ?? [];
+  const hosts = [...advertised, ...own.hosts, ...(tls.certificateHosts ?? []), tls.serverName ?? ""];
   return {
     ...common,
-    certificate: { path: tls.certFile! },
-    key: { path: tls.keyFile! },
+    ...(tls.caKeyFile === undefined ? {} : { issuing: { key: { path: tls.caKeyFile }, hosts } }),
+    ...file("certificate", tls.certFile),
+    ...file("key", tls.keyFile),
     ...file("clientCertificate", tls.clientCertFile),
     ...file("clientKey", tls.clientKeyFile),
     ...peerTrustSettings(tls),
@@ -105,13 +130,28 @@ export function throwInvalidOptions(detail: string): never {
 /**
  * Rejects TLS versions, cipher suites and validity periods that etcd rejects at startup, even for ports without TLS.
  *
+ * @param prefix of the port's flags
  * @throws MemberError `OPTIONS_INVALID`, TlsError `TLS_INVALID`
  */
-export function checkTlsOptions(tls: PortTlsOptions): void {
+export function checkTlsOptions(tls: PortTlsOptions, prefix: "--" | "--peer-"): void {
+  if (tls.caKeyFile !== undefined) checkIssuing(tls, prefix);
   const why = versionsProblem(tls);
   if (why !== undefined) throwInvalidOptions(`${why}: check --tls-min-version, --tls-max-version and --cipher-suites`);
   cipherList(tls.cipherSuites ?? []);
   if (usesGeneratedCertificate(tls) && (tls.selfSignedValidityYears ?? 1) <= 0) {
     throwInvalidOptions("--self-signed-cert-validity must be greater than 0 (years)");
   }
+}
+
+function checkIssuing(tls: PortTlsOptions, prefix: string): void {
+  const flag = `${prefix}ca-key-file`;
+  if (tls.trustedCaFile === undefined)
+    throwInvalidOptions(`${flag} needs ${prefix}trusted-ca-file, with the certificate of that authority`);
+  if ((tls.certFile ?? tls.keyFile ?? tls.clientCertFile ?? tls.clientKeyFile) !== undefined) {
+    const others = ["cert-file", "key-file", "client-cert-file", "client-key-file"].map((name) => prefix + name);
+    throwInvalidOptions(`with ${flag} the member issues its own certificates: remove that flag, or ${others.join(", ")}`);
+  }
+  const bad = tls.certificateHosts?.find((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*\.?$/.test(host));
+  if (bad !== undefined)
+    throwInvalidOptions(`--certificate-hosts: "${bad}" is not a host name or an address: write it without a scheme or a port`);
 }

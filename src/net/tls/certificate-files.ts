@@ -1,110 +1,19 @@
-/**
- * Reloads changed files.
- *
- * Before each use, the files' metadata are compared, and the files are only read if they have changed. Metadata that
- * are as recent as the last read prove nothing: a file system's clock has limited resolution, and a second write
- * within one step may change neither time nor size. Such a file is read again until it is old enough.
- */
-import { readFileSync, type Stats, statSync } from "node:fs";
+/** The certificates of a port: loaded from files that may change, or issued with the key of an authority. */
+import { X509Certificate } from "node:crypto";
+import { type CertificateSummary } from "../../base/security-page.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
-import { invalid, type TlsError } from "./errors.js";
+import { DAY_MS, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities, YEAR_MS } from "./authority.js";
+import { summaryOf, validityProblem } from "./certificate-summary.js";
+import { invalid } from "./errors.js";
+import { describeSource, RenewedFiles } from "./renewed-files.js";
 import type { PemSource, TlsSettings } from "./settings.js";
 import { type Pair, readPair } from "./x509/pair.js";
 import { cleanPem, pemBlocks } from "./x509/pem.js";
 import { systemAuthorities } from "./x509/system.js";
 import { type TrustedCertificates, trustedFrom } from "./x509/trusted.js";
 
-/** Longer than the clock resolution of any file system. */
-const CLOCK_STEP_MS_MAX = 2_000;
-
-type Outcome = { readonly texts: readonly Buffer[] } | { readonly error: TlsError };
-
-/** The current contents of some files. */
-export class RenewedFiles {
-  readonly #sources: readonly PemSource[];
-  #stamp: string | undefined;
-  /** Last change of any file according to the file system, in milliseconds since 1970. */
-  #changedAt = 0;
-  #readAt = 0;
-  #outcome: Outcome = { texts: [] };
-
-  constructor(sources: readonly PemSource[]) {
-    this.#sources = sources;
-  }
-
-  /**
-   * Returns the same array as long as the contents do not change.
-   *
-   * @throws TlsError `TLS_INVALID` if a file cannot be read
-   */
-  current(): readonly Buffer[] {
-    const stamp = this.#checkForChanges();
-    const isOldEnough = Math.abs(this.#readAt - this.#changedAt) > CLOCK_STEP_MS_MAX;
-    if (stamp !== this.#stamp || !isOldEnough) {
-      this.#stamp = stamp;
-      this.#readAt = wallNow();
-      this.#outcome = sameOr(this.#outcome, this.#read());
-    }
-    if ("error" in this.#outcome) throw this.#outcome.error;
-    return this.#outcome.texts;
-  }
-
-  #checkForChanges(): string {
-    this.#changedAt = 0;
-    return this.#sources
-      .map((source) => {
-        const stat = "pem" in source ? undefined : statOf(source.path);
-        if (stat === undefined) return "none";
-        this.#changedAt = Math.max(this.#changedAt, stat.ctimeMs);
-        return `${stat.mtimeMs}/${stat.ctimeMs}/${stat.size}/${stat.ino}`;
-      })
-      .join(" ");
-  }
-
-  #read(): Outcome {
-    try {
-      return { texts: this.#sources.map(contentOf) };
-    } catch (error) {
-      return { error: error as TlsError };
-    }
-  }
-}
-
-/** Errors are reported when the file is read. */
-function statOf(path: string): Stats | undefined {
-  try {
-    return statSync(path);
-  } catch {
-    return undefined;
-  }
-}
-
-function contentOf(source: PemSource): Buffer {
-  if ("pem" in source) return Buffer.from(source.pem);
-  try {
-    return readFileSync(source.path);
-  } catch (cause) {
-    throw invalid(`${source.path} cannot be read: ${describeError(cause)}`, cause);
-  }
-}
-
-function sameOr(before: Outcome, after: Outcome): Outcome {
-  if ("error" in before || "error" in after) {
-    const same = "error" in before && "error" in after && before.error.message === after.error.message;
-    return same ? before : after;
-  }
-  const same =
-    before.texts.length === after.texts.length && before.texts.every((text, i) => text.equals(after.texts[i]!));
-  return same ? before : after;
-}
-
-export function describeSource(source: PemSource): string {
-  return "pem" in source ? "the given PEM text" : source.path;
-}
-
-// ---- certificates and their keys ----------------------------------------------------------------------------------
 
 /** The trusted authorities. */
 export interface Authorities {
@@ -113,10 +22,6 @@ export interface Authorities {
   readonly trusted: TrustedCertificates;
 }
 
-/** The files for one side of TLS; a client may have no certificate. */
-export type CertificateSources = Pick<TlsSettings, "clientCertificate" | "clientKey" | "trustedAuthority"> &
-  Partial<Pick<TlsSettings, "certificate" | "key">>;
-
 /** The parsed files. */
 export interface LoadedCertificates {
   /** Certificate for incoming connections. */
@@ -124,6 +29,8 @@ export interface LoadedCertificates {
   /** Certificate for outgoing connections. */
   readonly client: Pair | undefined;
   readonly authorities: Authorities;
+  /** Undefined unless the certificates are issued here. */
+  readonly own: OwnAuthorities | undefined;
 }
 
 /**
@@ -131,26 +38,28 @@ export interface LoadedCertificates {
  * remain in use.
  */
 export class CertificateFiles {
-  readonly #settings: CertificateSources;
+  readonly #settings: TlsSettings;
   readonly #log: Log;
   readonly #files: RenewedFiles;
   #texts: readonly Buffer[];
   #material: LoadedCertificates;
+  #issuedAt = wallNow();
   /** The last logged error, so that each is logged once and not for every connection. */
   #loggedError: string | undefined;
 
   /** @throws TlsError `TLS_INVALID` if a file cannot be read or the key does not match */
-  constructor(settings: CertificateSources, log: Log) {
+  constructor(settings: TlsSettings, log: Log) {
     this.#settings = settings;
     this.#log = log;
     this.#files = new RenewedFiles(this.#sources);
     this.#texts = this.#files.current();
     this.#material = materialOf(settings, this.#texts);
+    this.#warnOfFaults();
   }
 
   get #sources(): readonly PemSource[] {
-    const { certificate, key, clientCertificate, clientKey, trustedAuthority } = this.#settings;
-    return [certificate, key, clientCertificate, clientKey, trustedAuthority].filter((source) => source !== undefined);
+    const { certificate, key, clientCertificate, clientKey, trustedAuthority, issuing } = this.#settings;
+    return [certificate, key, clientCertificate, clientKey, trustedAuthority, issuing?.key].filter((source) => source !== undefined);
   }
 
   get #fields(): Record<string, unknown> {
@@ -161,8 +70,13 @@ export class CertificateFiles {
     );
   }
 
-  /** The current certificates. The same object as long as the files do not change. */
+  /** The current certificates. The same object until the files change, or an issued certificate is a day old. */
   current(): LoadedCertificates {
+    try {
+      this.#issueWhenDue(); // first, so that it goes on while the files are unreadable
+    } catch (error) {
+      this.#log.error("failed to issue a certificate", { ...this.#fields, error: describeError(error) });
+    }
     try {
       const texts = this.#files.current();
       if (texts === this.#texts) return this.#material;
@@ -170,6 +84,7 @@ export class CertificateFiles {
       this.#material = materialOf(this.#settings, texts);
       this.#loggedError = undefined;
       this.#log.info("renewed certificates", this.#fields);
+      this.#warnOfFaults();
     } catch (error) {
       const why = describeError(error);
       if (why !== this.#loggedError) {
@@ -179,18 +94,61 @@ export class CertificateFiles {
     }
     return this.#material;
   }
+
+  /** Also after the clock was set back. */
+  #issueWhenDue(): void {
+    const { own } = this.#material;
+    if (own === undefined || Math.abs(wallNow() - this.#issuedAt) < DAY_MS) return;
+    this.#issuedAt = wallNow();
+    this.#material = { ...this.#material, ...issuedPairs(own, this.#settings) };
+    this.#log.info("renewed certificates", this.#fields);
+  }
+
+  #warnOfFaults(): void {
+    const { server, client, authorities } = this.#material;
+    const pairs = [...new Set([server, client])].filter((pair) => pair !== undefined);
+    const summaries = (pems: readonly string[]): CertificateSummary[] => pems.map((pem) => summaryOf(new X509Certificate(pem)));
+    const own = summaries(pairs.map(({ cert }) => cert));
+    for (const { subject } of own.filter(({ canSign }) => canSign)) {
+      const message = "this member's certificate can sign other certificates; replace it with one that has CA:FALSE";
+      this.#log.warn(message, { ...this.#fields, subject });
+    }
+    const problemOf = (each: CertificateSummary): string | undefined => validityProblem(each, wallNow());
+    // A bundle often keeps authorities that have expired.
+    const trusted = summaries(authorities.pem);
+    for (const each of [...own, ...(trusted.every(problemOf) ? trusted : [])].filter(problemOf)) {
+      const message = `a certificate ${problemOf(each)}; replace it, or correct the clock of this machine`;
+      this.#log.warn(message, { ...this.#fields, subject: each.subject });
+    }
+  }
 }
 
-/** @param texts contents of the files: certificate, key, client certificate, client key, authority */
-function materialOf(settings: CertificateSources, texts: readonly Buffer[]): LoadedCertificates {
-  const { certificate, key, clientCertificate, clientKey, trustedAuthority } = settings;
+/**
+ * The certificate for outgoing connections names no host, so that it is accepted from any address, as behind NAT. If only some common names are
+ * allowed, the certificates have the first of them, since all members have the same settings.
+ */
+function issuedPairs({ signer }: OwnAuthorities, { issuing, allowedNames = [], allowedHostnames = [] }: TlsSettings): Pick<LoadedCertificates, "server" | "client"> {
+  const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: YEAR_MS };
+  const hosts = memberHosts(issuing!.hosts);
+  return {
+    server: issue(signer, { ...common, uses: ["server"], hosts }, wallNow()),
+    client: issue(signer, { ...common, uses: ["client"], hosts: allowedHostnames.length > 0 ? hosts : [] }, wallNow()),
+  };
+}
+
+/** @param texts contents of the files: certificate, key, client certificate, client key, authority, its key */
+function materialOf(settings: TlsSettings, texts: readonly Buffer[]): LoadedCertificates {
+  const { certificate, key, clientCertificate, clientKey, trustedAuthority, issuing } = settings;
   const left = [...texts];
   const pair = (one?: PemSource, other?: PemSource): Pair | undefined =>
     one === undefined || other === undefined ? undefined : pairOf([one, other], left.splice(0, 2));
   const server = pair(certificate, key);
   const client = pair(clientCertificate, clientKey) ?? server;
-  const [file] = left;
-  return { server, client, authorities: authoritiesOf(trustedAuthority, file) };
+  const [file, keyFile] = left;
+  const authorities = authoritiesOf(trustedAuthority, file);
+  if (issuing === undefined) return { server, client, authorities, own: undefined };
+  const own = readAuthorities({ name: describeSource(trustedAuthority!), bytes: file! }, { name: describeSource(issuing.key), bytes: keyFile! });
+  return { ...issuedPairs(own, settings), authorities, own };
 }
 
 function authoritiesOf(source: PemSource | undefined, file: Buffer | undefined): Authorities {

@@ -1,13 +1,14 @@
 /**
  * Creates certificates: self-signed ones for members with `--auto-tls` or `--peer-auto-tls`, and authorities with
- * their certificates for tests.
+ * their certificates.
  *
  * They are encoded in DER here, because Node can only sign.
  */
-import { generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
+import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
 import { utf8FromText } from "../../base/text.js";
 import { bitString, integer, oid, pem, sequence, set, Tag, time, tlv } from "./der.js";
+import { invalid } from "./errors.js";
 
 export interface Certificate {
   readonly certificatePem: string;
@@ -20,6 +21,8 @@ export interface Issuer {
   /** The encoded subject. */
   readonly name: Uint8Array;
   readonly key: KeyObject;
+  /** Its subject key identifier, if it has one. */
+  readonly keyId: Uint8Array | undefined;
 }
 
 export interface CertificateOptions {
@@ -33,34 +36,50 @@ export interface CertificateOptions {
   readonly uses: readonly ("server" | "client" | "authority")[];
   /** The signer; self-signed by default. */
   readonly issuer?: Issuer;
-  /** The curve of the key; by default P-521, as in etcd. */
+  /** For an authority: how many authorities may be below it; any number by default. */
+  readonly pathLengthMax?: 0;
+  /** P-521 (the default) gives the form of etcd's self-signed certificates. P-256 gives the form that all clients accept. */
   readonly curve?: "P-256" | "P-521";
 }
 
-/** The algorithm of all signatures created here. */
-export const SIGNATURE_ALGORITHM = sequence(oid("1.2.840.10045.4.3.4")); // ECDSA with SHA-512
+/** The hash and the encoded algorithm with which a key signs. @throws TlsError `TLS_INVALID` */
+export function signatureOf(key: KeyObject): { readonly hash: string | null; readonly algorithm: Uint8Array } {
+  const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
+  if (details?.namedCurve === "secp521r1") return { hash: "sha512", algorithm: sequence(oid("1.2.840.10045.4.3.4")) };
+  if (type === "ec") return { hash: "sha256", algorithm: sequence(oid("1.2.840.10045.4.3.2")) };
+  if (type === "ed25519") return { hash: null, algorithm: sequence(oid("1.3.101.112")) };
+  if (type !== "rsa") throw invalid(`an authority with a key of type ${type} cannot sign: use ECDSA, RSA or Ed25519`);
+  return { hash: "sha256", algorithm: sequence(oid("1.2.840.113549.1.1.11"), Uint8Array.of(Tag.null, 0)) };
+}
 
+/** A certificate with a new key. */
 export function makeCertificate(options: CertificateOptions): Certificate {
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: options.curve ?? "P-521" });
+  const { curve = "P-521" } = options;
+  const isAsEtcd = curve === "P-521";
+  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: curve });
+  const keyInfo = publicKey.export({ type: "spki", format: "der" });
+  const keyId = isAsEtcd ? undefined : createHash("sha256").update(keyInfo).digest().subarray(0, 20);
   const name = nameOf(options);
-  const issuer = options.issuer ?? { name, key: privateKey };
+  const own = { name, key: privateKey, keyId };
+  const { issuer = own } = options;
+  const { hash, algorithm } = signatureOf(issuer.key);
   const serial = randomBytes(16);
   serial[0] = (serial[0]! & 0x7f) | 0x01; // positive, without leading zeros
   const body = sequence(
     tlv(Tag.explicit(0), integer(Uint8Array.of(2))), // version 3
     integer(serial),
-    SIGNATURE_ALGORITHM,
+    algorithm,
     issuer.name,
     sequence(time(options.notBefore), time(options.notAfter)),
     name,
-    new Uint8Array(publicKey.export({ type: "spki", format: "der" })),
-    tlv(Tag.explicit(3), extensions(options)),
+    keyInfo,
+    tlv(Tag.explicit(3), sequence(...extensions(options, isAsEtcd), ...keyIdentifiers(own, issuer))),
   );
-  const signature = sign("sha512", body, issuer.key);
+  const signature = sign(hash, body, issuer.key);
   return {
-    certificatePem: pem("CERTIFICATE", sequence(body, SIGNATURE_ALGORITHM, bitString(signature))),
-    keyPem: privateKey.export({ type: "sec1", format: "pem" }) as string,
-    issuer: { name, key: privateKey },
+    certificatePem: pem("CERTIFICATE", sequence(body, algorithm, bitString(signature))),
+    keyPem: privateKey.export({ type: isAsEtcd ? "sec1" : "pkcs8", format: "pem" }) as string,
+    issuer: own,
   };
 }
 
@@ -70,10 +89,11 @@ function nameOf({ organization, commonName }: CertificateOptions): Uint8Array {
   return sequence(...part("2.5.4.10", organization), ...part("2.5.4.3", commonName));
 }
 
-function extensions({ hosts = [], uses }: CertificateOptions): Uint8Array {
+function extensions({ hosts = [], uses, pathLengthMax }: CertificateOptions, isAsEtcd: boolean): Uint8Array[] {
   const authority = uses.includes("authority");
-  // Bits from the left: 0 digital signature, 2 key encipherment, 5 certificate signing. The number before them counts unused bits.
-  const usage = authority ? [2, 2, 0b0000_0100] : [2, 5, 0b1010_0000];
+  // Bits from the left: 0 digital signature, 2 key encipherment, 5 certificate signing, 6 CRL signing. The number before them counts unused bits.
+  const usage = authority ? [2, 1, 0b0000_0110] : isAsEtcd ? [2, 5, 0b1010_0000] : [2, 7, 0b1000_0000];
+  const pathLength = pathLengthMax === undefined ? [] : [integer(Uint8Array.of(pathLengthMax))];
   const ids = [
     ...(uses.includes("server") ? ["1.3.6.1.5.5.7.3.1"] : []),
     ...(uses.includes("client") ? ["1.3.6.1.5.5.7.3.2"] : []),
@@ -81,12 +101,19 @@ function extensions({ hosts = [], uses }: CertificateOptions): Uint8Array {
   const names = hosts.map((host) =>
     isIP(host) === 0 ? tlv(Tag.context(2), utf8FromText(host)) : tlv(Tag.context(7), addressBytes(host)),
   );
-  return sequence(
+  return [
     extension("2.5.29.15", Uint8Array.of(Tag.bits, ...usage), true),
     ...(ids.length === 0 ? [] : [extension("2.5.29.37", sequence(...ids.map(oid)))]),
-    extension("2.5.29.19", authority ? sequence(Uint8Array.of(Tag.boolean, 1, 0xff)) : sequence(), true),
+    extension("2.5.29.19", authority ? sequence(Uint8Array.of(Tag.boolean, 1, 0xff), ...pathLength) : sequence(), true),
     ...(names.length === 0 ? [] : [extension("2.5.29.17", sequence(...names))]),
-  );
+  ];
+}
+
+function keyIdentifiers(own: Issuer, issuer: Issuer): Uint8Array[] {
+  return [
+    ...(own.keyId === undefined ? [] : [extension("2.5.29.14", tlv(Tag.octets, own.keyId))]),
+    ...(issuer.keyId === undefined ? [] : [extension("2.5.29.35", sequence(tlv(Tag.context(0), issuer.keyId)))]),
+  ];
 }
 
 function extension(id: string, value: Uint8Array, critical = false): Uint8Array {

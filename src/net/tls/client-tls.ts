@@ -15,6 +15,7 @@ import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { TlsError } from "./errors.js";
 import { versionsOf } from "./server-tls.js";
 import type { TlsSettings } from "./settings.js";
+import type { VerifiedConnections } from "./verified-connections.js";
 import { sentBy, serverCertificateProblem } from "./x509/connection.js";
 import type { Pair } from "./x509/pair.js";
 
@@ -44,18 +45,17 @@ export function clientContext(
   });
 }
 
-/** The settings that apply to outgoing connections. */
-export type ClientTlsSettings = Omit<TlsSettings, "certificate" | "key">;
-
 export class RenewedClientTls implements ClientTls {
-  readonly #settings: ClientTlsSettings;
+  readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
+  readonly #connections: VerifiedConnections;
   /** Reused while the files do not change, because unreachable members are dialed repeatedly. */
   #used: { readonly material: LoadedCertificates; readonly context: SecureContext } | undefined;
 
-  constructor(settings: ClientTlsSettings, files: CertificateFiles) {
+  constructor(settings: TlsSettings, files: CertificateFiles, connections: VerifiedConnections) {
     this.#settings = settings;
     this.#files = files;
+    this.#connections = connections;
   }
 
   options(): ConnectionOptions {
@@ -79,6 +79,8 @@ export class RenewedClientTls implements ClientTls {
   #rejectionReason(socket: TLSSocket, name: string): string | undefined {
     const sent = sentBy(socket);
     const { trusted } = this.#files.current().authorities;
-    return serverCertificateProblem(sent, trusted, name) ?? allowedNamesProblem(sent[0]!, this.#settings);
+    const why = serverCertificateProblem(sent, trusted, name) ?? allowedNamesProblem(sent[0]!, this.#settings);
+    if (why === undefined) this.#connections.add(socket, sent, "server", trusted);
+    return why;
   }
 }

@@ -2,6 +2,8 @@
  * TLS for the ports of members and clients, with etcd's rules: which certificates are used and accepted, and how
  * changed files are reloaded. Independent of the protocol above it.
  */
+export { type Authority, type CertificateRequest, createAuthority, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities } from "./authority.js";
+export { summaryOf, validityProblem } from "./certificate-summary.js";
 export { autoTls, type AutoTlsOptions } from "./auto-tls.js";
 export { cipherList, http2CipherProblem } from "./cipher-suites.js";
 export { type ClientTls, clientContext } from "./client-tls.js";
@@ -14,6 +16,6 @@ export { loadClientTls, loadTls, type Tls } from "./load-tls.js";
 export { sentBy, serverCertificateProblem } from "./x509/connection.js";
 export { isValidForHost } from "./x509/hosts.js";
 export { type Pair, readPair } from "./x509/pair.js";
-export { pemBlocks } from "./x509/pem.js";
+export { cleanPem, pemBlocks } from "./x509/pem.js";
 export { systemAuthorities } from "./x509/system.js";
 export { TrustedCertificates, trustedFrom } from "./x509/trusted.js";

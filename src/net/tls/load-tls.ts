@@ -4,17 +4,24 @@ import { CertificateFiles } from "./certificate-files.js";
 import { type ClientTls, RenewedClientTls } from "./client-tls.js";
 import { RenewedServerTls, type ServerTls } from "./server-tls.js";
 import { assertConsistent, type TlsSettings } from "./settings.js";
+import { VerifiedConnections } from "./verified-connections.js";
 
 export interface Tls {
   readonly server: ServerTls;
   readonly client: ClientTls;
+  readonly connections: VerifiedConnections;
 }
 
 /** @throws TlsError `TLS_INVALID` for unreadable files, a key that does not match, or invalid settings */
 export function loadTls(settings: TlsSettings, log: Log): Tls {
   assertConsistent(settings);
   const files = new CertificateFiles(settings, log);
-  return { server: new RenewedServerTls(settings, files, log), client: new RenewedClientTls(settings, files) };
+  const connections = new VerifiedConnections(files, log);
+  return {
+    server: new RenewedServerTls(settings, files, connections, log),
+    client: new RenewedClientTls(settings, files, connections),
+    connections,
+  };
 }
 
 /**
@@ -23,5 +30,6 @@ export function loadTls(settings: TlsSettings, log: Log): Tls {
  * @throws TlsError `TLS_INVALID` if the authority's file is unreadable or invalid
  */
 export function loadClientTls(settings: Pick<TlsSettings, "trustedAuthority" | "serverName">, log: Log): ClientTls {
-  return new RenewedClientTls(settings, new CertificateFiles(settings, log));
+  const files = new CertificateFiles(settings, log);
+  return new RenewedClientTls(settings, files, new VerifiedConnections(files, log));
 }

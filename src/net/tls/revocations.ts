@@ -6,7 +6,7 @@ import type { X509Certificate } from "node:crypto";
 import { fieldsOf, type DerField, Tag } from "./der.js";
 import { describeError } from "../../base/errors.js";
 import { invalid } from "./errors.js";
-import { describeSource, RenewedFiles } from "./certificate-files.js";
+import { describeSource, RenewedFiles } from "./renewed-files.js";
 import type { PemSource } from "./settings.js";
 
 const PEM = /^-----BEGIN X509 CRL-----\s([A-Za-z0-9+/=\s]*)-----END X509 CRL-----/;

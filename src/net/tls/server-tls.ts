@@ -24,6 +24,7 @@ import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import { RevocationList } from "./revocations.js";
 import type { TlsSettings } from "./settings.js";
+import type { VerifiedConnections } from "./verified-connections.js";
 import { sentBy, clientCertificateProblem } from "./x509/connection.js";
 import { hostsOf } from "./x509/hosts.js";
 
@@ -71,13 +72,15 @@ function ignoreOpenSslResult(server: Server): void {
 export class RenewedServerTls implements ServerTls {
   readonly #settings: TlsSettings;
   readonly #files: CertificateFiles;
+  readonly #connections: VerifiedConnections;
   readonly #revoked: RevocationList | undefined;
   /** The files that each server currently uses. */
   readonly #used = new WeakMap<Server, LoadedCertificates>();
 
-  constructor(settings: TlsSettings, files: CertificateFiles, log: Log) {
+  constructor(settings: TlsSettings, files: CertificateFiles, connections: VerifiedConnections, log: Log) {
     this.#settings = settings;
     this.#files = files;
+    this.#connections = connections;
     if (settings.revocationList === undefined) return;
     this.#revoked = new RevocationList(settings.revocationList);
     const why = this.#revoked.rejectionReason([]);
@@ -129,13 +132,19 @@ export class RenewedServerTls implements ServerTls {
     const sent = sentBy(socket);
     const [certificate] = sent;
     if (certificate === undefined) return "tls: client didn't provide a certificate";
-    const why =
-      clientCertificateProblem(sent, this.#files.current().authorities.trusted) ??
-      allowedNamesProblem(certificate, this.#settings);
-    if (why !== undefined) return why;
-    const whyRevoked = (): string | undefined => this.#revoked?.rejectionReason(sent);
+    const { trusted } = this.#files.current().authorities;
+    const why = clientCertificateProblem(sent, trusted) ?? allowedNamesProblem(certificate, this.#settings);
+    if (why !== undefined) {
+      this.#connections.addRejected(socket, sent, trusted);
+      return why;
+    }
+    const conclude = (whyElsewhere: string | undefined): string | undefined => {
+      const reason = whyElsewhere ?? this.#revoked?.rejectionReason(sent);
+      if (reason === undefined) this.#connections.add(socket, sent, "client", trusted);
+      return reason;
+    };
     const elsewhere = this.#settings.anyClientAddress === true ? undefined : whyNotFrom(certificate, socket);
-    return elsewhere instanceof Promise ? elsewhere.then((why) => why ?? whyRevoked()) : (elsewhere ?? whyRevoked());
+    return elsewhere instanceof Promise ? elsewhere.then(conclude) : conclude(elsewhere);
   }
 
   commonName(socket: TLSSocket): string | undefined {

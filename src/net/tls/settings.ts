@@ -10,8 +10,10 @@ export type TlsVersion = "TLS1.2" | "TLS1.3";
 
 export interface TlsSettings {
   /** For incoming connections, and for outgoing ones unless there is a client certificate. */
-  readonly certificate: PemSource;
-  readonly key: PemSource;
+  readonly certificate?: PemSource;
+  readonly key?: PemSource;
+  /** Instead of certificates and keys: the key of an authority in `trustedAuthority`, with which they are issued for these hosts. */
+  readonly issuing?: { readonly key: PemSource; readonly hosts: readonly string[] };
   readonly clientCertificate?: PemSource;
   readonly clientKey?: PemSource;
   /** Certificates of the trusted authorities; the system's by default. */

@@ -8,7 +8,7 @@ import {
   type CertificateOptions,
   type Issuer,
   makeCertificate,
-  SIGNATURE_ALGORITHM,
+  signatureOf,
 } from "../certificates.js";
 import { bitString, integer, pem, sequence, time } from "../der.js";
 
@@ -120,12 +120,13 @@ function defaults(): Pick<CertificateOptions, "notBefore" | "notAfter" | "curve"
 function revocationList(issuer: Issuer, serials: readonly Uint8Array[]): Uint8Array {
   const now = Date.now();
   const revoked = serials.map((serial) => sequence(integer(serial), time(now)));
+  const { hash, algorithm } = signatureOf(issuer.key);
   const body = sequence(
     integer(Uint8Array.of(1)), // version 2
-    SIGNATURE_ALGORITHM,
+    algorithm,
     issuer.name,
     time(now),
     ...(revoked.length === 0 ? [] : [sequence(...revoked)]),
   );
-  return sequence(body, SIGNATURE_ALGORITHM, bitString(sign("sha512", body, issuer.key)));
+  return sequence(body, algorithm, bitString(sign(hash, body, issuer.key)));
 }

@@ -63,6 +63,7 @@ function parse(x509: X509Certificate): ParsedCertificate {
   // Go ignores extensions of older versions, OpenSSL uses them; no tool creates such certificates.
   if (version < 3 && extensions.size > 0) throw invalid(`x509: extensions in a certificate of version ${version}`);
   const constraints = extensions.get("2.5.29.30");
+  const keyId = extensions.get("2.5.29.14");
   const usage = extensions.get("2.5.29.15");
   const names = extensions.get("2.5.29.17");
   return {
@@ -70,6 +71,7 @@ function parse(x509: X509Certificate): ParsedCertificate {
     version,
     issuer: hexOf(issuer.value),
     subject: hexOf(subject.value),
+    keyId: keyId && only(keyId.value, Tag.octets),
     signature: { algorithm: oidText(how!.value), parameters: hexOf(parameters?.value ?? new Uint8Array(0)) },
     notBefore: notBefore!,
     notAfter: notAfter!,

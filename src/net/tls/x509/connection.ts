@@ -32,6 +32,11 @@ export function serverCertificateProblem(
   return failed(() => sentChainProblem(sent, trusted, "server") ?? hostProblem(sent[0]!, host));
 }
 
+/** Whether a chain is trusted at a time, in milliseconds since 1970. Names are not checked. */
+export function isTrustedAt(time: number, sent: readonly X509Certificate[], trusted: TrustedCertificates, purpose: Purpose): boolean {
+  return failed(() => sentChainProblem(sent, trusted, purpose, time)) === undefined;
+}
+
 function failed(verify: () => string | undefined): string | undefined {
   let why: string | undefined;
   try {
@@ -46,9 +51,10 @@ function sentChainProblem(
   sent: readonly X509Certificate[],
   trusted: TrustedCertificates,
   purpose: Purpose,
+  now = wallNow(),
 ): string | undefined {
   if (sent.length > SENT_MAX) return `x509: more than ${SENT_MAX} certificates were sent`;
-  return chainProblem({ sent: sent.map(parseCertificate), trusted, purpose, now: new Date(wallNow()) });
+  return chainProblem({ sent: sent.map(parseCertificate), trusted, purpose, now: new Date(now) });
 }
 
 /**

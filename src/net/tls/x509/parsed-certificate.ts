@@ -18,6 +18,8 @@ export interface ParsedCertificate {
   /** Names in hexadecimal: Go compares their encoding. */
   readonly issuer: string;
   readonly subject: string;
+  /** The subject key identifier; undefined if the extension is missing. */
+  readonly keyId: Uint8Array | undefined;
   /** The signature algorithm as an object identifier, and its parameters in hexadecimal. */
   readonly signature: { readonly algorithm: string; readonly parameters: string };
   readonly notBefore: Date;

@@ -1,0 +1,57 @@
+/** The page on which a member tells root how its ports are protected, for `walnut doctor` and `walnut authority`. Times are in ISO 8601. */
+
+export const SECURITY_PATH = "/walnut/security";
+
+/** The organization in the certificate that a command issues for itself with `--cluster-dir`. */
+export const COMMAND_ORGANIZATION = "walnut command";
+
+export interface SecurityPage {
+  readonly isAuthEnabled: boolean;
+  readonly client: PortSecurity;
+  readonly peer: PortSecurity;
+}
+
+export interface PortSecurity extends PortCertificates {
+  /** The listen URLs that other machines can use without a certificate or a password. */
+  readonly openUrls: readonly string[];
+}
+
+export interface PortCertificates {
+  /** The trusted authorities whose keys the member has, the newest last. Empty if it issues no certificates. */
+  readonly authorities: readonly (CertificateSummary & { readonly id: string; readonly isSigner: boolean })[];
+  /** The certificates of the other side of open connections, and the last one of each subject within a day. */
+  readonly inUse: readonly UsedCertificate[];
+}
+
+export interface CertificateSummary {
+  readonly subject: string;
+  readonly issuer: string;
+  readonly notBefore: string;
+  readonly notAfter: string;
+  readonly canSign: boolean;
+}
+
+export interface UsedCertificate extends CertificateSummary {
+  /** Which of the port's `authorities` has signed it; null for another. */
+  readonly authorityId: string | null;
+  /** Where it was last used from; empty for a unix socket. */
+  readonly address: string;
+  /** 0 if its connections have ended, or were rejected because it has expired. */
+  readonly connections: number;
+}
+
+/** Whether only the machine itself can connect to this host. @param host without brackets */
+export function isLoopback(host: string): boolean {
+  return /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(host);
+}
+
+/** The host of an http or https URL, without brackets; undefined for a unix socket. */
+export function hostOfUrl(url: string): string | undefined {
+  const match = /^https?:\/\/(?:\[([^\]]*)\]|([^:/]*))/.exec(url);
+  return match?.[1] ?? match?.[2];
+}
+
+/** Whether other machines can connect to this URL. */
+export function isOnNetwork(url: string): boolean {
+  return !isLoopback(hostOfUrl(url) ?? "localhost");
+}

@@ -1,0 +1,56 @@
+/** Tells the log and root which ports are open to the network, and which certificates are in use. */
+import type { Log } from "../base/platform/index.js";
+import { isOnNetwork, SECURITY_PATH, type PortCertificates, type SecurityPage } from "../base/security-page.js";
+import type { HttpHandler } from "../net/grpc/index.js";
+import type { Tls } from "../net/tls/index.js";
+import { onlyGet, refusalUnlessRoot } from "../server/api/index.js";
+import type { MemberServices } from "../server/member/index.js";
+import { requiresCertificates, type PortTlsOptions } from "./tls.js";
+
+/** The client ports or the peer ports of a member. */
+export interface ListeningPort {
+  readonly urls: readonly string[];
+  readonly options: PortTlsOptions | undefined;
+  readonly tls: Tls | undefined;
+}
+
+const WAYS_OUT = {
+  client: "require client certificates or enable authentication",
+  peer: "require certificates of members, or let only members through a firewall",
+} as const;
+
+const NO_CERTIFICATES: PortCertificates = { authorities: [], inUse: [] };
+
+/** Call it for the client port only while authentication is disabled. */
+export function warnIfOpen(kind: "client" | "peer", port: ListeningPort, log: Log): void {
+  const urls = openUrls(port);
+  if (urls.length === 0) return;
+  log.warn(`the ${kind} port is open to the network: anybody who can reach it can read and change all keys`, {
+    urls: urls.join(","),
+    advice: `${WAYS_OUT[kind]}; \`walnut init\` sets up a secure cluster`,
+  });
+}
+
+/** `GET /walnut/security`, for the client ports. */
+export function securityEndpoint(
+  { access }: MemberServices,
+  ports: () => Readonly<Record<"client" | "peer", ListeningPort>>,
+): [path: string, HttpHandler] {
+  const certificates = ({ tls }: ListeningPort): PortCertificates => tls?.connections.report() ?? NO_CERTIFICATES;
+  const handler = onlyGet(async (request) => {
+    const refusal = await refusalUnlessRoot(access, request);
+    if (refusal !== undefined) return refusal;
+    const { client, peer } = ports();
+    const page: SecurityPage = {
+      isAuthEnabled: access.isEnabled,
+      client: { ...certificates(client), openUrls: access.isEnabled ? [] : openUrls(client) },
+      peer: { ...certificates(peer), openUrls: openUrls(peer) },
+    };
+    return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
+  });
+  return [SECURITY_PATH, handler];
+}
+
+function openUrls({ urls, options = {} }: ListeningPort): string[] {
+  return urls.filter((url) => isOnNetwork(url) && !(url.startsWith("https:") && requiresCertificates(options)));
+}

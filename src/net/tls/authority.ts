@@ -1,0 +1,114 @@
+/** An authority whose key is at hand, and the certificates that it issues for members and clients (docs/secure-cluster.md). No I/O. */
+import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
+import { type CertificateOptions, makeCertificate } from "./certificates.js";
+import { sequence } from "./der.js";
+import { invalid } from "./errors.js";
+import { parseCertificate } from "./x509/certificate.js";
+import type { Pair } from "./x509/pair.js";
+import type { ParsedCertificate } from "./x509/parsed-certificate.js";
+import { cleanPem, pemBlocks } from "./x509/pem.js";
+
+export const DAY_MS = 24 * 3_600_000;
+export const YEAR_MS = 365.25 * DAY_MS;
+const AUTHORITY_LIFE_MS = 50 * YEAR_MS;
+/** A machine whose clock is behind, or in the wrong time zone, must accept a new certificate at once. */
+const BACKDATED_MS = DAY_MS;
+
+/** The common name of the certificates of members. */
+export const MEMBER_NAME = "walnut-member";
+
+export interface Authority {
+  readonly certificate: ParsedCertificate;
+  readonly key: KeyObject;
+}
+
+/** The authorities of a file of certificates whose keys are in a file of keys. There are two while one replaces the other. */
+export interface OwnAuthorities {
+  /** In the order of the certificates, so the newest is last. */
+  readonly all: readonly Authority[];
+  /** The authority of the first key, which signs the certificates of members. */
+  readonly signer: Authority;
+}
+
+/** A PEM file, with its name for errors. */
+export interface PemFile {
+  readonly name: string;
+  readonly bytes: Uint8Array;
+}
+
+/** A new authority, which can sign no further authorities. @param now milliseconds since 1970 */
+export function createAuthority(port: "client" | "peer", now: number): Pair {
+  const { certificatePem, keyPem } = makeCertificate({
+    commonName: `Walnut ${port} authority ${randomBytes(4).toString("hex")}`, // some clients tell authorities apart only by name
+    uses: ["authority"],
+    pathLengthMax: 0,
+    curve: "P-256",
+    notBefore: now - BACKDATED_MS,
+    notAfter: now + AUTHORITY_LIFE_MS,
+  });
+  return { cert: certificatePem, key: keyPem };
+}
+
+/**
+ * A later key without a certificate is ignored, so that the two files can be copied in any order.
+ *
+ * @throws TlsError `TLS_INVALID` unless the first key belongs to an authority in the file of certificates
+ */
+export function readAuthorities(certificateFile: PemFile, keyFile: PemFile): OwnAuthorities {
+  const keys = readKeys(keyFile);
+  const certificates = pemBlocks(certificateFile.bytes).map(({ bytes }) => parseCertificate(bytes));
+  // A renewed authority may be in the file twice, with one key.
+  const latestFirst = certificates.toSorted((a, b) => b.notAfter.getTime() - a.notAfter.getTime());
+  const owners = keys.map((key) => latestFirst.find(({ x509 }) => x509.ca && x509.checkPrivateKey(key)));
+  const all = certificates
+    .filter((certificate) => owners.includes(certificate))
+    .map((certificate) => ({ certificate, key: keys[owners.indexOf(certificate)]! }));
+  const signer = all.find(({ key }) => key === keys[0]);
+  if (signer !== undefined) return { all, signer };
+  throw invalid(
+    `${keyFile.name} is not the key of an authority in ${certificateFile.name}: use the certificate and the key of the same authority`,
+  );
+}
+
+function readKeys({ name, bytes }: PemFile): KeyObject[] {
+  const blocks = pemBlocks(bytes).filter(({ label }) => label.endsWith("PRIVATE KEY"));
+  if (blocks.length === 0) throw invalid(`${name} contains no private key in PEM form`);
+  if (blocks.some(({ label, hasHeaders }) => hasHeaders || label.startsWith("ENCRYPTED")))
+    throw invalid(`${name} is encrypted: decrypt it with \`openssl pkey\``);
+  try {
+    return blocks.map((block) => createPrivateKey(cleanPem(block)));
+  } catch (cause) {
+    throw invalid(`${name} contains a damaged private key: copy the file again`, cause);
+  }
+}
+
+/** What a certificate is issued for. */
+export interface CertificateRequest extends Pick<CertificateOptions, "commonName" | "organization" | "hosts"> {
+  readonly uses: readonly ("server" | "client")[];
+  /** Ten years by default. A certificate never outlasts its authority. */
+  readonly lifeMs?: number | undefined;
+}
+
+/** A certificate with a new key. @param now milliseconds since 1970 @throws TlsError `TLS_INVALID` if the authority has expired */
+export function issue({ certificate, key }: Authority, request: CertificateRequest, now: number): Pair {
+  const { x509, subject, issuer, keyId, notAfter } = certificate;
+  if (now > notAfter.getTime()) {
+    const what = `the authority ${x509.subject.replaceAll("\n", ",")} expired at ${notAfter.toISOString()}`;
+    throw invalid(`${what}: replace it, or correct the clock of this machine`);
+  }
+  const { certificatePem, keyPem } = makeCertificate({
+    ...request,
+    issuer: { name: sequence(Buffer.from(subject, "hex")), key, keyId },
+    curve: "P-256",
+    notBefore: now - BACKDATED_MS,
+    notAfter: Math.min(now + (request.lifeMs ?? 10 * YEAR_MS), notAfter.getTime()),
+  });
+  // The other side may trust only the root above an intermediate authority.
+  return { cert: certificatePem + (subject === issuer ? "" : x509.toString()), key: keyPem };
+}
+
+/** The hosts of a member's certificate: these, without the addresses that mean all interfaces, and localhost. */
+export function memberHosts(hosts: readonly string[]): string[] {
+  const named = hosts.filter((host) => !["", "0.0.0.0", "::"].includes(host));
+  return [...new Set([...named.map((host) => host.replace(/\.$|%.*/, "")), "localhost", "127.0.0.1", "::1"])];
+}

@@ -1,0 +1,129 @@
+/**
+ * The connections of a port, by the certificate of the other side. They are closed when its authority is no longer trusted.
+ *
+ * Invariant: a connection is closed only for a file that was the same at two checks in a row. A file that is being copied closes nothing.
+ */
+import type { X509Certificate } from "node:crypto";
+import type { TLSSocket } from "node:tls";
+import { remoteHost } from "../../base/addresses.js";
+import type { Log } from "../../base/platform/index.js";
+import { clearInterval, setInterval, wallNow } from "../../base/platform/node/real-time.js";
+import type { PortCertificates } from "../../base/security-page.js";
+import { DAY_MS } from "./authority.js";
+import type { CertificateFiles } from "./certificate-files.js";
+import { summaryOf } from "./certificate-summary.js";
+import type { Purpose } from "./x509/chain.js";
+import { isTrustedAt } from "./x509/connection.js";
+import type { TrustedCertificates } from "./x509/trusted.js";
+
+const CHECK_INTERVAL_MS = 2_000;
+const SUBJECTS_MAX = 1_000;
+
+/** A certificate that the other side has presented. */
+interface Use {
+  readonly sent: readonly X509Certificate[];
+  readonly purpose: Purpose;
+  readonly sockets: Set<TLSSocket>;
+  /** The authorities with which it was last verified, and a time at which it was valid. */
+  trusted: TrustedCertificates;
+  readonly validAt: number;
+  address: string;
+  seenAt: number;
+}
+
+export class VerifiedConnections {
+  readonly #files: CertificateFiles;
+  readonly #log: Log;
+  /** By purpose and fingerprints. */
+  readonly #open = new Map<string, Use>();
+  /** The last certificate of each client by its subject, the oldest first: many clients connect for each request. */
+  readonly #recent = new Map<string, Use>();
+  /** Runs while a connection is open. */
+  #timer: NodeJS.Timeout | undefined;
+  #trustedBefore: TrustedCertificates | undefined;
+
+  constructor(files: CertificateFiles, log: Log) {
+    this.#files = files;
+    this.#log = log;
+  }
+
+  /** Adds a connection that has just been verified. @param purpose of the other side's certificate */
+  add(socket: TLSSocket, sent: readonly X509Certificate[], purpose: Purpose, trusted: TrustedCertificates): void {
+    if (socket.destroyed) return;
+    const id = [purpose, ...sent.map(({ fingerprint256 }) => fingerprint256)].join();
+    const use = this.#open.get(id) ?? newUse(sent, purpose, trusted);
+    this.#open.set(id, use);
+    use.sockets.add(socket);
+    this.#remember(use, socket);
+    this.#timer ??= setInterval(() => this.closeUntrusted(), CHECK_INTERVAL_MS).unref();
+    socket.once("close", () => {
+      use.sockets.delete(socket);
+      use.seenAt = wallNow();
+      if (use.sockets.size === 0) this.#open.delete(id);
+      if (this.#open.size > 0) return;
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    });
+  }
+
+  /** Remembers a rejected client if its certificate was trusted until it expired. */
+  addRejected(socket: TLSSocket, sent: readonly X509Certificate[], trusted: TrustedCertificates): void {
+    const end = Date.parse(sent[0]!.validTo);
+    if (end < wallNow() && isTrustedAt(end, sent, trusted, "client"))
+      this.#remember(newUse(sent, "client", trusted), socket);
+  }
+
+  /** Called at intervals. A certificate that has only expired keeps its connections, as in etcd. */
+  closeUntrusted(): void {
+    const { trusted, pem } = this.#files.current().authorities;
+    const isSettled = trusted === this.#trustedBefore;
+    this.#trustedBefore = trusted;
+    if (!isSettled || pem.length === 0) return; // an empty file is a mistake, such as a copy to a full disk
+    for (const use of this.#open.values()) {
+      if (use.trusted === trusted) continue;
+      use.trusted = trusted;
+      if ([wallNow(), use.validAt].some((time) => isTrustedAt(time, use.sent, trusted, use.purpose))) continue;
+      const { subject, issuer } = summaryOf(use.sent[0]!);
+      const fields = { subject, issuer, connections: use.sockets.size };
+      this.#log.info("closing connections whose authority is no longer trusted", fields);
+      for (const socket of use.sockets) socket.destroy();
+    }
+  }
+
+  report(): PortCertificates {
+    const { own } = this.#files.current();
+    const authorities = own?.all.map(({ certificate }) => certificate.x509) ?? [];
+    const recent = [...this.#recent.values()].filter(({ seenAt }) => wallNow() - seenAt < DAY_MS);
+    return {
+      authorities: authorities.map((each) => ({
+        ...summaryOf(each),
+        id: each.fingerprint256,
+        isSigner: each === own?.signer.certificate.x509,
+      })),
+      inUse: [...new Set([...this.#open.values(), ...recent])].map(({ sent: [leaf], address, sockets }) => ({
+        ...summaryOf(leaf!),
+        authorityId: authorities.find((each) => leaf!.checkIssued(each))?.fingerprint256 ?? null,
+        address,
+        connections: sockets.size,
+      })),
+    };
+  }
+
+  #remember(use: Use, socket: TLSSocket): void {
+    use.address = remoteHost(socket) ?? "";
+    if (use.purpose === "server") return;
+    const { subject, ca: canSign } = use.sent[0]!;
+    const isNew = !this.#recent.delete(subject);
+    this.#recent.set(subject, use);
+    if (this.#recent.size > SUBJECTS_MAX) this.#recent.delete(this.#recent.keys().next().value!);
+    if (isNew && canSign) {
+      const message = "a client's certificate can sign other certificates; replace it with one that has CA:FALSE";
+      this.#log.warn(message, { subject, "remote-addr": use.address });
+    }
+  }
+}
+
+function newUse(sent: readonly X509Certificate[], purpose: Purpose, trusted: TrustedCertificates): Use {
+  const now = wallNow();
+  return { sent, purpose, trusted, sockets: new Set(), validAt: now, seenAt: now, address: "" };
+}

@@ -1,7 +1,6 @@
 /** The members that the cluster should have: `--initial-cluster`, or a file with the same pairs that may change at any time. */
 import { CodedError } from "../base/errors.js";
-import { parseInitialCluster } from "../base/initial-cluster.js";
-import { parsePeerUrls } from "../base/peer-urls.js";
+import { parseMemberList } from "../base/member-list.js";
 import { MemberError } from "../server/member/index.js";
 import type { Place } from "./survey.js";
 
@@ -20,27 +19,12 @@ export function wantedList(urlsByName: ReadonlyMap<string, readonly string[]>, t
   return { places, token, text: `${pairs.join(",")} (token ${token})` };
 }
 
-/**
- * Reads `name=URL` pairs, separated by commas or line ends. Lines that begin with `#` are ignored.
- *
- * @throws MemberError `OPTIONS_INVALID`
- */
+/** @throws MemberError `OPTIONS_INVALID` */
 export function parseMembersFile(path: string, content: string, token: string): WantedList {
-  const refuse = (why: string): never => {
+  const members = parseMemberList(content, (why) => {
     throw new MemberError("OPTIONS_INVALID", `--autopilot-members-file ${path}: ${why}`);
-  };
-  const lines = content.split(/\r\n?|\n/).filter((line) => !line.trimStart().startsWith("#"));
-  const urlsByName = parseInitialCluster(lines.join(","), ({ name, url }, pair) => {
-    if (pair.trim() === "") return undefined;
-    if (name.trim() === "" || url === "") refuse(`${JSON.stringify(pair.slice(0, 100))} is not name=URL`);
-    const parsed = parsePeerUrls([url]);
-    return { name: name.trim(), url: "fault" in parsed ? refuse(parsed.fault) : parsed.urls[0]! };
   });
-  const urls = [...urlsByName.values()].flat();
-  if (urls.length === 0) refuse("it names no member; write one name=URL for each");
-  const repeated = urls.find((url, at) => urls.indexOf(url) !== at);
-  if (repeated !== undefined) refuse(`it has ${repeated} twice; each member needs its own URL`);
-  return wantedList(urlsByName, token);
+  return wantedList(new Map(members.map(({ name, peerUrls }) => [name, peerUrls])), token);
 }
 
 /** Whether two mean the same member: by its name, or by one of its URLs. A member that never started has no name. */

@@ -36,6 +36,8 @@ export interface UsedCertificate extends CertificateSummary {
   readonly authorityId: string | null;
   /** Where it was last used from; empty for a unix socket. */
   readonly address: string;
+  /** When its last connection began. */
+  readonly connectedAt: string;
   /** 0 if its connections have ended, or were rejected because it has expired. */
   readonly connections: number;
 }

@@ -11,6 +11,8 @@ import type { ClientOptions } from "./client.js";
 import { parseEndpoint } from "./endpoint.js";
 import { securityOf } from "./secure-credentials.js";
 
+export { summaryOf } from "../net/tls/index.js";
+
 /** The options of a client that decide how it connects. */
 export type DialOptions = Pick<ClientOptions, "tls" | "proxyVariables">;
 

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { Etcd, type EtcdOptions, type EtcdTls } from "../client/index.js";
 import { leaseDeputies } from "../client/lease-deputy.js";
-import type { ClientTls } from "../host/index.js";
+import { type ClientTls, maybeIssueOwnClient } from "../host/tls.js";
 import type { RunningMember } from "./running-member.js";
 
 /**
@@ -29,6 +29,8 @@ function withLoopback(url: string): string {
 /** The certificate of a port that this process has bound proves nothing more, and is seldom valid for the address. So it is verified only on request. */
 function ownTls(server: ClientTls, given: EtcdTls): EtcdTls {
   const anyServer = given.ca === undefined && given.serverName === undefined;
+  if (server.caKeyFile !== undefined && given.cert === undefined)
+    return { anyServer, ...maybeIssueOwnClient(server), ...given };
   const certFile = server.clientCertFile ?? server.certFile;
   const keyFile = server.clientKeyFile ?? server.keyFile;
   const isRequired = server.clientCertAuth === true || server.trustedCaFile !== undefined;

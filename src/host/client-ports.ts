@@ -328,7 +328,11 @@ async function settingsOf(
   if (!urls.some(({ secure }) => secure)) return undefined;
   if (given && clientTls.auto === true) platform.log.warn("ignoring client auto TLS since certs given");
   const hosts = urls.map(({ host }) => host).filter((host) => host !== "");
-  return tlsSettings(clientTls, { dataDir, port: "client", hosts, advertiseUrls: options.advertiseClientUrls }, platform);
+  return tlsSettings(
+    clientTls,
+    { dataDir, port: "client", hosts, advertiseUrls: options.advertiseClientUrls },
+    platform,
+  );
 }
 
 const PLAIN = "scheme is http or unix";

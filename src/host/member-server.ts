@@ -88,9 +88,9 @@ async function startOnce(options: ServerOptions, { platform, control, backup }: 
     const member = await surroundings.startMember(platform, {}, undefined, {
       ...control,
       onBooted: (booted) => {
- control.checkMember?.(booted);
- return Promise.resolve(backup?.service.answerFor(booted.clusterId.toString(16)));
-},
+        control.checkMember?.(booted);
+        return Promise.resolve(backup?.service.answerFor(booted.clusterId.toString(16)));
+      },
     });
     backup?.showIn(surroundings.metrics);
     const ports = surroundings.serve(member, undefined, backup?.endpoints(member));

@@ -72,7 +72,9 @@ export async function openPeerPort(
 
 /** Whether every listener accepts only members with a certificate. */
 export function checksPeerCertificates({ listenPeerUrls, peerTls = {} }: PeerPortOptions): boolean {
-  return listenPeerUrls.length > 0 && listenPeerUrls.every((url) => peerAddress(url).secure) && requiresCertificates(peerTls);
+  return (
+    listenPeerUrls.length > 0 && listenPeerUrls.every((url) => peerAddress(url).secure) && requiresCertificates(peerTls)
+  );
 }
 
 /** The first IP address in these URLs that other hosts can reach; undefined leaves the choice to the system. */
@@ -115,7 +117,12 @@ export function checkPeerPort({ listenPeerUrls, peerTls = {} }: PeerPortOptions)
   checkTlsOptions(peerTls, "--peer-");
   const { certFile, keyFile, clientCertFile, clientKeyFile, allowedCommonNames, allowedHostnames, auto } = peerTls;
   const secure = listenPeerUrls.find((url) => url.startsWith("https:"));
-  if (secure !== undefined && auto !== true && peerTls.caKeyFile === undefined && (certFile === undefined || keyFile === undefined)) {
+  if (
+    secure !== undefined &&
+    auto !== true &&
+    peerTls.caKeyFile === undefined &&
+    (certFile === undefined || keyFile === undefined)
+  ) {
     throwInvalidOptions(
       `--listen-peer-urls: "${secure}" needs --peer-cert-file and --peer-key-file (or --peer-auto-tls)`,
     );

@@ -13,7 +13,7 @@ import {
 } from "../server/api/index.js";
 import type { Credentials } from "../server/auth/index.js";
 import { BCRYPT_COST, openCredentials, type CredentialsOptions } from "../server/credentials/index.js";
-import type { HandlerTable, HttpHandler, SharedPort } from "../net/grpc/index.js";
+import type { HandlerTable, SharedPort } from "../net/grpc/index.js";
 import { PEER_METRICS } from "../server/peer/index.js";
 import type { Platform } from "../base/platform/index.js";
 import { silentLog } from "../base/platform/log.js";
@@ -247,7 +247,10 @@ export class Surroundings {
       log: platform.log,
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
-      moreEndpoints: new Map([securityEndpoint(member, () => this.#listening()), ...(this.#options.enablePprof === true ? profileEndpoints() : [])]),
+      moreEndpoints: new Map([
+        securityEndpoint(member, () => this.#listening()),
+        ...(this.#options.enablePprof === true ? profileEndpoints() : []),
+      ]),
       monitoringEndpoints,
       ...(wrap === undefined ? {} : { wrap }),
     });

@@ -3,7 +3,17 @@ import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { wallNow } from "../base/platform/node/real-time.js";
 import { hostOfUrl } from "../base/security-page.js";
-import { autoTls, issue, MEMBER_NAME, type Pair, readAuthorities, cipherList, type TlsSettings, type TlsVersion, versionsProblem } from "../net/tls/index.js";
+import {
+  autoTls,
+  issue,
+  MEMBER_NAME,
+  type Pair,
+  readAuthorities,
+  cipherList,
+  type TlsSettings,
+  type TlsVersion,
+  versionsProblem,
+} from "../net/tls/index.js";
 import type { Platform } from "../base/platform/index.js";
 import { makeFolderWithParents, MemberError } from "../server/member/index.js";
 
@@ -88,7 +98,12 @@ export function maybeIssueOwnClient({ trustedCaFile, caKeyFile }: PortTlsOptions
  */
 export async function tlsSettings(
   tls: PeerTls,
-  own: { readonly dataDir: string; readonly port: "client" | "peer"; readonly hosts: readonly string[]; readonly advertiseUrls: readonly string[] | undefined },
+  own: {
+    readonly dataDir: string;
+    readonly port: "client" | "peer";
+    readonly hosts: readonly string[];
+    readonly advertiseUrls: readonly string[] | undefined;
+  },
   platform: Platform,
 ): Promise<TlsSettings> {
   const { minVersion, maxVersion } = tls;
@@ -149,9 +164,13 @@ function checkIssuing(tls: PortTlsOptions, prefix: string): void {
     throwInvalidOptions(`${flag} needs ${prefix}trusted-ca-file, with the certificate of that authority`);
   if ((tls.certFile ?? tls.keyFile ?? tls.clientCertFile ?? tls.clientKeyFile) !== undefined) {
     const others = ["cert-file", "key-file", "client-cert-file", "client-key-file"].map((name) => prefix + name);
-    throwInvalidOptions(`with ${flag} the member issues its own certificates: remove that flag, or ${others.join(", ")}`);
+    throwInvalidOptions(
+      `with ${flag} the member issues its own certificates: remove that flag, or ${others.join(", ")}`,
+    );
   }
   const bad = tls.certificateHosts?.find((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*\.?$/.test(host));
   if (bad !== undefined)
-    throwInvalidOptions(`--certificate-hosts: "${bad}" is not a host name or an address: write it without a scheme or a port`);
+    throwInvalidOptions(
+      `--certificate-hosts: "${bad}" is not a host name or an address: write it without a scheme or a port`,
+    );
 }

@@ -32,8 +32,13 @@ export function addClusterFlags(command: Command): Command {
     .hook("preAction", () => {
       const flags = command.opts<ClusterFlags>();
       if ((command.args.length === 0) === (flags.endpoints === undefined)) {
-        command.error("error: name either data directories, or a running cluster with --endpoints URL");
+        command.error(
+          "error: name either data directories, or a running cluster with --endpoints URL or --cluster-dir",
+        );
       }
+      const misplaced = forDirectories.find((name) => command.getOptionValueSource(name) === "cli");
+      if (flags.endpoints !== undefined && misplaced !== undefined)
+        command.error("error: a running cluster is only checked; name a data directory for flags such as --fix");
       if (flags.skip !== undefined && flags.endpoints === undefined) command.error("error: --skip needs --endpoints");
     });
 }

@@ -116,7 +116,7 @@ const LOCAL_SWITCHES = new Set(
 const OTHER_SWITCHES = new Set(
   ["accept-loss", "all", "browser", "fix", "follow", "help", "json", "revisions", "show-secrets", "show-values"]
     .map((name) => `--${name}`)
-    .concat(["--no-search", "--skip-expired", "--yes", "-h", "-i", "-l", "-y"]),
+    .concat(["--etcd-member", "--gateway", "--no-search", "--skip-expired", "--yes", "-h", "-i", "-l", "-y"]),
 );
 
 /** Commands whose `--prefix` takes a value. */

@@ -19,6 +19,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
 /** Groups that work on the files of a member that is not running. */
 export const OFFLINE_GROUPS: Readonly<Record<string, readonly string[]>> = {
   archive: ["run", "hand-over", "verify", "fetch"],
+  authority: ["add", "switch", "remove"],
   autopilot: ["continue", "set-aside"],
   db: ["check", "stats", "salvage"],
   wal: ["verify", "dump", "repair"],
@@ -26,10 +27,12 @@ export const OFFLINE_GROUPS: Readonly<Record<string, readonly string[]>> = {
 
 /** Commands that work on files, without a second word. */
 export const OFFLINE_SINGLE: readonly string[] = [
+  "certificate",
   "diff",
   "doctor",
   "export",
   "history",
+  "init",
   "log",
   "open",
   "recover",

@@ -36,6 +36,13 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "auth enable": ["Enable authentication", "walnut user add root && walnut auth enable"],
   "auth disable": ["Disable authentication", "walnut auth disable --user=root"],
   "auth status": ["Show whether authentication is enabled", "walnut auth status"],
+  authority: ["Replace the certificate authorities of a cluster directory, in three steps"],
+  "authority add": ["Step 1: add new authorities beside the old ones", "walnut authority add --cluster-dir prod"],
+  "authority switch": [
+    "Step 2: let the new authorities sign the members' certificates",
+    "walnut authority switch --cluster-dir prod",
+  ],
+  "authority remove": ["Step 3: stop trusting the old authorities", "walnut authority remove --cluster-dir prod"],
   autopilot: ["Decide for a member with --autopilot that waits for a person"],
   "autopilot continue": [
     "Continue the cluster from this member's data, as after a lost quorum",
@@ -44,6 +51,13 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "autopilot set-aside": [
     "Move this member's data aside, so that it joins the others or restores the backup",
     "walnut autopilot set-aside /var/lib/etcd",
+  ],
+  certificate: [
+    "Add a user with its permissions, and write its certificate",
+    "walnut certificate shop --cluster-dir prod --readwrite /shop/ -o shop",
+    "walnut certificate patroni --cluster-dir prod --readwrite /service/ --gateway",
+    "walnut certificate kube-apiserver --cluster-dir prod --role root",
+    "walnut certificate m1 --cluster-dir prod --etcd-member -o /etc/etcd/m1",
   ],
   check: ["Check the cluster's performance or memory use, or check whether a data directory contains v2 data"],
   "check perf": [
@@ -142,6 +156,11 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   ],
   help: ["Show the help of a command", "walnut help put"],
   history: ["Show each retained version of a key, and who wrote it", "walnut history default.etcd app/config"],
+  init: [
+    "Write the folder from which a secure cluster starts",
+    "walnut init prod m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --backup-url s3://bucket/prod",
+    "walnut init trial m1=localhost:2379 m2=localhost:22379 m3=localhost:32379",
+  ],
   lease: ["Grant, renew, revoke or list leases"],
   "lease grant": ["Grant a lease with a time to live in seconds", "walnut lease grant 60"],
   "lease revoke": ["Revoke a lease and delete its keys", "walnut lease revoke 32695410dcc0ca06"],

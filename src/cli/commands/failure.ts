@@ -132,10 +132,11 @@ export function failureLines(error: unknown): { readonly lines: readonly string[
   return { lines: [...first, ...(next === undefined ? [] : [`walnut: ${next}`])], exitCode };
 }
 
-/** The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that did not connect, and why. */
+/** The message of an error, for a line about one endpoint. Unlike etcdctl's, it names a proxy that did not connect or a rejected certificate, and why. */
 export function describeCallError(error: unknown): string {
   const unreachable = unreachableIn(error);
-  return unreachable?.isProxied === true ? `${describeError(error)}: ${unreachable.reason}` : describeError(error);
+  const isTold = unreachable !== undefined && (unreachable.isProxied || unreachable.reason.includes("x509: "));
+  return isTold ? `${describeError(error)}: ${unreachable.reason}` : describeError(error);
 }
 
 /** The error, or its cause: a login and some commands wrap it. */

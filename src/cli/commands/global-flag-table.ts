@@ -70,6 +70,13 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
   },
   { name: "discovery-srv-name", kind: "text", initial: "", help: "suffix of the service name in the SRV records" },
   {
+    name: "cluster-dir",
+    kind: "text",
+    initial: "",
+    help: "folder of `walnut init`, for the endpoints, the access of root and the key of the backup",
+    variable: "WALNUT_CLUSTER_DIR",
+  },
+  {
     name: "emulate",
     kind: "text",
     initial: "3.5",

@@ -4,6 +4,7 @@ import { maskEndpoint } from "../../base/mask.js";
 import { shownValue } from "../given-passwords.js";
 import { Client, type ClientOptions } from "../../client/index.js";
 import { COMMANDS, type CommandBehaviour, type EtcdVersion } from "../../base/versions/index.js";
+import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { proxyVariables } from "../proxy-variables.js";
 import type { CommandIo } from "./command-io.js";
 import { commandVersion } from "./command-version.js";
@@ -15,6 +16,9 @@ import { clampInteger, goInteger } from "./kv-requests.js";
 import { readTls } from "./tls-files.js";
 
 const ETCDCTL_FLAGS = GLOBAL_FLAGS.filter(({ variable }) => variable === undefined);
+
+/** Their variables may be left over from another cluster, so the flag `--cluster-dir` overrides them. */
+const OF_ONE_CLUSTER = ["endpoints", "discovery-srv", "cacert", "cert", "key", "user", "auth-jwt-token"];
 
 /** Adds the global flags to a command. */
 export function addGlobalFlags(command: Command): void {
@@ -42,6 +46,10 @@ export interface Globals {
   /** The value of `--emulate`, for commands that treat a missing one differently from 3.5. */
   readonly emulateFlag: string | undefined;
   readonly endpoints: readonly string[];
+  /** The value of `--cluster-dir`. */
+  readonly clusterDirFlag: string | undefined;
+  /** Whether the endpoints are all members of a cluster directory. */
+  readonly hasListedEndpoints: boolean;
   readonly writeOut: string;
   readonly hex: boolean;
   readonly commandTimeoutMs: number;
@@ -57,25 +65,30 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
   const emulateFlag = options["emulate"] as string | undefined;
   const version = commandVersion(emulateFlag, io.env);
   const behaviour = COMMANDS[version];
+  const clusterDir = maybeClusterDir(options["clusterDir"], io.env);
+  const folder =
+    clusterDir === undefined ? undefined : new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
+  const listed = folder?.maybeEndpoints();
+  const overridden = listed !== undefined && options["clusterDir"] !== undefined ? OF_ONE_CLUSTER : [];
   const values = new Map<string, string>();
   const given = new Set<string>();
   for (const flag of ETCDCTL_FLAGS) {
     const variable = `ETCDCTL_${flag.name.toUpperCase().replaceAll("-", "_")}`;
-    const fromEnvironment = io.env[variable] ?? "";
+    const fromEnvironment = overridden.includes(flag.name) ? undefined : io.env[variable];
     // The parser gives text, or true for a switch without a value.
     const option = options[flag.name.replace(/-(\w)/g, (_dash, letter: string) => letter.toUpperCase())] as
       | string
       | true
       | undefined;
-    if (option !== undefined && io.env[variable] !== undefined) {
+    if (option !== undefined && fromEnvironment !== undefined) {
       throw new CommandFailure(
         ExitCode.error,
         `conflicting environment variable "${variable}" is shadowed by corresponding command-line flag (either unset environment variable or disable flag)`,
       );
     }
     if (option !== undefined) given.add(flag.name);
-    const value = option !== undefined ? String(option) : fromEnvironment === "" ? flag.initial : fromEnvironment;
-    values.set(flag.name, value);
+    const usual = (flag.name === "endpoints" && listed) || flag.initial;
+    values.set(flag.name, option !== undefined ? String(option) : fromEnvironment || usual);
   }
   const text = (name: string): string => values.get(name)!;
   const toggle = (name: string): boolean => parseSwitch(name, text(name));
@@ -99,6 +112,8 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
     files: { cert: text("cert"), key: text("key"), cacert: text("cacert") },
     isOffByDefault: toggle("insecure-transport") && !(anyServer && behaviour.skipVerifySelectsTls),
     anyServer,
+    folder,
+    warn: (sentence) => io.err(`walnut: ${sentence}\n`),
     serverName: insecureDiscovery ? "" : domain,
   });
   const token = text("auth-jwt-token");
@@ -108,6 +123,8 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
     behaviour,
     emulateFlag,
     endpoints,
+    clusterDirFlag: options["clusterDir"] as string | undefined,
+    hasListedEndpoints: text("endpoints") === listed,
     writeOut: text("write-out"),
     hex: toggle("hex"),
     commandTimeoutMs: duration("command-timeout"),

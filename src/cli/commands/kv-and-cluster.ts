@@ -334,8 +334,8 @@ export const snapshotSave: Run<object> = async ({ io, globals, client }, args) =
   if (path === undefined || args.length !== 1) {
     throw new CommandFailure(ExitCode.badArguments, globals.behaviour.snapshotSaveUsage);
   }
-  const [endpoint] = globals.endpoints;
-  if (endpoint === undefined || globals.endpoints.length > 1) {
+  const [endpoint, ...others] = globals.hasListedEndpoints ? [await currentEndpoint(globals)] : globals.endpoints;
+  if (endpoint === undefined || others.length > 0) {
     const sentence = `snapshot must be requested to one selected node, not multiple [${globals.endpoints.join(" ")}]`;
     throw new CommandFailure(ExitCode.interrupted, sentence);
   }
@@ -344,6 +344,19 @@ export const snapshotSave: Run<object> = async ({ io, globals, client }, args) =
   io.out(`Snapshot saved at ${path}\n`);
   if (version !== "" && globals.behaviour.snapshotShowsVersion) io.out(`Server version ${version}\n`);
 };
+
+/** The first endpoint that serves a linearizable read, and so has all data; without a quorum, the first of all. */
+export async function currentEndpoint(globals: Globals): Promise<string> {
+  const [first = "", ...others] = globals.endpoints;
+  if (others.length === 0) return first;
+  const clients = globals.endpoints.map((endpoint) => ({ endpoint, client: openClient(globals, [endpoint]) }));
+  try {
+    const reads = clients.map(({ endpoint, client }) => client.memberList(true).then(() => endpoint));
+    return await Promise.any(reads).catch(() => first);
+  } finally {
+    for (const { client } of clients) client.close();
+  }
+}
 
 async function endpointsOf(
   { globals, client }: CommandContext,

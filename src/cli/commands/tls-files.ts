@@ -2,6 +2,9 @@
 import { readFileSync } from "node:fs";
 import type { ClientOptions } from "../../client/index.js";
 import { describeError } from "../../base/errors.js";
+import { wallNow } from "../../base/platform/node/real-time.js";
+import type { ClusterDir } from "../cluster-dir/cluster-dir.js";
+import { FILES } from "../cluster-dir/layout.js";
 import { badArguments, localPath } from "./failure.js";
 
 type Tls = NonNullable<ClientOptions["tls"]>;
@@ -15,6 +18,10 @@ export interface TlsFlags {
   readonly anyServer: boolean;
   /** The name that server certificates must be valid for; empty for the host of the endpoint. */
   readonly serverName: string;
+  /** Provides what the files do not. */
+  readonly folder?: ClusterDir | undefined;
+  /** Is told of a certificate that a server will reject. The server only closes the connection. */
+  readonly warn?: (sentence: string) => void;
 }
 
 /**
@@ -24,29 +31,36 @@ export interface TlsFlags {
  * @throws CommandFailure for files that cannot be read or are invalid
  */
 export async function readTls(flags: TlsFlags): Promise<Tls | undefined> {
-  const { files, isOffByDefault, anyServer, serverName } = flags;
+  const { files, isOffByDefault, anyServer, serverName, folder, warn } = flags;
   const { cert, key, cacert } = files;
   const isConfigured = cert !== "" || key !== "" || cacert !== "" || serverName !== "" || !isOffByDefault;
-  if (!isConfigured) return undefined;
+  if (!isConfigured && folder === undefined) return undefined;
   if ((cert === "") !== (key === "")) {
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
   // It takes a while to load, and most commands need none.
-  const { pemBlocks, readPair, trustedFrom } = await import("../../net/tls/index.js");
+  const { pemBlocks, readPair, summaryOfPem, trustedFrom, validityProblem } = await import("../../net/tls/index.js");
   const pair =
     cert === ""
-      ? undefined
+      ? folder?.issueRoot()
       : { cert: read(localPath("the certificate", cert)), key: read(localPath("the private key", key)) };
-  if (pair !== undefined) assertUsable(() => readPair(pair.cert, pair.key));
-  const ca = cacert === "" ? undefined : read(localPath("the CA certificates", cacert));
+  if (pair !== undefined) {
+    const problem = validityProblem(
+      assertUsable(() => summaryOfPem(readPair(pair.cert, pair.key).cert)),
+      wallNow(),
+    );
+    if (problem !== undefined)
+      warn?.(`the certificate ${cert} ${problem}: replace it, or correct the clock of this machine`);
+  }
+  const ca = cacert === "" ? folder?.read(FILES.client.certificates) : read(localPath("the CA certificates", cacert));
   if (ca !== undefined) assertUsable(() => trustedFrom(pemBlocks(ca)));
   return { anyServer, ...pair, ...(ca === undefined ? {} : { ca }), ...(serverName === "" ? {} : { serverName }) };
 }
 
 /** Reports an invalid file now, not at the first connection. */
-function assertUsable(use: () => unknown): void {
+function assertUsable<Value>(use: () => Value): Value {
   try {
-    use();
+    return use();
   } catch (cause) {
     throw badArguments(describeError(cause), { cause });
   }

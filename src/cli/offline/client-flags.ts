@@ -36,6 +36,7 @@ export function flagsToRepeat(given: Readonly<Record<string, unknown>>): Record<
   const text = (name: string): string | undefined => (typeof given[name] === "string" ? given[name] : undefined);
   const path = (name: string): string | undefined => text(name) && resolve(text(name)!);
   const values = {
+    "cluster-dir": path("clusterDir"),
     cacert: path("cacert"),
     cert: path("cert"),
     key: path("key"),
@@ -49,6 +50,8 @@ export function flagsToRepeat(given: Readonly<Record<string, unknown>>): Record<
 
 /** Creates clients with the values of the flags. */
 export interface Clients {
+  /** Those of the flags, the variables or the cluster directory. */
+  readonly endpoints: readonly string[];
   /** A client for one server. */
   open(endpoint: string): Client;
   close(): void;
@@ -79,6 +82,7 @@ export async function clientsOf(flags: Readonly<Record<string, unknown>>): Promi
   const [globals, { openClient }] = await Promise.all([globalsOf(flags), import("../commands/global-flags.js")]);
   const opened: Client[] = [];
   return {
+    endpoints: globals.endpoints,
     open: (endpoint) => {
       const client = openClient(globals, [maskEndpoint(endpoint)]);
       opened.push(client);

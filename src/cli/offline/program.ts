@@ -2,10 +2,12 @@
 import type { Command } from "commander";
 import { CommanderError } from "commander";
 import { describeFailure } from "../../base/errors.js";
+import { registerClusterDir } from "../cluster-dir/commands.js";
 import { emulateOption } from "../commands/emulate-option.js";
 import { registerTop } from "../top/command.js";
 import { registerArchive } from "./archive.js";
 import { registerAutopilot } from "./autopilot.js";
+import { addClusterDirFlag, defaultEndpoints } from "./cluster-dir-flag.js";
 import { registerDb } from "./db.js";
 import { registerDiff } from "./diff.js";
 import { registerDoctor } from "./doctor.js";
@@ -24,6 +26,7 @@ import { registerWal } from "./wal.js";
 const COMMANDS: readonly RegisterCommands[] = [
   registerArchive,
   registerAutopilot,
+  registerClusterDir,
   registerDb,
   registerDiff,
   registerDoctor,
@@ -61,6 +64,8 @@ export function offlineProgram(exit: (code: number) => void): Command {
   // The version also decides how a command connects to a running server.
   program.hook("preAction", (_, command) => void command.setOptionValue("emulate", program.getOptionValue("emulate")));
   program.hook("preAction", (_, command) => rejectUrlsInFlags(command));
+  program.hook("preAction", (_, command) => defaultEndpoints(command));
   for (const register of COMMANDS) register(program, context);
+  addClusterDirFlag(program);
   return program;
 }

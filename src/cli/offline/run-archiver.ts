@@ -15,13 +15,11 @@ import { hexText } from "../../base/text.js";
 import type { Client } from "../../client/index.js";
 import { logOf } from "../../tools/inspect/source-parts.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { cleanEnvironment } from "../environment.js";
 import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "./archive-flags.js";
 import { clientsOf, type Clients } from "./client-flags.js";
 import { ShellCommand } from "./shell-command.js";
 import { sourceAt } from "./source.js";
 
-const ENDPOINT = "127.0.0.1:2379";
 /** How long the archive command may run after a signal; less than the 30 s after which Kubernetes kills a process. */
 const STOP_MS_MAX = 20_000;
 
@@ -33,7 +31,7 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
   const archive = resolve(flags.to);
   const walFolder = (await logOf(platform.disk, await sourceAt(platform.disk, dataDir))).layout.walDir;
   const clients = await clientsOf(flags);
-  const endpoints = endpointsOf(flags);
+  const { endpoints } = clients;
   const command = flags.archiveCommand === undefined ? undefined : new ShellCommand(flags.archiveCommand, archive);
   let metrics: Server | undefined;
   try {
@@ -70,10 +68,6 @@ export async function runArchiver(dataDir: string, flags: ArchiveFlags): Promise
     metrics?.close();
     metrics?.closeAllConnections();
   }
-}
-
-export function endpointsOf({ endpoints }: ArchiveFlags): string[] {
-  return (endpoints ?? cleanEnvironment()["ETCDCTL_ENDPOINTS"] ?? ENDPOINT).split(",").map((text) => text.trim());
 }
 
 /** Takes status and snapshots from the first endpoint that responds. */

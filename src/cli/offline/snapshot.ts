@@ -54,7 +54,8 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   if (flags.backupIdentityFile) localPath("--backup-identity-file", flags.backupIdentityFile);
   if (isBackup) {
     const { restoreFromUrl } = await import("./backup/restore.js");
-    for (const line of await withPlainErrors(restoreFromUrl(snapshot, options, flags))) io.err(`walnut: ${line}\n`);
+    const restored = restoreFromUrl(snapshot, options, { ...flags, clusterDir: globals.clusterDirFlag });
+    for (const line of await withPlainErrors(restored)) io.err(`walnut: ${line}\n`);
     return;
   }
   const platform = nodePlatform({ log: { level: "warn" } });

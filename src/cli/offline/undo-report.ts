@@ -22,6 +22,7 @@ export interface UndoRequest {
   /** For a backup. */
   readonly timeline?: number | undefined;
   readonly backupIdentityFile?: string;
+  readonly clusterDir?: string | undefined;
   readonly force: boolean;
   readonly skipExpired: boolean;
 }
@@ -280,6 +281,7 @@ function commandOf({
   walDir,
   timeline,
   backupIdentityFile,
+  clusterDir,
   force,
   skipExpired,
 }: UndoRequest): string {
@@ -293,7 +295,14 @@ function commandOf({
   }
   const ofBackup =
     timeline === undefined ? {} : { timeline: String(timeline), "backup-identity-file": backupIdentityFile };
-  for (const [name, value] of Object.entries({ prefix, namespace, base, "wal-dir": walDir, ...ofBackup })) {
+  for (const [name, value] of Object.entries({
+    prefix,
+    namespace,
+    base,
+    "wal-dir": walDir,
+    "cluster-dir": clusterDir,
+    ...ofBackup,
+  })) {
     if (value !== undefined) words.push(`--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`);
   }
   return [...words, ...(force ? ["--force"] : []), ...(skipExpired ? ["--skip-expired"] : [])].join(" ");

@@ -6,6 +6,8 @@ import { describeGates, type GateName } from "./feature-gates.js";
 import { formerNamesOf, type FlagDescription, type Flags } from "./flag-description.js";
 import { WITHOUT_EFFECT } from "./flags-without-effect.js";
 
+const OWN = { isOwn: true, hasOwnVariable: true } as const;
+
 const MEMBER = {
   name: { kind: "text", default: "default", help: "Name of this member." },
   "data-dir": { kind: "text", default: "${name}.etcd", help: "Path of the data directory." },
@@ -19,6 +21,12 @@ const MEMBER = {
     kind: "text",
     default: "",
     help: "Path of a separate directory for the write-ahead log; inside the data directory if empty.",
+  },
+  "cluster-dir": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of the folder that `walnut init` wrote. It gives the member of this --name its URLs, mutual TLS, authentication, autopilot and the backup. Other flags and variables override it. The variable is WALNUT_CLUSTER_DIR.",
   },
   "config-file": {
     kind: "text",
@@ -351,6 +359,32 @@ const SECURITY = {
     default: "false",
     help: "Serve other members with a self-signed certificate, generated at startup.",
   },
+  "ca-key-file": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "Path of the key of an authority in --trusted-ca-file, instead of --cert-file and --key-file. The member issues its own certificate with it, at each start and daily. The variable is WALNUT_CA_KEY_FILE.",
+  },
+  "peer-ca-key-file": {
+    ...OWN,
+    kind: "text",
+    default: "",
+    help: "The same for an authority in --peer-trusted-ca-file, instead of --peer-cert-file and --peer-key-file. The variable is WALNUT_PEER_CA_KEY_FILE.",
+  },
+  "certificate-hosts": {
+    ...OWN,
+    kind: "list",
+    isRepeatable: true,
+    default: "",
+    help: "Host names and addresses for the certificates that the member issues, in addition to those of its URLs and localhost. The variable is WALNUT_CERTIFICATE_HOSTS.",
+  },
+  "allow-http": {
+    ...OWN,
+    kind: "text",
+    choices: ["all", "clients"],
+    default: "",
+    help: "Moves an existing cluster to --cluster-dir. With all, the peer port still uses http; with all or clients, the client port accepts both http and TLS, and authentication is not turned on. The variable is WALNUT_ALLOW_HTTP.",
+  },
   "self-signed-cert-validity": {
     kind: "number",
     default: "1",
@@ -379,8 +413,6 @@ const SECURITY = {
     help: "Host names accepted in HTTP requests without TLS; * accepts all.",
   },
 } as const satisfies Flags;
-
-const OWN = { isOwn: true, hasOwnVariable: true } as const;
 
 const AUTHENTICATION = {
   "auth-token": {

@@ -18,11 +18,13 @@ export async function gatherFlags(commandLine: GivenFlags, asWritten: Environmen
   rejectJoinedLines(asWritten);
   const environment = cleanEnvironment(asWritten);
   const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
-  const { given, warnings } =
-    path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
+  const set = path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
   const source = path === undefined ? "flags" : "file";
+  const { given, warnings } = set.given.has("cluster-dir")
+    ? (await import("../cluster-dir/server.js")).withClusterDir(set.given)
+    : { given: set.given, warnings: [] };
   const unknown = warningsOfVariables(environment, given, source);
-  return { given, warnings: [...warnings, ...unknown, ...warningsOfSettings(given, source)] };
+  return { given, warnings: [...set.warnings, ...warnings, ...unknown, ...warningsOfSettings(given, source)] };
 }
 
 /** A shell reads a file whose lines end with CR alone as one variable. */

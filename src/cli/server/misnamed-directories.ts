@@ -25,7 +25,8 @@ export function directoriesInUse(
   environment: Environment,
 ): Directories & { readonly warnings: readonly Warning[] } {
   const written = (name: FlagName): string => commandLine.get(name) ?? environment[variableOf(name)] ?? "";
-  if (written("config-file") !== "") return { dataDir: meant.dataDir, walDir: meant.walDir, warnings: [] };
+  if (written("config-file") + written("cluster-dir") !== "")
+    return { dataDir: meant.dataDir, walDir: meant.walDir, warnings: [] };
   const warnings: Warning[] = [];
   const choose = (flag: FlagName, right: string, misnamed: string, hasData: (path: string) => boolean): string => {
     if (misnamed === right || !hasData(misnamed)) return right;

@@ -32,12 +32,15 @@ export class Reporter {
   }
 
   /** Reports that clients are served. */
-  ready(clientUrls: readonly string[], dataDir: string): void {
+  ready(clientUrls: readonly string[], dataDir: string, clusterDir?: string): void {
     const endpoint = (clientUrls[0] ?? "").replace("http://", "");
     const served = `Walnut serves etcd's API at ${clientUrls.join(", ")}; its data is in ${dataDir}`;
-    const command = `walnut put greeting hello --endpoints=${shellWord(endpoint)}`;
+    const target =
+      clusterDir === undefined ? `--endpoints=${shellWord(endpoint)}` : `--cluster-dir=${shellWord(clusterDir)}`;
+    const command = `walnut put greeting hello ${target}`;
+    const other = clusterDir === undefined ? "   (or use etcdctl)" : "";
     if (this.textStream("stdout") === undefined) this.#log?.info(served, { try: command });
-    else writeOutput(`${escapeLine(served)}\nTry:  ${command}   (or use etcdctl)\nStop it with Ctrl-C.\n`);
+    else writeOutput(`${escapeLine(served)}\nTry:  ${command}${other}\nStop it with Ctrl-C.\n`);
   }
 
   /** Reports why the process ends, or why it does not start. */

@@ -94,6 +94,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   try {
     const { peerTls, ...found } = await withDiscoveredCluster(settings, given, log);
     const { dataDir, advertiseClientUrls, ...member } = found.member;
+    const clusterDir = given.has("cluster-dir") ? await import("../cluster-dir/server.js") : undefined;
     const starting: Promise<MemberServer> = MemberServer.start(
       {
         dataDir,
@@ -126,7 +127,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
           else endAfterFailure(reporter, error);
         },
       },
-      { initialRootPassword },
+      { checkMember: (booted) => clusterDir?.rejectHttpCluster(booted, given, dataDir), initialRootPassword },
     );
     walnut = await starting;
   } finally {
@@ -134,7 +135,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   }
   for (const { message, fields } of warningsOfVersion(given, walnut.member.serverVersion())) log.warn(message, fields);
   memory?.onStarted();
-  reporter.ready(walnut.clientUrls, settings.member.dataDir);
+  reporter.ready(walnut.clientUrls, settings.member.dataDir, given.get("cluster-dir"));
   stopOnSignals(walnut, log);
   await serviceStart.ready();
 }

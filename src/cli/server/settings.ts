@@ -96,6 +96,13 @@ export function settingsOf(asGiven: GivenFlags): ServerSettings {
     const detail = `--${nameAsGiven(asGiven, "distributed-tracing-sampling-rate")}: ${samples} is not between 0 and ${SAMPLES_MAX}`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
+  if (given.has("allow-http") && !given.has("cluster-dir"))
+    throw new ArgumentError("FLAG_INVALID", "--allow-http needs --cluster-dir: add it, or remove this flag");
+  if (text("certificate-hosts") !== "" && text("ca-key-file") + text("peer-ca-key-file") === "") {
+    const detail =
+      "--certificate-hosts needs --cluster-dir, --ca-key-file or --peer-ca-key-file: add one, or remove this flag";
+    throw new ArgumentError("FLAG_INVALID", detail);
+  }
   const autopilot = autopilotOf(given);
   const discoveryService = discoveryServiceOf(given);
   const defaults = defaultOptions(dataDir);
@@ -227,7 +234,7 @@ const listOf = (given: GivenFlags, name: FlagName): string[] => given.get(name)?
 /** Whether any flag is set that configures TLS on its own. */
 function configuresTls(tls: PeerTls): boolean {
   const { certFile, keyFile, clientCertFile, clientKeyFile, trustedCaFile, clientCertAuth, crlFile, auto } = tls;
-  const files = [certFile, keyFile, clientCertFile, clientKeyFile, trustedCaFile, crlFile];
+  const files = [certFile, keyFile, clientCertFile, clientKeyFile, trustedCaFile, tls.caKeyFile, crlFile];
   const rules = [...(tls.allowedCommonNames ?? []), ...(tls.allowedHostnames ?? []), ...(tls.cipherSuites ?? [])];
   const { minVersion, maxVersion, anyClientAddress } = tls;
   const { default: usual } = flagDescription("tls-min-version");
@@ -256,6 +263,14 @@ function commonTlsOf(text: Text, given: GivenFlags): PortTlsOptions {
   };
 }
 
+function issuingOf(text: Text, flag: FlagName): PortTlsOptions {
+  const caKeyFile = fileOf(text, flag);
+  const certificateHosts = text("certificate-hosts")
+    .split(",")
+    .flatMap((host) => host.trim() || []);
+  return caKeyFile === undefined ? {} : { caKeyFile, certificateHosts };
+}
+
 /** TLS for clients; undefined where no flag configures it. */
 function clientTlsOf(text: Text, given: GivenFlags): ClientTls | undefined {
   const tls: ClientTls = {
@@ -264,6 +279,7 @@ function clientTlsOf(text: Text, given: GivenFlags): ClientTls | undefined {
     clientCertFile: fileOf(text, "client-cert-file"),
     clientKeyFile: fileOf(text, "client-key-file"),
     trustedCaFile: fileOf(text, "trusted-ca-file"),
+    ...issuingOf(text, "ca-key-file"),
     clientCertAuth: text("client-cert-auth") === "true",
     crlFile: fileOf(text, "client-crl-file"),
     allowedCommonNames: listOf(given, "client-cert-allowed-cn"),
@@ -282,6 +298,7 @@ function peerTlsOf(text: Text, given: GivenFlags): PeerTls | undefined {
     clientCertFile: fileOf(text, "peer-client-cert-file"),
     clientKeyFile: fileOf(text, "peer-client-key-file"),
     trustedCaFile: fileOf(text, "peer-trusted-ca-file"),
+    ...issuingOf(text, "peer-ca-key-file"),
     clientCertAuth: text("peer-client-cert-auth") === "true",
     crlFile: fileOf(text, "peer-crl-file"),
     allowedCommonNames: listOf(given, "peer-cert-allowed-cn"),

@@ -107,6 +107,8 @@ const TLS: TableOf<ClientTls> = {
   clientCertFile: "string",
   clientKeyFile: "string",
   trustedCaFile: "string",
+  caKeyFile: "string",
+  certificateHosts: "list",
   clientCertAuth: "boolean",
   crlFile: "string",
   allowedCommonNames: "list",

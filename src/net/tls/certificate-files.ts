@@ -1,11 +1,10 @@
 /** The certificates of a port: loaded from files that may change, or issued with the key of an authority. */
-import { X509Certificate } from "node:crypto";
 import { type CertificateSummary } from "../../base/security-page.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { DAY_MS, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities, YEAR_MS } from "./authority.js";
-import { summaryOf, validityProblem } from "./certificate-summary.js";
+import { summaryOfPem, validityProblem } from "./certificate-summary.js";
 import { invalid } from "./errors.js";
 import { describeSource, RenewedFiles } from "./renewed-files.js";
 import type { PemSource, TlsSettings } from "./settings.js";
@@ -13,7 +12,6 @@ import { type Pair, readPair } from "./x509/pair.js";
 import { cleanPem, pemBlocks } from "./x509/pem.js";
 import { systemAuthorities } from "./x509/system.js";
 import { type TrustedCertificates, trustedFrom } from "./x509/trusted.js";
-
 
 /** The trusted authorities. */
 export interface Authorities {
@@ -59,7 +57,9 @@ export class CertificateFiles {
 
   get #sources(): readonly PemSource[] {
     const { certificate, key, clientCertificate, clientKey, trustedAuthority, issuing } = this.#settings;
-    return [certificate, key, clientCertificate, clientKey, trustedAuthority, issuing?.key].filter((source) => source !== undefined);
+    return [certificate, key, clientCertificate, clientKey, trustedAuthority, issuing?.key].filter(
+      (source) => source !== undefined,
+    );
   }
 
   get #fields(): Record<string, unknown> {
@@ -107,15 +107,14 @@ export class CertificateFiles {
   #warnOfFaults(): void {
     const { server, client, authorities } = this.#material;
     const pairs = [...new Set([server, client])].filter((pair) => pair !== undefined);
-    const summaries = (pems: readonly string[]): CertificateSummary[] => pems.map((pem) => summaryOf(new X509Certificate(pem)));
-    const own = summaries(pairs.map(({ cert }) => cert));
+    const own = pairs.map(({ cert }) => summaryOfPem(cert));
     for (const { subject } of own.filter(({ canSign }) => canSign)) {
       const message = "this member's certificate can sign other certificates; replace it with one that has CA:FALSE";
       this.#log.warn(message, { ...this.#fields, subject });
     }
     const problemOf = (each: CertificateSummary): string | undefined => validityProblem(each, wallNow());
     // A bundle often keeps authorities that have expired.
-    const trusted = summaries(authorities.pem);
+    const trusted = authorities.pem.map(summaryOfPem);
     for (const each of [...own, ...(trusted.every(problemOf) ? trusted : [])].filter(problemOf)) {
       const message = `a certificate ${problemOf(each)}; replace it, or correct the clock of this machine`;
       this.#log.warn(message, { ...this.#fields, subject: each.subject });
@@ -127,7 +126,10 @@ export class CertificateFiles {
  * The certificate for outgoing connections names no host, so that it is accepted from any address, as behind NAT. If only some common names are
  * allowed, the certificates have the first of them, since all members have the same settings.
  */
-function issuedPairs({ signer }: OwnAuthorities, { issuing, allowedNames = [], allowedHostnames = [] }: TlsSettings): Pick<LoadedCertificates, "server" | "client"> {
+function issuedPairs(
+  { signer }: OwnAuthorities,
+  { issuing, allowedNames = [], allowedHostnames = [] }: TlsSettings,
+): Pick<LoadedCertificates, "server" | "client"> {
   const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: YEAR_MS };
   const hosts = memberHosts(issuing!.hosts);
   return {
@@ -147,7 +149,10 @@ function materialOf(settings: TlsSettings, texts: readonly Buffer[]): LoadedCert
   const [file, keyFile] = left;
   const authorities = authoritiesOf(trustedAuthority, file);
   if (issuing === undefined) return { server, client, authorities, own: undefined };
-  const own = readAuthorities({ name: describeSource(trustedAuthority!), bytes: file! }, { name: describeSource(issuing.key), bytes: keyFile! });
+  const own = readAuthorities(
+    { name: describeSource(trustedAuthority!), bytes: file! },
+    { name: describeSource(issuing.key), bytes: keyFile! },
+  );
   return { ...issuedPairs(own, settings), authorities, own };
 }
 

@@ -1,5 +1,5 @@
 /** Describes certificates for the log, for `walnut doctor` and for the errors of commands. */
-import type { X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import type { CertificateSummary } from "../../base/security-page.js";
 
 export function summaryOf(certificate: X509Certificate): CertificateSummary {
@@ -14,6 +14,9 @@ export function summaryOf(certificate: X509Certificate): CertificateSummary {
     canSign: certificate.ca,
   };
 }
+
+/** The first certificate of a PEM text. */
+export const summaryOfPem = (pem: string): CertificateSummary => summaryOf(new X509Certificate(pem));
 
 /** Completes "the certificate …"; undefined if it is valid at this time. @param now milliseconds since 1970 */
 export function validityProblem({ notBefore, notAfter }: CertificateSummary, now: number): string | undefined {

@@ -2,8 +2,17 @@
  * TLS for the ports of members and clients, with etcd's rules: which certificates are used and accepted, and how
  * changed files are reloaded. Independent of the protocol above it.
  */
-export { type Authority, type CertificateRequest, createAuthority, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities } from "./authority.js";
-export { summaryOf, validityProblem } from "./certificate-summary.js";
+export {
+  type Authority,
+  type CertificateRequest,
+  createAuthority,
+  issue,
+  MEMBER_NAME,
+  memberHosts,
+  type OwnAuthorities,
+  readAuthorities,
+} from "./authority.js";
+export { summaryOf, summaryOfPem, validityProblem } from "./certificate-summary.js";
 export { autoTls, type AutoTlsOptions } from "./auto-tls.js";
 export { cipherList, http2CipherProblem } from "./cipher-suites.js";
 export { type ClientTls, clientContext } from "./client-tls.js";

@@ -8,7 +8,7 @@ import { silentLog } from "../../base/platform/index.js";
 import { makeCertificate } from "./certificates.js";
 import { cipherList, http2CipherProblem } from "./cipher-suites.js";
 import { fieldsOf, integer, sequence, Tag, time, tlv } from "./der.js";
-import { RenewedFiles } from "./certificate-files.js";
+import { RenewedFiles } from "./renewed-files.js";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
 import { revokedSerials, RevocationList } from "./revocations.js";
 import { type TlsSettings, versionsProblem } from "./settings.js";

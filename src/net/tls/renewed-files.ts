@@ -98,4 +98,3 @@ function sameOr(before: Outcome, after: Outcome): Outcome {
 export function describeSource(source: PemSource): string {
   return "pem" in source ? "the given PEM text" : source.path;
 }
-

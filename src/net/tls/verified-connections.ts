@@ -28,6 +28,7 @@ interface Use {
   trusted: TrustedCertificates;
   readonly validAt: number;
   address: string;
+  connectedAt: number;
   seenAt: number;
 }
 
@@ -100,17 +101,21 @@ export class VerifiedConnections {
         id: each.fingerprint256,
         isSigner: each === own?.signer.certificate.x509,
       })),
-      inUse: [...new Set([...this.#open.values(), ...recent])].map(({ sent: [leaf], address, sockets }) => ({
-        ...summaryOf(leaf!),
-        authorityId: authorities.find((each) => leaf!.checkIssued(each))?.fingerprint256 ?? null,
-        address,
-        connections: sockets.size,
-      })),
+      inUse: [...new Set([...this.#open.values(), ...recent])].map(
+        ({ sent: [leaf], address, connectedAt, sockets }) => ({
+          ...summaryOf(leaf!),
+          authorityId: authorities.find((each) => leaf!.checkIssued(each))?.fingerprint256 ?? null,
+          address,
+          connectedAt: new Date(connectedAt).toISOString(),
+          connections: sockets.size,
+        }),
+      ),
     };
   }
 
   #remember(use: Use, socket: TLSSocket): void {
     use.address = remoteHost(socket) ?? "";
+    use.connectedAt = wallNow();
     if (use.purpose === "server") return;
     const { subject, ca: canSign } = use.sent[0]!;
     const isNew = !this.#recent.delete(subject);
@@ -125,5 +130,5 @@ export class VerifiedConnections {
 
 function newUse(sent: readonly X509Certificate[], purpose: Purpose, trusted: TrustedCertificates): Use {
   const now = wallNow();
-  return { sent, purpose, trusted, sockets: new Set(), validAt: now, seenAt: now, address: "" };
+  return { sent, purpose, trusted, sockets: new Set(), validAt: now, connectedAt: now, seenAt: now, address: "" };
 }

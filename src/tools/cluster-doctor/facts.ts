@@ -3,6 +3,7 @@
  *
  * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
  */
+import type { SecurityPage } from "../../base/security-page.js";
 
 /** Takes the place of a fact that could not be read. */
 export interface Unknown {
@@ -29,6 +30,7 @@ export const CHECK_NAMES = [
   "versions",
   "certificates",
   "peer-certificates",
+  "authorities",
   "disks",
   "autopilot",
   "backup",
@@ -140,6 +142,15 @@ export interface MemberState {
   readonly hash: KeysHash | Unknown;
   /** Null without `--backup-url`. */
   readonly backup: BackupPage | null | Unknown;
+  /** Null for etcd, for an earlier release, and for a user other than root. */
+  readonly security: SecurityPage | null;
+  /** Whether it has served a read without a certificate and without a user. */
+  readonly servesAnybody: boolean;
+}
+
+/** Undefined if the member has not told. */
+export function securityOf({ state }: MemberFacts): SecurityPage | undefined {
+  return (isKnown(state) && state.security) || undefined;
 }
 
 /** What a member tells about its backup. Ages are null if it knows of no such event, as on a follower. */
@@ -202,10 +213,12 @@ export interface StrayEndpoint {
 
 /** A certificate that a port has sent, or that is in a file of the client's flags. */
 export interface CertificateFacts {
-  /** `server` is that of a client URL, `peer` that of a peer URL, `client` that of `--cert`, `authority` one of `--cacert`. */
-  readonly use: "server" | "peer" | "client" | "authority";
+  /** `server` is that of a client URL, `peer` that of a peer URL, `client` that of `--cert`, `authority` one of `--cacert` or of a member, `seen` that of a client which a member has seen. */
+  readonly use: "server" | "peer" | "client" | "authority" | "seen";
   /** The URL, or the flag. */
   readonly place: string;
+  /** Set for the certificate of a member or client that is an authority itself. */
+  readonly canSign?: boolean;
   /** Times are in ISO 8601. */
   readonly validity: { readonly subject: string; readonly notBefore: string; readonly notAfter: string } | Unknown;
 }

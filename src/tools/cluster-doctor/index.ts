@@ -13,3 +13,4 @@ export {
 export { pilotName } from "./cluster-view.js";
 export type { Finding, Severity } from "./finding.js";
 export { type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";
+export { whyStepIsUnsafe } from "./checks/authorities.js";

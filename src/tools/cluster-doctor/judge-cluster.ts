@@ -3,6 +3,7 @@
  *
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */
+import { checkAuthorities, issuesCertificates } from "./checks/authorities.js";
 import { checkAutopilot } from "./checks/autopilot.js";
 import { checkBackup } from "./checks/backup.js";
 import { checkCertificates, checkPeerCertificates } from "./checks/certificates.js";
@@ -32,6 +33,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   versions: checkVersions,
   certificates: checkCertificates,
   "peer-certificates": checkPeerCertificates,
+  authorities: checkAuthorities,
   disks: checkDisks,
   autopilot: checkAutopilot,
   backup: checkBackup,
@@ -65,9 +67,12 @@ const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly 
 export function judgeCluster(facts: ClusterFacts, connection: Connection): ClusterReport {
   const cluster = new ClusterView(facts, connection);
   const findings: Finding[] = [];
-  const applies = (check: CheckName): boolean =>
-    check === "backup" ? facts.members.some(backupOf) : check !== "autopilot" || facts.autopilot.length > 0;
-  const checks = CHECK_NAMES.filter(applies).map((check): CheckResult => {
+  const applies: Partial<Record<CheckName, boolean>> = {
+    authorities: facts.members.some(issuesCertificates),
+    autopilot: facts.autopilot.length > 0,
+    backup: facts.members.some(backupOf),
+  };
+  const checks = CHECK_NAMES.filter((check) => applies[check] ?? true).map((check): CheckResult => {
     if (facts.skipped.includes(check)) return { check, result: "skipped", seen: "", notChecked: [] };
     const { seen, findings: found = [], gaps = [] } = outcomeOf(check, cluster);
     findings.push(...found.map((finding) => ({ check, ...finding })));

@@ -35,6 +35,11 @@ export async function openBackupDependencies(
   return { disk, clock, log, random, store, codec, sha256: () => createHash("sha256") };
 }
 
+/** The content of an identity file with a new key. */
+export async function newIdentityFile(): Promise<string> {
+  return (await import("./codec/age.js")).newIdentityText();
+}
+
 async function openStore(location: BackupLocation): Promise<ObjectStore> {
   if (location.kind === "file") return new FolderStore(location);
   const { S3Store } = await import("./s3/s3-store.js");

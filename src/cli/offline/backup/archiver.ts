@@ -21,12 +21,11 @@ import {
 } from "../../../backup/continuous/index.js";
 import { openBackupDependencies, scratchFolder } from "../../../backup/continuous/node/index.js";
 import { logOf } from "../../../tools/inspect/source-parts.js";
-import { cleanEnvironment } from "../../environment.js";
 import { type ArchiveFlags, finiteTime, parseRate, parseTime } from "../archive-flags.js";
 import { clientsOf } from "../client-flags.js";
-import { endpointsOf, serveMetrics } from "../run-archiver.js";
+import { serveMetrics } from "../run-archiver.js";
 import { sourceAt } from "../source.js";
-import { IDENTITY_VARIABLE } from "./flags.js";
+import { identityFileOf } from "./flags.js";
 import { ownerOfLog, ServerSource } from "./server-source.js";
 
 const CHECK_MS = 100;
@@ -38,7 +37,7 @@ export async function backUpServer(dataDir: string, flags: ArchiveFlags): Promis
   setPriority(constants.priority.PRIORITY_BELOW_NORMAL); // the server comes first
   const platform = nodePlatform({ log: { level: "info" } });
   const { disk, clock, log } = platform;
-  const identityFile = (flags.backupIdentityFile ?? cleanEnvironment()[IDENTITY_VARIABLE]) || undefined;
+  const identityFile = identityFileOf(flags);
   const settings = { url: flags.to, recipients: flags.backupRecipient, identityFile };
   const { walDir, memberDir } = (await logOf(disk, await sourceAt(disk, dataDir))).layout;
   const owner = await ownerOfLog(disk, walDir);
@@ -49,7 +48,7 @@ export async function backUpServer(dataDir: string, flags: ArchiveFlags): Promis
   try {
     const serverFolders = walDir.startsWith(`${memberDir}/`) && memberDir.endsWith("/member") ? [memberDir] : [walDir];
     const scratch = scratchFolder({ ...settings, parent, owner: `${walDir} ${d.store.url}`, serverFolders });
-    const endpoints = endpointsOf(flags);
+    const { endpoints } = clients;
     const servers = endpoints.map((endpoint) => ({ endpoint, client: clients.open(endpoint) }));
     log.info("archiving", { log: walDir, to: d.store.url, endpoints });
     await follow(d, new ServerSource({ walDir, memberDir, owner, servers, clock }), scratch, flags);

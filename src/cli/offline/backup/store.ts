@@ -1,10 +1,9 @@
 /** Opens a backup for a command. Loaded only when a URL is given. */
 import type { BackupDependencies, RebuildProgress } from "../../../backup/continuous/index.js";
 import { openBackupDependencies } from "../../../backup/continuous/node/index.js";
-import { cleanEnvironment } from "../../environment.js";
 import type { NodePlatform } from "../offline-command.js";
 import { openBar, type Bar } from "../progress-bar.js";
-import { IDENTITY_VARIABLE, type BackupFlags } from "./flags.js";
+import { identityFileOf, type BackupFlags } from "./flags.js";
 
 /** @throws BackupError */
 export async function withStore<Value>(
@@ -13,7 +12,7 @@ export async function withStore<Value>(
   flags: BackupFlags,
   work: (d: NodePlatform & BackupDependencies) => Promise<Value>,
 ): Promise<Value> {
-  const identityFile = (flags.backupIdentityFile ?? cleanEnvironment()[IDENTITY_VARIABLE]) || undefined;
+  const identityFile = identityFileOf(flags);
   const d = await openBackupDependencies({ url, identityFile }, platform);
   try {
     return await work({ ...d, ...platform });

@@ -33,7 +33,12 @@ export function serverCertificateProblem(
 }
 
 /** Whether a chain is trusted at a time, in milliseconds since 1970. Names are not checked. */
-export function isTrustedAt(time: number, sent: readonly X509Certificate[], trusted: TrustedCertificates, purpose: Purpose): boolean {
+export function isTrustedAt(
+  time: number,
+  sent: readonly X509Certificate[],
+  trusted: TrustedCertificates,
+  purpose: Purpose,
+): boolean {
   return failed(() => sentChainProblem(sent, trusted, purpose, time)) === undefined;
 }
 

@@ -1,13 +1,11 @@
 /** The accounts of a member's calls, and the page `/walnut/usage` that reports them. */
-import { CodedError } from "../../../base/errors.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { runInSlices } from "../../../base/platform/slices.js";
 import type { Call, ConnectionMeters, MeterFactory } from "../../../net/grpc/handler.js";
 import { type HttpAnswer, type HttpRequest, plainAnswer } from "../../../net/grpc/index.js";
-import { GrpcStatus } from "../../../net/grpc/status.js";
 import type { MemberServices } from "../../member/services.js";
 import { FairQueue, RecentUsage, USAGE_SECONDS_MAX, type UsagePage, type Watching } from "../../usage/index.js";
-import { toClientError } from "../errors.js";
+import { refusalUnlessRoot } from "../root-only.js";
 import { type Accounts, CallAccount, type RequestLog } from "./call-account.js";
 import { ConnectionAccounts } from "./connection-accounts.js";
 
@@ -56,7 +54,7 @@ export class ClientUsage implements Accounts {
   async answer(request: HttpRequest, isStranger: boolean): Promise<HttpAnswer> {
     if (isStranger && !this.#member.access.isEnabled)
       return plainAnswer(403, "this page needs a client certificate: ask for it at an https URL of the member");
-    const refusal = await this.#refusalOf(request);
+    const refusal = await refusalUnlessRoot(this.#member.access, request);
     if (refusal !== undefined) return refusal;
     const seconds = Number(request.query.get("seconds") ?? SECONDS_DEFAULT);
     if (!Number.isInteger(seconds) || seconds < 1 || seconds > USAGE_SECONDS_MAX)
@@ -67,18 +65,5 @@ export class ClientUsage implements Accounts {
       ...(await runInSlices(this.recent.report(seconds, this.watching), this.clock)),
     };
     return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
-  }
-
-  async #refusalOf(request: HttpRequest): Promise<HttpAnswer | undefined> {
-    const token = request.header("authorization");
-    const context = { signal: request.signal, commonName: request.security?.commonName };
-    try {
-      await this.#member.access.requireAdmin(token === undefined ? context : { ...context, token });
-      return undefined;
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      const { status, text } = toClientError(error);
-      return plainAnswer(status === GrpcStatus.permissionDenied ? 403 : 401, text);
-    }
   }
 }

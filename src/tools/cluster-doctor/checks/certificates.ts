@@ -1,7 +1,9 @@
-/** Whether certificates are valid now, and for long enough. */
+/** Whether certificates are valid now and for long enough, whether they can sign others, and which ports have no protection. */
 import { type ClusterView, counted } from "../cluster-view.js";
-import { type CertificateFacts, isKnown, type Unknown } from "../facts.js";
+import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";
+import { clientsInUse } from "./authorities.js";
+import { disabledAuthProblems, openPortProblems } from "./open-ports.js";
 
 const DAY_MS = 24 * 3_600_000;
 const NOTICE_MS = 30 * DAY_MS;
@@ -12,22 +14,23 @@ const RENEWALS: Readonly<Record<CertificateFacts["use"], string>> = {
   server: "Replace the member's files of --cert-file and --key-file; it reads them at the next connection",
   peer: "Replace the member's files of --peer-cert-file and --peer-key-file; it reads them at the next connection",
   client: "Replace the files of --cert and --key, also for other clients that use them",
+  seen: "Give that client a new certificate; with a cluster directory, `walnut certificate NAME --force` writes one",
   authority:
     "Issue a new certificate for the authority, give it to all members and clients, and restart the members one at a time",
 };
 
 type Validity = Exclude<CertificateFacts["validity"], Unknown>;
 
-/** Those of the client URLs, and of the flags `--cert` and `--cacert`. */
+/** Those of the client URLs, of the flags `--cert` and `--cacert`, and of the clients that the members have seen. */
 export function checkCertificates(cluster: ClusterView): Outcome {
-  const outcome = judge(cluster, (use) => use !== "peer");
+  const outcome = judge(cluster, "client");
   return cluster.facts.listProblem === null ? outcome : withUnlisted(cluster, outcome);
 }
 
 /** Those of the peer URLs: a check of its own, because a firewall often hides these ports. */
 export function checkPeerCertificates(cluster: ClusterView): Outcome {
   if (cluster.facts.listProblem !== null) return withUnlisted(cluster, { seen: "" });
-  return judge(cluster, (use) => use === "peer");
+  return judge(cluster, "peer");
 }
 
 function withUnlisted(cluster: ClusterView, outcome: Outcome): Outcome {
@@ -35,20 +38,52 @@ function withUnlisted(cluster: ClusterView, outcome: Outcome): Outcome {
   return { ...outcome, gaps: [...(outcome.gaps ?? []), ...unlisted] };
 }
 
-function judge(cluster: ClusterView, isWanted: (use: CertificateFacts["use"]) => boolean): Outcome {
-  const certificates = cluster.facts.certificates.filter(({ use }) => isWanted(use));
-  if (certificates.length === 0) return { seen: "no TLS" };
+function judge(cluster: ClusterView, port: "client" | "peer"): Outcome {
+  const certificates = certificatesOf(cluster, port);
+  const open = [...openPortProblems(cluster, port), ...(port === "client" ? disabledAuthProblems(cluster) : [])];
+  if (certificates.length === 0) return { seen: "no TLS", findings: open };
   const ends = certificates.flatMap(({ validity }) => (isKnown(validity) ? [validity.notAfter] : [])).sort();
   return {
     seen: ends.length === 0 ? "" : `the first ends on ${ends[0]!.slice(0, 10)}`,
-    findings: certificates.flatMap((each) =>
-      isKnown(each.validity) ? (problemOf(cluster, each, each.validity) ?? []) : [],
-    ),
+    findings: [
+      ...certificates.flatMap((each) =>
+        isKnown(each.validity) ? (problemOf(cluster, each, each.validity) ?? []) : [],
+      ),
+      ...open,
+    ],
     gaps: certificates.flatMap(({ validity }) => (isKnown(validity) ? [] : [validity.unknown])),
   };
 }
 
-function problemOf(cluster: ClusterView, { use, place }: CertificateFacts, validity: Validity): Problem | undefined {
+/** Those that were read, and those of which the members tell. A member's certificate that renews itself is represented by its authority. */
+function certificatesOf({ facts }: ClusterView, port: "client" | "peer"): CertificateFacts[] {
+  const signers = facts.members.flatMap((member) =>
+    (securityOf(member)?.[port].authorities ?? [])
+      .filter(({ isSigner }) => isSigner)
+      .map((validity) => ({ member, validity })),
+  );
+  const renewed = signers.flatMap(({ member }) => [...member.peerUrls, ...member.clientUrls]);
+  const isRenewed = ({ place, validity }: CertificateFacts): boolean =>
+    renewed.includes(place) && isKnown(validity) && validity.notBefore < facts.time && facts.time < validity.notAfter;
+  const all = facts.certificates.filter((each) => (each.use === "peer") === (port === "peer") && !isRenewed(each));
+  const add = (use: CertificateFacts["use"], place: string, validity: Validity, canSign = false): void => {
+    const isListed = all.some(
+      ({ validity: other }) =>
+        isKnown(other) && other.subject === validity.subject && other.notAfter === validity.notAfter,
+    );
+    if (!isListed) all.push({ use, place, validity, canSign });
+  };
+  for (const { validity } of signers) add("authority", `the ${port} port`, validity);
+  for (const used of port === "client" ? clientsInUse(facts.members) : [])
+    add("seen", `the client at ${used.address || "a unix socket"}`, used, used.canSign);
+  return all;
+}
+
+function problemOf(
+  cluster: ClusterView,
+  { use, place, canSign }: CertificateFacts,
+  validity: Validity,
+): Problem | undefined {
   const { subject, notBefore, notAfter } = validity;
   const [now, from, until] = [cluster.facts.time, notBefore, notAfter].map(Date.parse) as [number, number, number];
   const owners = cluster.facts.members.filter(
@@ -62,13 +97,25 @@ function problemOf(cluster: ClusterView, { use, place }: CertificateFacts, valid
     summary: `The certificate ${subject === "" ? "" : `${subject} `}of ${place} ${what}.`,
     steps: [cluster.checkAgain(`${remedy}. Then check again`)],
   });
-  if (now > until) return problem("certificate-expired", "critical", `expired at ${notAfter}`, RENEWALS[use]);
+  if (now > until)
+    return problem(
+      "certificate-expired",
+      use === "seen" ? "warning" : "critical",
+      `expired at ${notAfter}`,
+      RENEWALS[use],
+    );
   if (now < from) {
     const remedy = "Correct the clock of this machine, or of the one that issued the certificate";
     return problem("certificate-not-yet-valid", "critical", `is not valid before ${notBefore}`, remedy);
   }
   const left = until - now;
-  if (left > Math.min(NOTICE_MS, (until - from) * NOTICE_SHARE)) return undefined;
+  if (left > Math.min(NOTICE_MS, (until - from) * NOTICE_SHARE)) {
+    const what =
+      "can sign other certificates (CA:TRUE), so whoever has its key may be able to make one for root or for a member";
+    return canSign === true
+      ? problem("certificate-can-sign", "warning", what, `Issue it with CA:FALSE. ${RENEWALS[use]}`)
+      : undefined;
+  }
   const span = left < DAY_MS ? "less than a day" : counted(Math.floor(left / DAY_MS), "day");
   return problem("certificate-expires", "warning", `expires in ${span}, at ${notAfter}`, RENEWALS[use]);
 }

@@ -4,7 +4,8 @@
  * Invariant: no method rejects because of the server, and each request ends within `callTimeoutMs`. A failure is an `Unknown` with its reason.
  */
 import { describeError } from "../../../base/errors.js";
-import { fetchPage } from "../../../client/http-page.js";
+import { SECURITY_PATH } from "../../../base/security-page.js";
+import { fetchPage, usesTls } from "../../../client/http-page.js";
 import {
   Client,
   type ClientOptions,
@@ -20,6 +21,7 @@ import { parseBackupPage } from "./backup-page.js";
 import { parseJournal } from "./journal.js";
 import { Metrics } from "./metrics.js";
 import { type Sample, sampleOfMetrics, sampleOfStatus } from "./sample.js";
+import { parseSecurityPage } from "./security-page.js";
 
 /** The first answers of an endpoint. */
 export interface Visit {
@@ -29,6 +31,7 @@ export interface Visit {
   readonly list: { readonly clusterId: string; readonly members: readonly Member[] } | Unknown;
   readonly metrics: Metrics | Unknown;
   readonly backup: MemberState["backup"];
+  readonly security: MemberState["security"];
 }
 
 /** Any key would do: the read counts it, and returns no value. */
@@ -40,6 +43,7 @@ export class EndpointProbe {
   readonly #options: ClientOptions;
   readonly #client: Client;
   #needsLogin = false;
+  #hasRead = false;
 
   /** @param options with a token, if one is needed: a login of its own would double the time of a call */
   constructor(endpoint: string, options: ClientOptions) {
@@ -53,18 +57,25 @@ export class EndpointProbe {
     return this.#needsLogin;
   }
 
+  /** Whether `visit` could read a key without a certificate and without a user. */
+  get servesAnybody(): boolean {
+    const { token, tls } = this.#options;
+    return this.#hasRead && !token && !(tls?.cert !== undefined && usesTls(this.endpoint, this.#options));
+  }
+
   /** Takes at most three timeouts. The read waits for the end of an election, so a later `sample` shows the result. */
   async visit(): Promise<Visit | Unknown> {
     const { list, isUnreachable } = await this.list();
     if (isUnreachable && !isKnown(list)) return list;
-    const [read, sample, metrics, backup] = await Promise.all([
+    const [read, sample, metrics, backup, security] = await Promise.all([
       this.#read(),
       this.sample(),
       this.metrics(),
       this.#backup(),
+      this.#security(),
     ]);
     if (!isKnown(sample)) return sample;
-    return { probe: this, sample, read, list, metrics, backup };
+    return { probe: this, sample, read, list, metrics, backup, security };
   }
 
   /** The member's own list of the members, which needs no quorum. */
@@ -111,8 +122,7 @@ export class EndpointProbe {
 
   /** Undefined without autopilot, and without an answer. */
   async journal(): Promise<Journal | undefined> {
-    const { token } = this.#options;
-    const page = await this.#page("/walnut/autopilot", "", token ? { authorization: token } : {});
+    const page = await this.#pageAsUser("/walnut/autopilot");
     return isKnown(page) && page.status === 200 ? parseJournal(page.text) : undefined;
   }
 
@@ -127,16 +137,21 @@ export class EndpointProbe {
   }
 
   async #backup(): Promise<MemberState["backup"]> {
-    const { token } = this.#options;
-    const page = await this.#page("/walnut/backup", "", token ? { authorization: token } : {});
+    const page = await this.#pageAsUser("/walnut/backup");
     if (!isKnown(page)) return page;
     if (page.status === 200) return parseBackupPage(page.text);
     return page.status === 404 ? null : { unknown: `/walnut/backup: HTTP status ${page.status}` };
   }
 
+  async #security(): Promise<MemberState["security"]> {
+    const page = await this.#pageAsUser(SECURITY_PATH);
+    return isKnown(page) && page.status === 200 ? parseSecurityPage(page.text) : null;
+  }
+
   async #read(): Promise<MemberState["read"]> {
     try {
       await this.#client.range(READ);
+      this.#hasRead = true;
       return { failure: null };
     } catch (error) {
       const reason = reasonOf(error);
@@ -154,6 +169,11 @@ export class EndpointProbe {
     if (/"health":"true"/.test(page.text)) return { failure: null };
     const reason = /"reason":"([^"]+)/.exec(page.text)?.[1];
     return reason === undefined ? { unknown: `/health: HTTP status ${page.status}` } : { failure: reason };
+  }
+
+  #pageAsUser(path: string): Promise<{ readonly status: number; readonly text: string } | Unknown> {
+    const { token } = this.#options;
+    return this.#page(path, "", token ? { authorization: token } : {});
   }
 
   async #page(

@@ -168,6 +168,8 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     disk: logSyncs === undefined || commits === undefined ? missing : { logSyncs, commits },
     hash,
     backup: first.backup,
+    security: first.security,
+    servesAnybody: first.probe.servesAnybody,
   };
 }
 

@@ -1,6 +1,6 @@
 /** Reads the times of the certificates of a cluster's ports, and of the client's own. */
 import type { X509Certificate } from "node:crypto";
-import { certificatesAt, certificatesIn, usesTls } from "../../../client/http-page.js";
+import { certificatesAt, certificatesIn, summaryOf, usesTls } from "../../../client/http-page.js";
 import { type ClientOptions, parseEndpoint } from "../../../client/index.js";
 import type { CertificateFacts } from "../facts.js";
 import { reasonOf, timeout } from "./endpoint-probe.js";
@@ -26,7 +26,7 @@ export async function readClientCertificates(
   );
   return [
     ...ports.flatMap(({ facts }) => facts),
-    ...own.map((certificate) => factsOf("client", "--cert", certificate)),
+    ...own.map((certificate, i) => factsOf("client", "--cert", certificate, i === 0)),
     ...[...new Set(used)].map((certificate) => factsOf("authority", "--cacert", certificate)),
   ];
 }
@@ -48,19 +48,14 @@ async function readPort(
 ): Promise<{ readonly chain: readonly X509Certificate[]; readonly facts: readonly CertificateFacts[] }> {
   try {
     const chain = await certificatesAt(url, options, timeout(options.dialTimeoutMs));
-    return { chain, facts: chain.map((certificate) => factsOf(use, url, certificate)) };
+    return { chain, facts: chain.map((certificate, i) => factsOf(use, url, certificate, i === 0)) };
   } catch (error) {
     return { chain: [], facts: [{ use, place: url, validity: { unknown: `${url}: ${reasonOf(error)}` } }] };
   }
 }
 
-function factsOf(use: Use, place: string, certificate: X509Certificate): CertificateFacts {
-  const iso = (text: string): string => new Date(text).toISOString().replace(".000", "");
-  // Node has no subject for a certificate that has only alternative names.
-  const subject = ((certificate.subject as string | undefined) ?? "").replaceAll("\n", ",");
-  return {
-    use,
-    place,
-    validity: { subject, notBefore: iso(certificate.validFrom), notAfter: iso(certificate.validTo) },
-  };
+/** @param isLeaf whether it is the first of its chain; the others are authorities */
+function factsOf(use: Use, place: string, certificate: X509Certificate, isLeaf = false): CertificateFacts {
+  const { subject, notBefore, notAfter, canSign } = summaryOf(certificate);
+  return { use, place, ...(isLeaf && canSign ? { canSign } : {}), validity: { subject, notBefore, notAfter } };
 }

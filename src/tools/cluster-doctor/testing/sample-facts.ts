@@ -68,6 +68,8 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     disk: { logSyncs: histogram(1000), commits: histogram(1000) },
     hash: { value: 7, revision: 400, compactRevision: 300 },
     backup: null,
+    security: null,
+    servesAnybody: false,
     ...changed,
   };
   return { ...listed, state, ...member };

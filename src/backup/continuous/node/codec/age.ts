@@ -1,6 +1,6 @@
 /** Encryption in the format of age. The library's own messages may repeat a key, so they are not passed on. */
 import { createHash } from "node:crypto";
-import { Decrypter, Encrypter, identityToRecipient } from "age-encryption";
+import { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { kibibytes } from "../../../../base/units.js";
 import { BackupError } from "../../../service/errors.js";
 import { blocksOf, printable, type Parts } from "../stores.js";
@@ -9,6 +9,12 @@ import { readIdentities } from "./identity-file.js";
 const BLOCK_BYTES = kibibytes(256);
 /** The library would keep a header of any length in memory. This is enough for a thousand recipients. */
 const HEADER_BYTES_MAX = 4 * BLOCK_BYTES;
+
+/** A new key, in the form of `age-keygen`. */
+export async function newIdentityText(): Promise<string> {
+  const identity = await generateX25519Identity();
+  return `# public key: ${await identityToRecipient(identity)}\n${identity}\n`;
+}
 
 export class AgeKeys {
   readonly identityFile: string | undefined;

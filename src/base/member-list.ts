@@ -1,0 +1,61 @@
+/**
+ * The list of members in a file: `NAME=PLACE`, separated by line ends or commas. A `#` at the start of a line or after a space begins a comment.
+ *
+ * A place is a peer URL, or for a member with TLS `HOST` or `HOST:CLIENT_PORT:PEER_PORT`. A single port is rejected, because it could be either.
+ */
+import { parseInitialCluster } from "./initial-cluster.js";
+import { parsePeerUrls } from "./peer-urls.js";
+
+export const CLIENT_PORT = 2379;
+export const PEER_PORT = 2380;
+const PORT_MAX = 65_535;
+
+export interface ListedMember {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientPort: number;
+}
+
+const SHORT_PLACE = /^(\[[\da-f:.]+\]|[\w-]+(?:\.[\w-]+)*\.?)(?::(\d+):(\d+))?$/i;
+
+/** The members in the order of the file. @param refuse throws the caller's error */
+export function parseMemberList(content: string, refuse: (why: string) => never): ListedMember[] {
+  const lines = content.split(/\r\n?|\n/).map((line) => line.replace(/(^|\s)#.*/, ""));
+  const clientPorts = new Map<string, number>();
+  const urlsByName = parseInitialCluster(lines.join(","), (written, pair) => {
+    if (pair.trim() === "") return undefined;
+    const [name, place] = [written.name.trim(), written.url.trim()];
+    if (name === "" || place === "") refuse(`${JSON.stringify(pair.slice(0, 100))} is not name=URL or name=HOST`);
+    const [, host, clientPort = CLIENT_PORT, peerPort = PEER_PORT] = SHORT_PLACE.exec(place) ?? [];
+    if (host === undefined) {
+      const parsed = parsePeerUrls([place]);
+      const forms = place.includes("//") ? "" : "; without a scheme, write HOST or HOST:CLIENT_PORT:PEER_PORT";
+      return { name, url: "fault" in parsed ? refuse(parsed.fault + forms) : parsed.urls[0]! };
+    }
+    if (clientPorts.has(name)) refuse(`it has ${name} twice; each member needs its own name`);
+    const ports = [Number(clientPort), Number(peerPort)] as const;
+    if (ports.some((port) => port < 1 || port > PORT_MAX) || ports[0] === ports[1])
+      refuse(`${name} needs two different ports from 1 to ${PORT_MAX}`);
+    clientPorts.set(name, ports[0]);
+    return { name, url: `https://${host}:${ports[1]}` };
+  });
+  const urls = [...urlsByName.values()].flat();
+  if (urls.length === 0) refuse("it names no member; write one name=URL for each");
+  const repeated = urls.find((url, at) => urls.indexOf(url) !== at);
+  if (repeated !== undefined) refuse(`it has ${repeated} twice; each member needs its own URL`);
+  return [...urlsByName].map(([name, peerUrls]) => ({
+    name,
+    peerUrls,
+    clientPort: clientPorts.get(name) ?? CLIENT_PORT,
+  }));
+}
+
+/** Where a member of a cluster directory serves clients: at the host of its first peer URL, with TLS. */
+export function clientUrlOf({ peerUrls, clientPort }: ListedMember): string {
+  return peerUrls[0]!.replace(/^http:/, "https:").replace(/\d*$/, String(clientPort));
+}
+
+/** The list as a value of `--initial-cluster`. */
+export function initialClusterOf(members: readonly ListedMember[]): string {
+  return members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
+}

@@ -1,0 +1,131 @@
+/** `walnut certificate`: the files of a client, with its user and role, or those with which etcd can replace a member. */
+import { randomBytes } from "node:crypto";
+import { resolve } from "node:path";
+import { wallNow } from "../../base/platform/node/real-time.js";
+import { shellPath, shellWord } from "../../base/shell-word.js";
+import { textOfFile } from "../../base/text-file.js";
+import { issue, MEMBER_NAME, summaryOfPem } from "../../net/tls/index.js";
+import { openClient } from "../commands/global-flags.js";
+import { cleanEnvironment } from "../environment.js";
+import { globalsOf } from "../offline/client-flags.js";
+import { note, print } from "../offline/print.js";
+import { ClientUser, type Rights } from "./client-user.js";
+import { ClusterDir } from "./cluster-dir.js";
+import { etcdFiles, etcdSteps } from "./etcd-files.js";
+import { FILES, mustClusterDir, refuse } from "./layout.js";
+import { type Files, namesIn, writeFiles } from "./write-files.js";
+
+export interface CertificateFlags extends Rights {
+  readonly clusterDir?: string;
+  readonly output?: string;
+  readonly secret?: string;
+  readonly gateway?: true;
+  readonly etcdMember?: true;
+  /** Milliseconds. */
+  readonly validFor?: number;
+  readonly force?: true;
+}
+
+/** X.509 limits a common name to 64 characters, and clients separate the password from the name with a colon. */
+const USER_NAME = /^\w[\w.@+-]{0,63}$/;
+
+/** @throws ClusterDirError, TlsError, or an error of the client; no file is changed then */
+export async function runCertificate(name: string, flags: CertificateFlags): Promise<void> {
+  const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
+  if (!USER_NAME.test(name)) refuse(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ + -`);
+  if (name === MEMBER_NAME) refuse(`the certificates of members have the name ${MEMBER_NAME}: choose another`);
+  const output = resolve(flags.output || name);
+  if (flags.secret === undefined) await checkOutput(output, flags);
+  else if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(flags.secret))
+    refuse(`--secret: "${flags.secret}" cannot be the name of a Secret: use lowercase letters, digits, - and .`);
+  if (flags.etcdMember === undefined) return forClient(folder, name, output, flags);
+  await writeFiles(output, etcdFiles(folder, name, output, flags.validFor));
+  print(...etcdSteps(name, output));
+}
+
+async function checkOutput(output: string, { force }: CertificateFlags): Promise<void> {
+  const names = await namesIn(output);
+  if (names.includes(FILES.client.keys))
+    refuse(`${output} has the keys of a cluster, which no client may get: give another --output`);
+  if (names.length > 0 && force === undefined)
+    refuse(`${output} is not empty: give another --output, or --force to replace the certificate in it`);
+}
+
+async function forClient(folder: ClusterDir, name: string, output: string, flags: CertificateFlags): Promise<void> {
+  const { all } = folder.authorities("client");
+  const isForGateway = flags.gateway === true;
+  // The gateway rejects a common name. The organization only tells `walnut doctor` whose certificate it is.
+  const subject = isForGateway ? { organization: name } : { commonName: name };
+  const { cert, key } = issue(all.at(-1)!, { ...subject, uses: ["client"], lifeMs: flags.validFor }, wallNow());
+  const ca = textOfFile(folder.read(FILES.client.certificates));
+  const globals = await globalsOf({ ...flags });
+  const client = openClient(globals);
+  try {
+    const user = await ClientUser.check(client, name, flags, isForGateway);
+    const password = user.isNew && isForGateway ? randomBytes(20).toString("hex") : undefined;
+    const secrets = password === undefined ? {} : { password };
+    if (flags.secret === undefined) {
+      await writeFiles(output, { "ca.pem": ca, "cert.pem": cert, "key.pem": key, ...secrets }, () =>
+        user.save(password),
+      );
+      const until = summaryOfPem(cert).notAfter.slice(0, 10);
+      print(
+        `${user.isNew ? "Added" : "Kept"} the user ${name}. Its files are in ${output}, and are valid until ${until}.`,
+        "",
+      );
+      print(...usageLines(name, flags, globals.endpoints));
+    } else {
+      await user.save(password);
+      print(...secretLines(flags.secret, "kubernetes.io/tls", { "ca.crt": ca, "tls.crt": cert, "tls.key": key }));
+      // A Secret of its own, because `kubectl apply` of a renewed certificate would delete the password.
+      if (password !== undefined)
+        print(
+          "---",
+          ...secretLines(`${flags.secret}-password`, "kubernetes.io/basic-auth", { username: name, password }),
+        );
+    }
+    if (isForGateway && !user.isNew) note(`the password of ${name} is unchanged; \`walnut user passwd\` sets another`);
+    if (all.length > 1)
+      note(
+        "the new authority has signed this certificate. It works once all members have the changed cluster directory",
+      );
+    if (!user.isAuthEnabled)
+      note(
+        "authentication is disabled, so each certificate can read and change all keys. `walnut doctor` says how to enable it",
+      );
+  } finally {
+    client.close();
+  }
+}
+
+function usageLines(name: string, flags: CertificateFlags, endpoints: readonly string[]): string[] {
+  const path = (file: string): string => shellPath(`${flags.output || name}/${file}`);
+  const files = `--cacert ${path("ca.pem")} --cert ${path("cert.pem")} --key ${path("key.pem")}`;
+  const withdrawal =
+    name === "root"
+      ? "Only a new authority withdraws a certificate of root."
+      : `\`walnut user delete ${name}\` withdraws its access.`;
+  if (flags.gateway === true) {
+    const login = `'{"name":"${name}","password":"'"$(cat ${path("password")})"'"}'`;
+    return [
+      "The client needs the three PEM files, the user's name and its password. curl logs in like this:",
+      `  curl ${files} ${shellWord(`${endpoints[0]}/v3/auth/authenticate`)} -d ${login}`,
+      "It then sends the token in the header Authorization.",
+      "In Patroni's section etcd3, set protocol: https, cacert, cert, key, username, password and use_proxies: true.",
+      withdrawal,
+    ];
+  }
+  const prefix = flags.readwrite?.[0] ?? flags.read?.[0];
+  const command = prefix === undefined ? "member list" : `get --prefix -- ${shellWord(prefix)}`;
+  return [
+    "Any gRPC client of etcd can use them. For example, with walnut or etcdctl:",
+    `  walnut --endpoints ${shellWord(endpoints.join(","))} ${files} ${command}`,
+    "Patroni, APISIX and curl use the JSON gateway, and need a user that was made with --gateway.",
+    withdrawal,
+  ];
+}
+
+function secretLines(name: string, type: string, data: Files): string[] {
+  const fields = Object.entries(data).map(([key, text]) => `  ${key}: ${Buffer.from(text).toString("base64")}`);
+  return ["apiVersion: v1", "kind: Secret", "metadata:", `  name: "${name}"`, `type: ${type}`, "data:", ...fields];
+}

@@ -1,0 +1,96 @@
+/** The user of a client's certificate, and the role of the same name that has its permissions. A repeated command completes one that has failed. */
+import { AuthDefinition, authpb } from "../../base/proto/index.js";
+import { type Client, prefixEnd, RpcError } from "../../client/index.js";
+import { refuse } from "./layout.js";
+
+const { methods } = AuthDefinition;
+
+/** What a user gets in addition to what it has: prefixes of keys, and roles. */
+export interface Rights {
+  readonly read?: readonly string[];
+  readonly readwrite?: readonly string[];
+  readonly role?: readonly string[];
+}
+
+interface Found {
+  readonly isNew: boolean;
+  readonly hasOwnRole: boolean;
+  readonly isAuthEnabled: boolean;
+}
+
+export class ClientUser {
+  readonly #client: Client;
+  readonly #name: string;
+  readonly #rights: Rights;
+  readonly #hasOwnRole: boolean;
+  readonly isNew: boolean;
+  readonly isAuthEnabled: boolean;
+
+  private constructor(client: Client, name: string, rights: Rights, found: Found) {
+    this.#client = client;
+    this.#name = name;
+    this.#rights = rights;
+    this.#hasOwnRole = found.hasOwnRole;
+    this.isNew = found.isNew;
+    this.isAuthEnabled = found.isAuthEnabled;
+  }
+
+  /** Finds every reason to refuse, and changes nothing. @throws ClusterDirError, or an error of the client */
+  static async check(client: Client, name: string, rights: Rights, needsPassword: boolean): Promise<ClientUser> {
+    const { read = [], readwrite = [], role: wanted = [] } = rights;
+    const { users } = await client.auth(methods.userList, {});
+    const { roles } = await client.auth(methods.roleList, {});
+    const { enabled } = await client.auth(methods.authStatus, {});
+    const [isNew, hasOwnRole] = [!users.includes(name), roles.includes(name)];
+    const prefixes = [...read, ...readwrite];
+    const unknown = wanted.find((role) => role !== "root" && !roles.includes(role));
+    if (unknown !== undefined) refuse(`there is no role ${unknown}: \`walnut role list\` shows the roles`);
+    if (name === "root" && prefixes.length > 0) refuse("root cannot be limited to a prefix: choose another name");
+    if (isNew && hasOwnRole && !wanted.includes(name)) {
+      refuse(
+        `there is a role ${name}, but no such user. If the user was deleted, adding it again would make its old certificates work again, ` +
+          `so choose another name. Otherwise add --role ${name}`,
+      );
+    }
+    if (isNew && prefixes.length + wanted.length === 0)
+      refuse(
+        `there is no user ${name}. To add it, say what it may do: --readwrite PREFIX, --read PREFIX or --role NAME`,
+      );
+    if (!isNew && needsPassword && enabled && !(await hasPassword(client, name)))
+      refuse(
+        `the user ${name} was added without a password, which the gateway needs: choose another name, and add --role ${name}`,
+      );
+    return new ClientUser(client, name, rights, { isNew, hasOwnRole, isAuthEnabled: enabled });
+  }
+
+  /** @param password of a new user; without one it can log in only with a certificate */
+  async save(password: string | undefined): Promise<void> {
+    const [client, name] = [this.#client, this.#name];
+    const { read = [], readwrite = [], role: roles = [] } = this.#rights;
+    // The user comes first, because a role without its user is the sign of a withdrawn certificate.
+    if (this.isNew) {
+      const options = { noPassword: password === undefined };
+      await client.auth(methods.userAdd, { name, password: password ?? "", hashedPassword: "", options });
+    }
+    const needsOwnRole = this.isNew || read.length + readwrite.length > 0;
+    if (needsOwnRole && !this.#hasOwnRole) await client.auth(methods.roleAdd, { name });
+    for (const prefix of new Set([...read, ...readwrite])) {
+      const key = Buffer.from(prefix);
+      const permType = authpb.Permission_Type[readwrite.includes(prefix) ? "READWRITE" : "READ"];
+      await client.auth(methods.roleGrantPermission, { name, perm: { permType, key, rangeEnd: prefixEnd(key) } });
+    }
+    for (const role of needsOwnRole ? [name, ...roles] : roles)
+      await client.auth(methods.userGrantRole, { user: name, role });
+  }
+}
+
+/** Only the error of a login tells. */
+async function hasPassword(client: Client, name: string): Promise<boolean> {
+  try {
+    await client.auth(methods.authenticate, { name, password: "" });
+    return true;
+  } catch (error) {
+    if (!(error instanceof RpcError) || !error.text.includes("authentication failed")) throw error;
+    return !error.text.endsWith("no password user");
+  }
+}

@@ -1,0 +1,70 @@
+/** The certificates and variables with which etcd takes the place of a member of a cluster directory. */
+import { join } from "node:path";
+import { wallNow } from "../../base/platform/node/real-time.js";
+import { hostOfUrl } from "../../base/security-page.js";
+import { shellWord } from "../../base/shell-word.js";
+import { textOfFile } from "../../base/text-file.js";
+import { type CertificateRequest, issue, MEMBER_NAME, memberHosts } from "../../net/tls/index.js";
+import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
+import type { ClusterDir } from "./cluster-dir.js";
+import { FILES, type Port, refuse } from "./layout.js";
+import { impliedFlags } from "./member-flags.js";
+import { readConfiguration } from "./server.js";
+import type { Files } from "./write-files.js";
+
+const VARIABLES_FILE = "etcd.env";
+
+/** @param output the absolute path that the files will have @throws ClusterDirError, TlsError, ArgumentError */
+export function etcdFiles(folder: ClusterDir, name: string, output: string, lifeMs: number | undefined): Files {
+  const members = folder.members();
+  const own = members.find((member) => member.name === name);
+  if (own === undefined)
+    return refuse(`there is no member ${name}: name one of ${members.map((member) => member.name).join(", ")}`);
+  const set = new Map<FlagName, string>([...readConfiguration(folder).given, ["name", name], ["autopilot", "false"]]);
+  const flags = new Map([...impliedFlags({ folder: folder.path, members, addresses: [] }, set), ...set]);
+  flags.set("initial-cluster-state", "existing"); // with a wrong data directory, etcd must not begin a cluster
+
+  const files: Record<string, string> = {};
+  const add = (flag: FlagName, file: string, text: string): void => {
+    files[file] = text;
+    flags.set(flag, join(output, file));
+  };
+  const addPair = (prefix: "" | "peer-" | "peer-client-", port: Port, request: CertificateRequest): void => {
+    const { cert, key } = issue(
+      folder.authorities(port).signer,
+      { ...request, commonName: MEMBER_NAME, lifeMs },
+      wallNow(),
+    );
+    add(`${prefix}cert-file`, `${prefix}cert.pem`, cert);
+    add(`${prefix}key-file`, `${prefix}key.pem`, key);
+  };
+  const more =
+    flags
+      .get("certificate-hosts")
+      ?.split(",")
+      .map((host) => host.trim()) ?? [];
+  const hosts = memberHosts([...own.peerUrls.flatMap((url) => hostOfUrl(url) ?? []), ...more]);
+  add("trusted-ca-file", "ca.pem", textOfFile(folder.read(FILES.client.certificates)));
+  add("peer-trusted-ca-file", "peer-ca.pem", textOfFile(folder.read(FILES.peer.certificates)));
+  addPair("", "client", { hosts, uses: ["server", "client"] }); // etcd's gateway is a client of its own port
+  addPair("peer-", "peer", { hosts, uses: ["server"] });
+  addPair("peer-client-", "peer", { uses: ["client"] });
+  const ofEtcd = [...flags].filter(([flag]) => flagDescription(flag).isOwn !== true);
+  return {
+    ...files,
+    [VARIABLES_FILE]: ofEtcd.map(([flag, value]) => `${variableOf(flag)}=${shellWord(value)}\n`).join(""),
+  };
+}
+
+/** What to do with the files. */
+export function etcdSteps(name: string, output: string): string[] {
+  return [
+    `Wrote ${output}. It must have this path on the machine of ${name}, and etcd's user must own it.`,
+    `Stop ${name}, and start etcd with the same data directory:`,
+    `  (set -a; . ${shellWord(join(output, VARIABLES_FILE))}; exec etcd --data-dir /var/lib/etcd)`,
+    `With systemd, ${VARIABLES_FILE} is an EnvironmentFile.`,
+    "",
+    "etcd must not be older than the cluster's version, which `walnut endpoint status` shows.",
+    "It does not renew these certificates, and it has no autopilot and no backup.",
+  ];
+}

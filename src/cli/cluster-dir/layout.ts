@@ -1,0 +1,42 @@
+/** The files of a cluster directory, and how a command names one (docs/secure-cluster.md). It loads nothing else. */
+import { CodedError } from "../../base/errors.js";
+import type { Environment } from "../environment.js";
+
+export const PORTS = ["peer", "client"] as const;
+export type Port = (typeof PORTS)[number];
+
+export const FILES = {
+  configuration: "walnut.yml",
+  members: "members",
+  rootPassword: "root-password",
+  backupKey: "backup-key.txt",
+  peer: { certificates: "peer-ca.pem", keys: "peer-ca-key.pem" },
+  client: { certificates: "client-ca.pem", keys: "client-ca-key.pem" },
+} as const;
+
+/**
+ * - `CLUSTER_DIR_INVALID`: a file is missing, unreadable or invalid, or does not fit this member
+ * - `CLUSTER_DIR_REFUSED`: `init`, `certificate` or `authority` did not do what was asked
+ */
+export class ClusterDirError extends CodedError<"CLUSTER_DIR_INVALID" | "CLUSTER_DIR_REFUSED"> {
+  override readonly name = "ClusterDirError";
+}
+
+/** @throws ClusterDirError `CLUSTER_DIR_REFUSED` */
+export function refuse(detail: string): never {
+  throw new ClusterDirError("CLUSTER_DIR_REFUSED", detail);
+}
+
+/** The directory of a command's flag, or else of a variable. A server ignores `ETCDCTL_CLUSTER_DIR`. */
+export function maybeClusterDir(flag: unknown, environment: Environment): string | undefined {
+  if (typeof flag === "string") return flag;
+  return environment["ETCDCTL_CLUSTER_DIR"] || environment["WALNUT_CLUSTER_DIR"] || undefined;
+}
+
+/** The same for a command that needs one. @throws ClusterDirError */
+export function mustClusterDir(flag: unknown, environment: Environment): string {
+  return (
+    maybeClusterDir(flag, environment) ??
+    refuse("this command needs --cluster-dir, the folder that `walnut init` wrote")
+  );
+}

@@ -4,6 +4,7 @@
  *
  *     open the ports → repair the files or move them aside, if the last run asks for it → arrive or return → serve, with rounds → close
  */
+import { passwordDoubt } from "../base/password-file.js";
 import { CodedError } from "../base/errors.js";
 import type { Platform } from "../base/platform/index.js";
 import { resolvePeerUrls } from "../storage/membership/peer-addresses.js";
@@ -31,7 +32,7 @@ import { runRounds } from "./rounds.js";
 import { Run, type Ports } from "./run.js";
 import { completeSetAside } from "./set-aside.js";
 import { setAsideWhenSafe } from "./set-aside-when-safe.js";
-import { readSettingFile } from "./setting-files.js";
+import { readRootPassword, readSettingFile } from "./setting-files.js";
 import { checkSettings, timingOf, type AutopilotSettings } from "./settings.js";
 import { SpacePart } from "./space/space-part.js";
 import { isListed, ListSource, parseMembersFile, wantedList, type WantedList } from "./wanted-list.js";
@@ -137,8 +138,10 @@ export class Autopilot {
     checkOptions(options);
     checkSettings(settings, options);
     // Now, and not on the day when a member needs it to come back.
-    if (settings.rootPasswordFile !== undefined)
-      await readSettingFile(platform.disk, "--autopilot-root-password-file", settings.rootPasswordFile);
+    if (settings.rootPasswordFile !== undefined) {
+      const doubt = passwordDoubt(await readRootPassword(platform.disk, settings.rootPasswordFile));
+      if (doubt !== undefined) platform.log.warn(`the file of --autopilot-root-password-file ${doubt}`);
+    }
     const lists = await ListSource.open(() => this.#readList());
     const orders = new Orders(platform, journal, options.dataDir);
     const isLeftOver =

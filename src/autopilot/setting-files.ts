@@ -1,14 +1,25 @@
 /** Reads the small files that settings name, and reads and writes those that autopilot keeps. */
+import { passwordOfFile } from "../base/password-file.js";
+import { textOfFile } from "../base/text-file.js";
 import { DiskError, publishFile, type Disk } from "../base/platform/index.js";
-import { textFromUtf8, utf8FromText } from "../base/text.js";
+import { utf8FromText } from "../base/text.js";
 import { kibibytes } from "../base/units.js";
 import { MemberError } from "../server/member/index.js";
 import { parse, type Reader } from "./json-readers.js";
 
 const FILE_BYTES_MAX = kibibytes(64);
 
-/** The text, without a byte order mark. @throws MemberError `OPTIONS_INVALID` */
+/** The text, whose lines end with LF. @throws MemberError `OPTIONS_INVALID` */
 export async function readSettingFile(disk: Disk, flag: string, path: string): Promise<string> {
+  return textOfFile(await readBytes(disk, flag, path));
+}
+
+/** The password in the file of `--autopilot-root-password-file`. @throws MemberError `OPTIONS_INVALID` */
+export async function readRootPassword(disk: Disk, path: string): Promise<string> {
+  return passwordOfFile(await readBytes(disk, "--autopilot-root-password-file", path)).password;
+}
+
+async function readBytes(disk: Disk, flag: string, path: string): Promise<Uint8Array> {
   try {
     const file = await disk.open(path, "read");
     try {
@@ -20,7 +31,7 @@ export async function readSettingFile(disk: Disk, flag: string, path: string): P
         );
       }
       const bytes = new Uint8Array(size);
-      return textFromUtf8(bytes.subarray(0, await file.read(bytes, 0))).replace(/^\uFEFF/, "");
+      return bytes.subarray(0, await file.read(bytes, 0));
     } finally {
       await file.close();
     }

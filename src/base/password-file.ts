@@ -20,6 +20,8 @@ export function passwordFault(password: string): string | undefined {
 
 /** Like `passwordFault`, but also for what may be intended, and so deserves only a warning. */
 export function passwordDoubt(password: string): string | undefined {
+  if (password === "") return "is empty";
+  if (password.includes("\ufffd")) return "is not UTF-8 text";
   const spaces = "has white space at the start or end of its line, which counts as a part of the password";
   return passwordFault(password) ?? (password === password.trim() ? undefined : spaces);
 }

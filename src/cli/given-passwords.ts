@@ -27,27 +27,28 @@ export function withoutPasswords(message: string, args: readonly string[] = proc
   return maskUrlPasswords(text);
 }
 
+type Replacement = readonly [given: string, shown: string];
+
 /** The forms in which a message may repeat an argument, each with its replacement. */
-function replacements(args: readonly string[], at: number): (readonly [given: string, shown: string])[] {
+function replacements(args: readonly string[], at: number): Replacement[] {
   const [before, word] = [args[at - 1] ?? "", args[at]!];
-  if (word !== "" && before.startsWith("-") && OF_SECRET.test(before)) {
-    return [
-      [`"${escaped(word)}"`, `"${MASK}"`],
-      [`'${word}'`, `'${MASK}'`],
-    ];
-  }
+  if (word !== "" && before.startsWith("-") && OF_SECRET.test(before)) return quoted(word, MASK);
   const [, name, value = ""] = /^([\w-]+)=(.*)$/s.exec(word) ?? [];
-  if (ATTACHED_PASSWORD.test(word))
-    return [
-      [` ${word}`, ` -p${MASK}`],
-      [`'${word}'`, `'-p${MASK}'`],
-    ];
+  if (ATTACHED_PASSWORD.test(word)) return [[` ${word}`, ` -p${MASK}`], ...quoted(word, `-p${MASK}`)];
   if (name !== undefined) {
     const shown = shownValue(name, value);
     return [shown === MASK ? [word, `${name}=${MASK}`] : [value, shown]];
   }
   const isUser = word.startsWith("-u") || (args.slice(0, at).includes("user") && !before.startsWith("-"));
   return [[word, isUser ? maskAfterColon(word) : shownValue(before.startsWith("-") ? before : "", word)]];
+}
+
+function quoted(given: string, shown: string): Replacement[] {
+  return [
+    [`"${escaped(given)}"`, `"${shown}"`],
+    [`"${given}"`, `"${shown}"`],
+    [`'${given}'`, `'${shown}'`],
+  ];
 }
 
 const maskAfterColon = (user: string): string => user.replace(/:.+/s, `:${MASK}`);

@@ -337,8 +337,11 @@ test("Walnut reads certificate and key files in the same encodings as etcd", { s
     writeFileSync(files.key.path, key, "latin1");
     writeFileSync(files.certificate.path, certificate, "latin1");
     const [our, their] = [await connectTls(portOf(ours)), await connectTls(portOf(theirs))];
-    if (their === undefined) {
-      rejected.push(name);
+    if (their === undefined) rejected.push(name);
+    if (name === "a byte order mark") {
+      assert.ok(our !== undefined && our.serial !== previous, "unlike etcd, Walnut reads a file from Windows");
+      previous = our.serial;
+    } else if (their === undefined) {
       assert.equal(our?.serial, previous, `${name}: Walnut continues with the previous files`);
     } else {
       assert.equal(our?.serial, their.serial, name);

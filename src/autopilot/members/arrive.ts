@@ -9,7 +9,7 @@ import type { Question } from "../report.js";
 import { Restorer } from "../restore/restorer.js";
 import type { Run } from "../run.js";
 import { foldersAside } from "../set-aside.js";
-import { readSettingFile } from "../setting-files.js";
+import { readRootPassword } from "../setting-files.js";
 import { runningOf, type Answer, type Place } from "../survey.js";
 import { decideArrival } from "./decide-arrival.js";
 
@@ -104,10 +104,7 @@ async function questionsAfter({ context, self }: Run, before: readonly Answer[])
   const path = context.settings.rootPasswordFile;
   const asking = before.filter((answer) => runningOf(answer)?.needsRoot === true);
   if (path === undefined || asking.length === 0) return () => ({ id: self.process });
-  const password = (await readSettingFile(context.platform.disk, "--autopilot-root-password-file", path)).replace(
-    /\r?\n$/,
-    "",
-  );
+  const password = await readRootPassword(context.platform.disk, path);
   return (place) => {
     const clusterId = asking.find(({ peerUrls }) => peerUrls.join() === place.peerUrls.join())?.cluster?.clusterId;
     return { id: self.process, root: clusterId === undefined ? undefined : { clusterId, password } };

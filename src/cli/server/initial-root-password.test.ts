@@ -62,3 +62,12 @@ test("the warning of a variable that has the password itself does not show it", 
     assert.doesNotMatch(JSON.stringify(warnings), /secret/);
   }
 });
+
+test("UTF-16 is understood, and a file that a release accepted has the same password as then", async (t) => {
+  const marked = Buffer.from(`\ufeff${"x".repeat(72)}\r\n`, "utf16le");
+  for (const bytes of [marked, Buffer.from(marked).swap16()])
+    assert.equal(await read(fileWith(t, bytes)), "x".repeat(72));
+  for (const password of ["# root\r\na", "\na", "#a", "a\r", "a\0b\0"])
+    assert.equal(await read(fileWith(t, password)), password);
+  await assert.rejects(read(fileWith(t, `# ${"x".repeat(80)}\na\n`)), /has a comment or a second line/);
+});

@@ -1,6 +1,9 @@
 /** Reads the file of `--initial-root-password-file`. No error shows any of its content. */
-import { createReadStream } from "node:fs";
+import { createReadStream, existsSync } from "node:fs";
+import { isAbsolute } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { passwordFault, passwordOfFile } from "../../base/password-file.js";
+import { kibibytes } from "../../base/units.js";
 import { describeError } from "../../base/errors.js";
 import { PASSWORD_BYTES_MAX } from "../../base/limits.js";
 import { ArgumentError, type GivenFlags } from "./arguments.js";
@@ -8,30 +11,34 @@ import { ArgumentError, type GivenFlags } from "./arguments.js";
 const FLAG = "initial-root-password-file";
 
 /** Enough to see that a password is too long, whatever file the path names. */
-const READ_BYTES_MAX = 2 * PASSWORD_BYTES_MAX;
+const READ_BYTES_MAX = kibibytes(64);
 
-/** The password, without a byte order mark and one final line end; undefined without the flag. @throws ArgumentError */
+/** The password; undefined without the flag. @throws ArgumentError */
 export async function readInitialRootPassword(given: GivenFlags): Promise<string | undefined> {
+  rejectPasswordsAsPaths(given);
   const path = given.get(FLAG);
   if (path === undefined) return undefined;
   // A variable of the shell that is not set must not leave a cluster open.
   if (path === "") throw invalid("is empty: give the path of a file with the password of root, or remove the flag");
-  const password = (await readText(path)).replace(/\r?\n$/, "");
-  if (password === "") throw invalid(`${path} is empty: write the password of root into it`);
-  if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
-    throw invalid(`${path} has a password of more than ${PASSWORD_BYTES_MAX} bytes, the limit of bcrypt: shorten it`);
-  return password;
-}
-
-async function readText(path: string): Promise<string> {
   const bytes = await buffer(createReadStream(path, { end: READ_BYTES_MAX - 1 })).catch((cause: unknown) => {
     throw invalid(`${path} cannot be read: ${describeError(cause)}`, { cause });
   });
-  try {
-    // The limit may have cut a character in two.
-    return new TextDecoder("utf-8", { fatal: true }).decode(bytes, { stream: bytes.length === READ_BYTES_MAX });
-  } catch (cause) {
-    throw invalid(`${path} is not UTF-8 text: write the password of root as text`, { cause });
+  const { password, isText } = passwordOfFile(bytes);
+  if (!isText) throw invalid(`${path} is not UTF-8 text: write the password of root as text`);
+  if (password === "") throw invalid(`${path} is empty: write the password of root into it`);
+  if (Buffer.byteLength(password) <= PASSWORD_BYTES_MAX) return password;
+  const fault = passwordFault(password);
+  if (fault !== undefined) throw invalid(`${path} ${fault}: leave only the password in the file`);
+  throw invalid(`${path} has a password of more than ${PASSWORD_BYTES_MAX} bytes, the limit of bcrypt: shorten it`);
+}
+
+/** A word that names no file may be the password itself, so the error does not repeat it. */
+function rejectPasswordsAsPaths(given: GivenFlags): void {
+  for (const flag of [FLAG, "autopilot-root-password-file"] as const) {
+    const path = given.get(flag) ?? "";
+    if (path === "" || isAbsolute(path) || path.startsWith(".") || existsSync(path)) continue;
+    const detail = `--${flag} names no file in ${process.cwd()}: give the path of a file, and not the password itself`;
+    throw new ArgumentError("FLAG_INVALID", detail);
   }
 }
 

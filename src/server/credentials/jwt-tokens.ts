@@ -6,6 +6,7 @@
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { textOfFile } from "../../base/text-file.js";
 import { AuthError, type Bearer, type Tokens } from "../auth/index.js";
 import { describeError } from "../../base/errors.js";
 import type { Clock, Log } from "../../base/platform/index.js";
@@ -127,8 +128,8 @@ function readKeys(settings: JwtSettings): Keys {
       throw missing(signMethod, "priv-key, the file with the secret");
     return { signing: privateKey, verifying: privateKey };
   }
-  const signing = privateKey && asKey("priv-key", signMethod, () => createPrivateKey(privateKey));
-  const verifying = publicKey && asKey("pub-key", signMethod, () => createPublicKey(publicKey));
+  const signing = privateKey && asKey("priv-key", signMethod, () => createPrivateKey(textOfFile(privateKey)));
+  const verifying = publicKey && asKey("pub-key", signMethod, () => createPublicKey(textOfFile(publicKey)));
   if (signing === undefined) {
     if (verifying === undefined) throw missing(signMethod, "pub-key, priv-key or both");
     return { signing, verifying };

@@ -125,3 +125,29 @@ test("the start fails if the entry of root exceeds the request limit", async () 
   await assert.rejects(start(disk, WITH_PASSWORD, { requestBytesMax: 10 }), { code: "SERVER_REQUEST_TOO_LARGE" });
   assert.deepEqual(disk.openHandles(), []);
 });
+
+test("a password that nobody could type is not stored, and the error names the cause", async () => {
+  for (const [initialRootPassword, message] of [
+    [`# of root\n${PASSWORD}`, /has a comment or a second line/],
+    [`${PASSWORD}\r\n`, /has a blank line/],
+    [`${PASSWORD}\r`, /has a carriage return/],
+    [`${PASSWORD}\x1a`, /has a control character/],
+    ["a\0b\0", /UTF-16/],
+  ] as const) {
+    const disk = new SimDisk();
+    await assert.rejects(start(disk, { initialRootPassword }), { code: "OPTIONS_INVALID", message });
+    const running = await start(disk, WITH_PASSWORD);
+    await assertSetUp(running, PASSWORD);
+    await stopMember(running);
+  }
+});
+
+test("such a password that is already stored still starts the member and logs in, with a warning", async () => {
+  const password = `# of root\n${PASSWORD}\n`;
+  const addRoot: Command = ({ member }) =>
+    member.auth.call("authUserAdd", { name: "root", password, hashedPassword: "", options: { noPassword: false } });
+  const running = await start(await diskAfter([addRoot, addRole, grant, enable]), { initialRootPassword: password });
+  await assertSetUp(running, password);
+  assert.match(inspect(running.log.lines, { maxArrayLength: null }), /has a comment or a second line/);
+  await stopMember(running);
+});

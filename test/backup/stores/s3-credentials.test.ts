@@ -25,7 +25,7 @@ const role = (id: string): string =>
     Expiration: inAnHour(),
   });
 
-function file(name: string, text: string): string {
+function file(name: string, text: string | Uint8Array): string {
   writeFileSync(join(folder, name), text);
   return join(folder, name);
 }
@@ -239,5 +239,24 @@ test("a bucket that demands server-side encryption gets the headers with each ne
     await store.write("2", [Buffer.alloc(mebibytes(8))], 0);
     for (const { headers } of requests.slice(0, 2))
       assert.deepEqual([headers[HEADER], headers[`${HEADER}-aws-kms-key-id`]], expected);
+  }
+});
+
+test("a profile from Windows is read, or rejected with the cause before any request", async (t) => {
+  const text = "\ufeff[default]\r\n# keys\r\naws_access_key_id = a\r\naws_secret_access_key = b\r\n";
+  for (const variable of ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE"]) {
+    for (const [content, fault] of [
+      [text, undefined],
+      [Buffer.from(text, "utf16le"), /saved is UTF-16/],
+      [text.replaceAll("\n", ""), /end with CR alone/],
+    ] as const) {
+      const env = { ...NO_KEYS, [variable]: file("saved", content) };
+      const { store, requests } = await mockStore(t, () => WRITTEN, { env });
+      await (fault === undefined ? create(store, "1") : fails(create(store, "1"), "BACKUP_SETTING_INVALID", fault));
+      assert.deepEqual(
+        requests.map(({ keyId }) => keyId),
+        fault === undefined ? ["a"] : [],
+      );
+    }
   }
 });

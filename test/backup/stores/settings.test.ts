@@ -108,7 +108,7 @@ test("bad variables of S3 are rejected; with good ones no request is made", asyn
     ["AWS_ENDPOINT_URL", "localhost:9000"],
     ["AWS_ENDPOINT_URL_S3", "http://id:hunter2@127.0.0.1"],
     ["AWS_REGION", "eu west"],
-    ["AWS_S3_FORCE_PATH_STYLE", "yes"],
+    ["AWS_S3_FORCE_PATH_STYLE", "maybe"],
     ["AWS_CA_BUNDLE", join(folder, "missing")],
     ["AWS_S3_SSE", "yes"],
     ["AWS_S3_SSE_KMS_KEY_ID", "alias/backup\n"],

@@ -1,7 +1,10 @@
 /**
  * Parses PEM like Go: text around the blocks, trailing spaces and CRLF line ends are ignored, and damaged blocks are
  * skipped. OpenSSL differs in all of these, so it only receives normalized blocks.
+ *
+ * Unlike Go, it also reads a file with a byte-order mark, in UTF-16, or with CR alone at the end of its lines.
  */
+import { textOfFile } from "../../../base/text-file.js";
 import { pem } from "../der.js";
 
 export interface PemBlock {
@@ -18,8 +21,7 @@ const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
 
 /** The blocks of a file in order. */
 export function pemBlocks(file: Uint8Array): PemBlock[] {
-  const lines = Buffer.from(file)
-    .toString("latin1")
+  const lines = textOf(file)
     .split("\n")
     .map((line) => line.replace(/[ \t\r]+$/, ""));
   const blocks: PemBlock[] = [];
@@ -36,6 +38,12 @@ export function pemBlocks(file: Uint8Array): PemBlock[] {
     begin = undefined;
   }
   return blocks;
+}
+
+/** Each command with TLS may read the system's large bundle, so a plain file skips the slower decoder. */
+function textOf(file: Uint8Array): string {
+  const text = Buffer.from(file).toString("latin1");
+  return text.includes("\0") || /\r[^\r\n]|\xef\xbb\xbf/.test(text) ? textOfFile(file) : text;
 }
 
 function blockOf(label: string, lines: readonly string[]): PemBlock | undefined {

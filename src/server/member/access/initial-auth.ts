@@ -8,12 +8,13 @@
  * Invariant: a step is proposed only while the earlier steps explain the whole auth revision. Every other change, including `auth disable`,
  * increments the revision, and ends the setup for the life of the cluster.
  */
+import { passwordDoubt, passwordFault } from "../../../base/password-file.js";
 import { AuthError, type AuthTables, type PasswordHasher, ROOT } from "../../auth/index.js";
 import { describeError } from "../../../base/errors.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import { base64FromBytes } from "../../../base/proto/base64.js";
 import type { InternalRaftRequest } from "../../../base/proto/generated/etcdserverpb/raft_internal.js";
-import { RequestError } from "../errors.js";
+import { MemberError, RequestError } from "../errors.js";
 import type { KeyReads } from "../keys/key-reads.js";
 import type { Lifecycle } from "../lifecycle.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
@@ -21,6 +22,8 @@ import type { CurrentTables } from "../tables/current-tables.js";
 
 /** The auth revision of tables that were never changed. */
 const FIRST_REVISION = 1;
+
+const FILE = "the file of --initial-root-password-file";
 
 type Step = "add user" | "add role" | "grant role" | "enable";
 
@@ -53,12 +56,15 @@ export class InitialAuth {
   /**
    * Resolves when this member's tables need no further step. Waits for a majority as long as necessary.
    *
-   * @throws RequestError when the member stops or an entry is too large; AuthError for a password that cannot be hashed
+   * @throws RequestError when the member stops or an entry is too large; AuthError for a password that cannot be hashed; MemberError
+   * `OPTIONS_INVALID` for one that nobody could type
    */
   async run(): Promise<void> {
     const { current, log } = this.#d;
     for (let step = await this.#nextStep(); step !== undefined; step = await this.#nextStep())
       await this.#attempt(step);
+    const doubt = passwordDoubt(this.#options.rootPassword);
+    if (doubt !== undefined) log.warn(`${FILE} ${doubt}`);
     const { isEnabled, revision } = await current.read(({ auth }) => auth);
     if (isEnabled) return;
     log.warn("authentication stays disabled, because it was configured before; the initial root password is not used", {
@@ -77,7 +83,9 @@ export class InitialAuth {
     const request = await this.#requestOf(step);
     try {
       await reads.linearizable(); // an operator may have used another member while this one was hashing or cut off
-      if ((await this.#nextStep()) === step) await requests.request(request);
+      if ((await this.#nextStep()) !== step) return;
+      if (step === "add user") checkNewPassword(this.#options.rootPassword);
+      await requests.request(request);
     } catch (error) {
       if (error instanceof AuthError) return; // another member was faster, and its entry is applied here
       if (!(error instanceof RequestError) || error.code === "SERVER_REQUEST_TOO_LARGE") throw error;
@@ -96,6 +104,13 @@ export class InitialAuth {
     ));
     return { authUserAdd: { name: ROOT, password: "", hashedPassword, options: { noPassword: false } } };
   }
+}
+
+/** Only for a password that is about to be stored: a cluster that already has such a password must go on starting with its file. */
+function checkNewPassword(password: string): void {
+  const fault = passwordFault(password);
+  if (fault !== undefined)
+    throw new MemberError("OPTIONS_INVALID", `${FILE} ${fault}: leave only the password in the file, and start again`);
 }
 
 /** Undefined if authentication is enabled, or if anything but these steps has ever changed it. */

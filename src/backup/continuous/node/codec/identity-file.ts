@@ -1,5 +1,6 @@
 /** Reads a file of age's private keys. No message repeats a line of it. */
 import { closeSync, openSync, readSync } from "node:fs";
+import { textOfFile } from "../../../../base/text-file.js";
 import { describeError } from "../../../../base/errors.js";
 import { kibibytes } from "../../../../base/units.js";
 import { BackupError } from "../../../service/errors.js";
@@ -25,7 +26,7 @@ export function readIdentities(path: string, accept: (identity: string) => void)
     throw invalid("the identity file is given as a private key: put the key in a file, and give the path of the file");
   const file = `the identity file ${printable(path)}`;
   const lines = readText(path, file)
-    .split(/\r\n?|\n/)
+    .split("\n")
     .map((line, index) => ({ text: line.replace(/#.*/s, "").trim(), number: index + 1 }))
     .filter(({ text }) => text !== "");
   if (lines.length === 0) throw invalid(`${file} has no line AGE-SECRET-KEY-1…: ${MAKE_ONE}`);
@@ -41,7 +42,7 @@ export function readIdentities(path: string, accept: (identity: string) => void)
   }
 }
 
-/** The file may be a pipe, which has no size. PowerShell's `>` writes UTF-16. */
+/** The file may be a pipe, which has no size. */
 function readText(path: string, file: string): string {
   const bytes = Buffer.alloc(FILE_BYTES_MAX + 1);
   let size = 0;
@@ -58,7 +59,7 @@ function readText(path: string, file: string): string {
     throw invalid(`cannot read ${file} (${cause}): check its path, and that this user may read it`);
   }
   if (size > FILE_BYTES_MAX) throw invalid(`${file} is too large for a file of keys: check its path`);
-  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8", 0, size);
+  return textOfFile(bytes.subarray(0, size));
 }
 
 function invalid(detail: string): BackupError {

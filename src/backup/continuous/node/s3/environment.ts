@@ -1,6 +1,8 @@
 /** The variables that the SDK does not read, or does not check. It reads all others itself. */
 import { readFileSync } from "node:fs";
 import { devNull, homedir } from "node:os";
+import { textOfFile } from "../../../../base/text-file.js";
+import { parseOnOff } from "../../../../base/typed-values.js";
 import { BackupError } from "../../../service/errors.js";
 import { printable } from "../stores.js";
 
@@ -31,12 +33,12 @@ export function readEnvironment(env: NodeJS.ProcessEnv): S3Environment {
       `"${printable(region)}" is no region: set ${value("AWS_REGION") === undefined ? "AWS_DEFAULT_REGION" : "AWS_REGION"} to one such as eu-west-1`,
     );
   const style = value("AWS_S3_FORCE_PATH_STYLE")?.toLowerCase();
-  if (style !== undefined && style !== "true" && style !== "false")
+  if (style !== undefined && parseOnOff(style) === undefined)
     throw invalid(`AWS_S3_FORCE_PATH_STYLE is "${printable(style)}": set it to true or false`);
   const bundle = value("AWS_CA_BUNDLE");
   return {
     region,
-    usesPathStyle: style === undefined ? undefined : style === "true",
+    usesPathStyle: parseOnOff(style ?? ""),
     ca: bundle === undefined ? undefined : readBundle(bundle, "AWS_CA_BUNDLE"),
     encryption: encryptionOf(value("AWS_S3_SSE"), value("AWS_S3_SSE_KMS_KEY_ID")),
   };
@@ -79,7 +81,7 @@ export function checkEndpoint(text: string | undefined, name: string): void {
 export function readBundle(path: string, setting: string): string {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = textOfFile(readFileSync(path));
   } catch (error) {
     throw invalid(
       `cannot read ${setting}, ${printable(path)} (${(error as NodeJS.ErrnoException).code}): check its path and mode`,

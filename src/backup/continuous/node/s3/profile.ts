@@ -1,7 +1,10 @@
 /** The profile in AWS's files, for the settings that AWS's command honours and the SDK does not. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { textOfFile } from "../../../../base/text-file.js";
 import { printable } from "../stores.js";
 import { invalid, readBundle } from "./environment.js";
-import { getProfileName, parseKnownFiles } from "./sdk.js";
+import { getHomeDir, getProfileName, parseKnownFiles } from "./sdk.js";
 
 export interface Profile {
   /** For messages: `the AWS profile "default"`. */
@@ -10,13 +13,28 @@ export interface Profile {
   readonly values: Readonly<Record<string, string | undefined>> | undefined;
 }
 
-/** Reads the files again at each call. */
+/** Reads the files again at each call. @throws BackupError `BACKUP_SETTING_INVALID` */
 export async function readProfile(): Promise<Profile> {
   const name = getProfileName({});
+  await checkEncoding(process.env["AWS_CONFIG_FILE"] || "~/.aws/config", name);
+  const usesKeysOfVariables = Boolean(process.env["AWS_ACCESS_KEY_ID"]) && !process.env["AWS_PROFILE"];
+  if (!usesKeysOfVariables)
+    await checkEncoding(process.env["AWS_SHARED_CREDENTIALS_FILE"] || "~/.aws/credentials", name);
   return {
     title: `the AWS profile "${printable(name)}"`,
     values: (await parseKnownFiles({ ignoreCache: true }))[name],
   };
+}
+
+/** To the SDK, a file in UTF-16 or with CR alone is empty. It would silently use another endpoint or other credentials. */
+async function checkEncoding(path: string, profile: string): Promise<void> {
+  const bytes = await readFile(path.startsWith("~/") ? join(getHomeDir(), path.slice(2)) : path).catch(() => undefined);
+  if (bytes === undefined) return; // both files are optional
+  const hasProfile = (text: string): boolean =>
+    text.split("\n").some((line) => /^\[(?:profile\s)?(.*?)\][^\r]*$/.exec(line.trim())?.[1] === profile);
+  if (hasProfile(bytes.toString()) || !hasProfile(textOfFile(bytes))) return;
+  const fault = bytes.includes(0) ? "is UTF-16" : "has lines that end with CR alone";
+  throw invalid(`${printable(path)} ${fault}, which AWS's library cannot read: save it as UTF-8 with LF`);
 }
 
 /** The certificate authorities of `ca_bundle`, as PEM. @throws BackupError `BACKUP_SETTING_INVALID` */

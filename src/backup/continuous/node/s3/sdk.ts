@@ -17,4 +17,4 @@ export {
   type MultipartUpload,
   type S3ClientConfig,
 } from "@aws-sdk/client-s3";
-export { getProfileName, parseKnownFiles } from "@smithy/core/config";
+export { getHomeDir, getProfileName, parseKnownFiles } from "@smithy/core/config";

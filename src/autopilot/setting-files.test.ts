@@ -1,0 +1,13 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../sim/index.js";
+import { readRootPassword, readSettingFile } from "./setting-files.js";
+
+test("files may be UTF-16, and a password keeps the lines with which a cluster has stored it", async () => {
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    const disk = new SimDisk();
+    disk.writeAll("/file", Buffer.from("\ufeff# é\r\nb\r\n", encoding));
+    assert.equal(await readSettingFile(disk, "--flag", "/file"), "# é\nb\n");
+    assert.equal(await readRootPassword(disk, "/file"), "# é\r\nb");
+  }
+});

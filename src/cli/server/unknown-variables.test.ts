@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { devNull } from "node:os";
+import { test } from "node:test";
+import type { Environment } from "../environment.js";
+import { parseArguments } from "./arguments.js";
+import { parseConfigFile } from "./config-file.js";
+import { gatherFlags } from "./gather-flags.js";
+
+const WITH_FILE = { ETCD_CONFIG_FILE: devNull };
+const warned = async (environment: Environment): Promise<string> =>
+  JSON.stringify((await gatherFlags(new Map(), environment)).warnings);
+
+test("a variable that sets nothing is named with the setting that was meant, and without its value", async () => {
+  for (const [variable, meant] of Object.entries({
+    ETCD_ROOT_PASSWORD: /does not enable authentication.*--initial-root-password-file/,
+    ETCD_ROOT_PASSWORD_FILE: /--initial-root-password-file/,
+    ALLOW_NONE_AUTHENTICATION: /--initial-root-password-file/,
+    ETCD_CLIENT_CERT_AUTH_FILE: /client-cert-auth/,
+    ETCD_CFG_AUTO_TLS: /auto-tls/,
+    ETCD_DISASTER_RECOVERY: /--backup-url/,
+    ETCD_START_FROM_SNAPSHOT: /walnut snapshot restore/,
+    WALNUT_ROOT_PASSWORD_FILE: /WALNUT_INITIAL_ROOT_PASSWORD_FILE/,
+    WALNUT_AUTO_PILOT: /WALNUT_AUTOPILOT or/,
+    WALNUT_MEMBERS_FILE: /--autopilot-members-file/,
+    WALNUT_QUOTA_BACKEND_BYTE: /quota-backend-bytes/,
+    WALNUT_SOMETHING_ELSE: /^(?!.*advice)/,
+  })) {
+    for (const others of [{}, WITH_FILE]) {
+      const text = await warned({ ...others, [variable]: "hunter2" });
+      assert.match(text, meant);
+      assert.ok(text.includes(`"${variable}"`) && !text.includes("hunter2"), text);
+    }
+  }
+});
+
+test("the advice names a setting that applies, with or without a configuration file", async () => {
+  const environment = { WALNUT_CLIENT_CERT_AUTH: "true" };
+  assert.match(await warned(environment), /ETCD_CLIENT_CERT_AUTH or --client-cert-auth/);
+  assert.match(await warned({ ...environment, ...WITH_FILE }), /client-transport-security.client-cert-auth in the/);
+  assert.throws(() => parseArguments(["--root-password=a"]), /did you mean --initial-root-password-file/);
+});
+
+test("variables that Walnut reads, and those of Kubernetes' Services, cause no warning", async () => {
+  for (const environment of [
+    { WALNUT_EMULATE: "3.6", WALNUT_IGNORED_SIGNALS: "1", WALNUT_MEMORY_LIMIT: "1G", ETCDCTL_API: "3" },
+    { WALNUT_PORT: "tcp://10.0.0.1:2379", WALNUT_PORT_2379_TCP_PROTO: "tcp", WALNUT_A_SERVICE_PORT_CLIENT: "2379" },
+    { ETCD_SERVICE_HOST: "10.0.0.1", ALLOW_NONE_AUTHENTICATION: "yes" },
+    { ALLOW_NONE_AUTHENTICATION: "no", WALNUT_INITIAL_ROOT_PASSWORD_FILE: "/p" },
+  ])
+    assert.equal(await warned(environment), "[]");
+  assert.match(await warned({ WALNUT_PORT: "2379" }), /WALNUT_PORT/);
+});
+
+test("an unknown key of the configuration file is named with the key that was meant", () => {
+  for (const [yaml, meant] of Object.entries({
+    "root-password: hunter2": /path in initial-root-password-file/,
+    "initial-root-password-file:": /does not enable authentication/,
+    "client-cert-auth: true": /mean client-transport-security.client-cert-auth\?/,
+    "client_transport_security: {a: 1}": /mean client-transport-security\?/,
+    "peer-transport-security: {ca-file: a}": /mean peer-transport-security.trusted-ca-file\?/,
+    "peer-transport-security: {peer-cert-file: a}": /mean peer-transport-security.cert-file\?/,
+    "peer-transport-security: {certFile: a}": /mean peer-transport-security.cert-file\?/,
+    "memoryLimit: 1G": /mean memory-limit\?/,
+  })) {
+    const text = JSON.stringify(parseConfigFile(yaml, "f").warnings);
+    assert.match(text, meant);
+    assert.doesNotMatch(text, /hunter2/);
+  }
+});

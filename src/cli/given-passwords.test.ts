@@ -13,7 +13,7 @@ test("a message that quotes an argument does not repeat its password", () => {
     "--dest-user=root:%",
     "--auth-jwt-token=%",
     "ETCD_ROOT_PASSWORD=%",
-    "user ad bob:%",
+    "user --hex=true bob:%",
     "--endpoints=a:1,root:%@b:1",
     "https://root:%@b:1",
   ]) {

@@ -39,8 +39,9 @@ function replacements(args: readonly string[], at: number): Replacement[] {
     const shown = shownValue(name, value);
     return [shown === MASK ? [word, `${name}=${MASK}`] : [value, shown]];
   }
-  const isUser = word.startsWith("-u") || (args.slice(0, at).includes("user") && !before.startsWith("-"));
-  return [[word, isUser ? maskAfterColon(word) : shownValue(before.startsWith("-") ? before : "", word)]];
+  const followsFlag = /^-[^=]*$/.test(before);
+  const isUser = word.startsWith("-u") || (args.slice(0, at).includes("user") && !followsFlag);
+  return [[word, isUser ? maskAfterColon(word) : shownValue(followsFlag ? before : "", word)]];
 }
 
 function quoted(given: string, shown: string): Replacement[] {

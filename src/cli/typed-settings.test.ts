@@ -68,3 +68,8 @@ test("Walnut's own commands take the same forms", () => {
   assert.deepEqual(["20", "20MB/s", "1 MiB/s", "0", "fast"].map(parseRate), [2e7, 2e7, 2 ** 20, undefined, undefined]);
   assert.deepEqual(["1 min", "Forever", "off"].map(finiteTime), [60_000, undefined, undefined]);
 });
+
+test("the error of a pasted configuration file names what the paste has added", () => {
+  assert.throws(() => parseConfigFile("```yaml\nname: a\n```", "f"), /remove the lines with/);
+  assert.throws(() => parseConfigFile("name:\u00a0a\ndata-dir: b", "f"), /non-breaking spaces/);
+});

@@ -1,5 +1,6 @@
 /** The commands `auth`, `user` and `role`, with etcdctl's messages. */
 import { type Command, Option } from "commander";
+import { shownValue } from "../given-passwords.js";
 import { concatBytes, equalBytes } from "../../base/bytes.js";
 import { quoteBytes } from "../../base/go-quote.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
@@ -339,7 +340,7 @@ const NOTHING = new Uint8Array(0);
 async function passwordFor(name: string, notInteractive: boolean, io: CommandIo): Promise<string> {
   const lines = rawLines(io.stdin());
   try {
-    return await (notInteractive ? firstWord(lines) : newPassword(name, lines, io));
+    return await (notInteractive ? firstWord(lines) : newPassword(shownValue("--user", name), lines, io));
   } finally {
     await lines.return(undefined); // otherwise an open stdin keeps the process running
   }

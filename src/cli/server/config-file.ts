@@ -133,7 +133,10 @@ function readDocuments(text: string, path: string): { readonly mapping: Mapping;
     if (first?.errors[0] !== undefined) throw first.errors[0];
     content = first?.toJS();
   } catch (cause) {
-    throw new ArgumentError("CONFIG_FILE_INVALID", `${path} is not YAML: ${describeYamlError(cause)}`);
+    throw new ArgumentError(
+      "CONFIG_FILE_INVALID",
+      `${path} is not YAML: ${describeYamlError(cause)}${pasteHint(text)}`,
+    );
   }
   if (content === null || content === undefined) return { mapping: {}, documents: documents.length };
   if (isMapping(content)) return { mapping: content, documents: documents.length };
@@ -150,6 +153,12 @@ function describeYamlError(error: unknown): string {
   return fault.replace(/(?<=\S): .*|(?<=escape sequence) .*/, "").replace(/^The \S+ tag/, "A tag") + place;
 }
 
+/** Names what a copy from a web page has brought along. */
+function pasteHint(text: string): string {
+  if (/^```/m.test(text)) return "; remove the lines with ```";
+  return text.includes("\u00a0") ? "; replace its non-breaking spaces (U+00A0) with spaces" : "";
+}
+
 function isMapping(value: unknown): value is Mapping {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
@@ -164,7 +173,7 @@ function textOf(name: FlagName, value: unknown, where: string): string {
   // etcd does not read Walnut's own keys, so their type need not be exact: to YAML, `off` is a boolean and `3.5` a number.
   const isScalar = typeof value !== "object";
   if (isScalar && (QUANTITIES.includes(name) || (isOwn === true && ["boolean", "parts", "number"].includes(kind))))
-    return integerText(value) ?? String(value as string | number | boolean);
+    return integerText(value) ?? (typeof value === "string" ? value : shown(value));
   switch (kind) {
     case "list":
       if (isRepeatable === true && typeof value === "string") return value;

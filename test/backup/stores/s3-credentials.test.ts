@@ -260,3 +260,14 @@ test("a profile from Windows is read, or rejected with the cause before any requ
     }
   }
 });
+
+test("the error of a profile that is written like a shell's variables names the cause", async (t) => {
+  for (const [lines, cause] of [
+    ["AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b", /write AWS_ACCESS_KEY_ID in lower case/],
+    ['aws_access_key_id="a"\naws_secret_access_key="b"', /quotes count as a part of its keys/],
+  ] as const) {
+    const env = { ...NO_KEYS, AWS_SHARED_CREDENTIALS_FILE: file("shell", `[default]\n${lines}\n`) };
+    const { store } = await mockStore(t, () => refusal(403, "InvalidAccessKeyId"), { env });
+    await assert.rejects(create(store, "1"), cause);
+  }
+});

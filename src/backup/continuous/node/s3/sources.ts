@@ -36,7 +36,10 @@ export function firstSet(env: NodeJS.ProcessEnv, names: readonly string[]): stri
 /** @param credentials as the SDK returns them: it notes their providers in `$source` */
 export function sourceOf(credentials: object, env: NodeJS.ProcessEnv, profile: Profile): string {
   const providers = Object.keys((credentials as { readonly $source?: object }).$source ?? {}).join();
-  if (/PROFILE|PROCESS|SSO/.test(providers)) return profile.title;
+  if (/PROFILE|PROCESS|SSO/.test(providers)) {
+    const isQuoted = KEYS.some((name) => /^["']/.test(profile.values?.[name.toLowerCase()] ?? ""));
+    return isQuoted ? `${profile.title} (whose quotes count as a part of its keys)` : profile.title;
+  }
   if (providers.includes("_WEB_ID")) return WEB_IDENTITY.join(" and ");
   if (providers.includes("_ENV_VARS"))
     return env["AWS_SESSION_TOKEN"] ? "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN" : KEYS.join(" and ");
@@ -63,6 +66,10 @@ function maybeMissingHalf(env: NodeJS.ProcessEnv, pair: readonly string[]): stri
 }
 
 function maybeProfileAdvice(env: NodeJS.ProcessEnv, { title, values }: Profile): string | undefined {
+  const miswritten = Object.keys(values ?? {}).find(
+    (name) => /[A-Z]/.test(name) && IN_PROFILE.includes(name.toLowerCase()),
+  );
+  if (miswritten !== undefined) return `write ${miswritten} in lower case in ${title}`;
   const setting = IN_PROFILE.find((name) => values?.[name] !== undefined);
   if (setting?.startsWith("aws_") === true) return `give ${title} both aws_access_key_id and aws_secret_access_key`;
   if (setting !== undefined) return `check ${setting} in ${title}`;

@@ -1,9 +1,8 @@
 /** Tells the log and root which ports are open to the network, and which certificates are in use. */
 import type { Log } from "../base/platform/index.js";
 import { isOnNetwork, SECURITY_PATH, type PortCertificates, type SecurityPage } from "../base/security-page.js";
-import type { HttpHandler } from "../net/grpc/index.js";
 import type { Tls } from "../net/tls/index.js";
-import { onlyGet, refusalUnlessRoot } from "../server/api/index.js";
+import { onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { MemberServices } from "../server/member/index.js";
 import { requiresCertificates, type PortTlsOptions } from "./tls.js";
 
@@ -35,10 +34,10 @@ export function warnIfOpen(kind: "client" | "peer", port: ListeningPort, log: Lo
 export function securityEndpoint(
   { access }: MemberServices,
   ports: () => Readonly<Record<"client" | "peer", ListeningPort>>,
-): [path: string, HttpHandler] {
+): [path: string, PageHandler] {
   const certificates = ({ tls }: ListeningPort): PortCertificates => tls?.connections.report() ?? NO_CERTIFICATES;
-  const handler = onlyGet(async (request) => {
-    const refusal = await refusalUnlessRoot(access, request);
+  const handler = onlyGet(async (request, isStranger: boolean) => {
+    const refusal = await refusalUnlessRoot(access, request, isStranger);
     if (refusal !== undefined) return refusal;
     const { client, peer } = ports();
     const page: SecurityPage = {

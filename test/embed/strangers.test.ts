@@ -62,7 +62,8 @@ test("the backup's URL, autopilot's reasons and the usage need a certificate", a
       for (const path of ["/walnut/backup", "/walnut/autopilot", "/metrics"])
         assert.doesNotMatch(await page(base + path), /private-store|"reason":/);
     }
-    assert.match(await page(`${http}/walnut/usage`), /needs a client certificate/);
+    for (const path of ["/walnut/usage", "/walnut/security"])
+      assert.match(await page(http + path), /needs a client certificate/);
   } finally {
     await walnut.stop();
   }

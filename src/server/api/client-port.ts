@@ -6,7 +6,6 @@ import {
   GRPC_SERVER_DEFAULTS,
   GrpcServer,
   type HandlerTable,
-  type HttpHandler,
   HttpServer,
   type PortTls,
   type SharedPort,
@@ -28,7 +27,7 @@ import { createHandlers } from "./services.js";
 import type { ClientUsage } from "./usage/client-usage.js";
 import { USAGE_PATH } from "../usage/index.js";
 import type { ServingState } from "./serving-state.js";
-import { pageOn, type PortRule } from "./strangers.js";
+import { type PageHandler, pageOn, type PortRule } from "./strangers.js";
 
 export interface ClientPortDependencies extends PortRule {
   readonly clock: Clock;
@@ -42,7 +41,7 @@ export interface ClientPortDependencies extends PortRule {
   readonly log?: Log;
   readonly serving?: ServingState;
   /** Additional HTTP endpoints, by path. */
-  readonly moreEndpoints?: ReadonlyMap<string, HttpHandler>;
+  readonly moreEndpoints?: ReadonlyMap<string, PageHandler>;
   readonly monitoringEndpoints?: HttpDependencies["monitoringEndpoints"];
   /** Called with the traffic counters of the port, which are updated as long as it is open. */
   readonly showTraffic?: (traffic: Readonly<Traffic>) => void;
@@ -157,7 +156,8 @@ function httpServer(
     : undefined;
   if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);
   const sockets = gateway && new GatewaySockets(gateway, clock);
-  const table = new Map([...createHttpTable(dependencies), ...(dependencies.moreEndpoints ?? [])]);
+  const table = new Map(createHttpTable(dependencies));
+  for (const [path, page] of dependencies.moreEndpoints ?? []) table.set(path, pageOn(dependencies, page));
   if (usage !== undefined)
     table.set(USAGE_PATH, onlyGet(pageOn(dependencies, (request, isStranger) => usage.answer(request, isStranger))));
   return new HttpServer(

@@ -6,7 +6,13 @@ import type { AccessChecks } from "../member/contract.js";
 import { toClientError } from "./errors.js";
 
 /** The response for a client that may not read the page; undefined if it may. */
-export async function refusalUnlessRoot(access: AccessChecks, request: HttpRequest): Promise<HttpAnswer | undefined> {
+export async function refusalUnlessRoot(
+  access: AccessChecks,
+  request: HttpRequest,
+  isStranger: boolean,
+): Promise<HttpAnswer | undefined> {
+  if (isStranger && !access.isEnabled)
+    return plainAnswer(403, "this page needs a client certificate: ask for it at an https URL of the member");
   const token = request.header("authorization");
   const context = { signal: request.signal, commonName: request.security?.commonName };
   try {

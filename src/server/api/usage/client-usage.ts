@@ -52,9 +52,7 @@ export class ClientUsage implements Accounts {
 
   /** Answers `GET /walnut/usage`. It shows keys and users, so it needs root where authentication is on. */
   async answer(request: HttpRequest, isStranger: boolean): Promise<HttpAnswer> {
-    if (isStranger && !this.#member.access.isEnabled)
-      return plainAnswer(403, "this page needs a client certificate: ask for it at an https URL of the member");
-    const refusal = await refusalUnlessRoot(this.#member.access, request);
+    const refusal = await refusalUnlessRoot(this.#member.access, request, isStranger);
     if (refusal !== undefined) return refusal;
     const seconds = Number(request.query.get("seconds") ?? SECONDS_DEFAULT);
     if (!Number.isInteger(seconds) || seconds < 1 || seconds > USAGE_SECONDS_MAX)

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests the packages in dist/release, as their users would run them. Needs root.
 #
-#   scripts/test-packages.sh NAME ...      NAME is a file of test/release: executable, debian, image or arm64
+#   scripts/test-packages.sh NAME ...      NAME is a file of test/release: executable, debian, image, secure-cluster or arm64
 #
 # The tests run in namespaces of their own. They have no network but loopback, their files are in memory, and their
 # mounts and processes end with them.
@@ -13,7 +13,7 @@ fail() {
   exit 1
 }
 
-[ $# -gt 0 ] || fail "name the tests to run: executable, debian, image, arm64"
+[ $# -gt 0 ] || fail "name the tests to run: executable, debian, image, secure-cluster, arm64"
 [ "$(id -u)" -eq 0 ] || fail "chroot and mount need root: run this with sudo"
 [ -e dist/release/SHA256SUMS ] || fail "there are no packages: run 'npm run package'"
 command -v ip >/dev/null || fail "ip is missing: run 'apt-get install iproute2'"

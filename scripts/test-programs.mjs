@@ -9,6 +9,7 @@ const PACKAGES = {
   bsdutils: "command -v script",
   curl: "command -v curl",
   "easy-rsa": "test -x /usr/share/easy-rsa/easyrsa",
+  faketime: "command -v faketime",
   "golang-cfssl": "command -v cfssl",
   iproute2: "command -v ip",
   nftables: "command -v nft",

@@ -26,7 +26,7 @@ export const SUITES = {
     jobs: [2, 3],
     needs: {
       etcd: ["trixie", "sid", "bookworm"],
-      packages: ["easy-rsa", "golang-cfssl", "iproute2", "nftables", "openssl", "strace"],
+      packages: ["curl", "easy-rsa", "faketime", "golang-cfssl", "iproute2", "nftables", "openssl", "strace"],
     },
   },
   compat: {

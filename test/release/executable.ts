@@ -39,8 +39,20 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["defrag --data-dir=default.etcd", /^/],
   ["migrate --data-dir=default.etcd --target-version=3.5", /^/],
 ];
-/** These have tests of their own below. */
-const OTHERS = ["archive run", "archive hand-over", "archive fetch", "db salvage", "open", "top"];
+/** These have tests of their own, below and in `secure-cluster.ts`. */
+const OTHERS = [
+  "archive run",
+  "archive hand-over",
+  "archive fetch",
+  "db salvage",
+  "open",
+  "top",
+  "init",
+  "certificate",
+  "authority add",
+  "authority switch",
+  "authority remove",
+];
 
 function bareMachine(): Root {
   const root = new Root();

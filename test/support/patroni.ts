@@ -41,6 +41,8 @@ export const TIMES = { ttl: 8, loop_wait: 1, retry_timeout: 3 };
 export interface Login {
   readonly username: string;
   readonly password: string;
+  /** The contents of PEM files. */
+  readonly tls?: Readonly<Record<"ca" | "cert" | "key", Buffer>>;
 }
 
 /** The state of a node, as reported by Patroni. */
@@ -112,7 +114,7 @@ export class PatroniNode {
       name: this.name,
       restapi: { listen: `127.0.0.1:${this.#apiPort}`, connect_address: `127.0.0.1:${this.#apiPort}` },
       // Debian 12's Patroni requests the member list without its token, which 3.5.30 rejects, so with a user this is disabled.
-      etcd3: { hosts: etcd, ...login, ...(login === undefined ? {} : { use_proxies: true }) },
+      etcd3: { hosts: etcd, ...(login && { ...this.#credentials(login), use_proxies: true }) },
       bootstrap: {
         dcs: { ...TIMES, maximum_lag_on_failover: 1_048_576, postgresql: { use_pg_rewind: true, parameters } },
         initdb: [{ encoding: "UTF8" }, { locale: "C" }, "data-checksums"],
@@ -134,6 +136,16 @@ export class PatroniNode {
         remove_data_directory_on_diverged_timelines: true,
       },
     };
+  }
+
+  #credentials({ tls, ...user }: Login): object {
+    if (tls === undefined) return user;
+    const file = (name: keyof typeof tls): string => {
+      const path = join(this.#folder, `${name}.pem`);
+      writeFileSync(path, tls[name]);
+      return path;
+    };
+    return { ...user, protocol: "https", cacert: file("ca"), cert: file("cert"), key: file("key") };
   }
 
   get #dataDir(): string {

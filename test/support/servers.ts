@@ -217,15 +217,17 @@ function inheritedVariables(): NodeJS.ProcessEnv {
 /** Starts the process of a server, and collects its log. The caller must end it. */
 export function launch(binary: ServerBinary, memberConfig: MemberConfig, options: StartOptions): Running {
   const snapshotCount = options.snapshotCount === undefined ? [] : ["--snapshot-count", String(options.snapshotCount)];
-  const [command, ...first] = [...(options.wrap ?? []), ...binary.command];
-  const child = spawn(
-    command!,
-    [...first, ...seatFlags(memberConfig, options.founding), ...snapshotCount, ...(options.flags ?? [])],
-    {
-      stdio: ["ignore", "pipe", "pipe"],
-      env: { ...inheritedVariables(), ...binary.env, ...options.env },
-    },
-  );
+  const flags = [...seatFlags(memberConfig, options.founding), ...snapshotCount, ...(options.flags ?? [])];
+  return launchCommand([...(options.wrap ?? []), ...binary.command, ...flags], { ...binary.env, ...options.env });
+}
+
+/** The same with a complete command line. */
+export function launchCommand([command, ...args]: readonly string[], env: NodeJS.ProcessEnv, cwd?: string): Running {
+  const child = spawn(command!, args, {
+    cwd,
+    stdio: ["ignore", "pipe", "pipe"],
+    env: { ...inheritedVariables(), ...env },
+  });
   const log: string[] = [];
   let becameReady: (value: "ready") => void;
   const ready = new Promise<"ready">((resolve) => (becameReady = resolve));

@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import type { ClientOptions } from "../../client/index.js";
 import { describeError } from "../../base/errors.js";
-import { wallNow } from "../../base/platform/node/real-time.js";
 import type { ClusterDir } from "../cluster-dir/cluster-dir.js";
 import { FILES } from "../cluster-dir/layout.js";
 import { badArguments, localPath } from "./failure.js";
@@ -38,22 +37,16 @@ export async function readTls(flags: TlsFlags): Promise<Tls | undefined> {
   if ((cert === "") !== (key === "")) {
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
-  // It takes a while to load, and most commands need none.
-  const { pemBlocks, readPair, summaryOfPem, trustedFrom, validityProblem } = await import("../../net/tls/index.js");
+  const { checkAuthorities, checkPair } = await import("./tls-checks.js");
   const pair =
     cert === ""
       ? folder?.issueRoot()
       : { cert: read(localPath("the certificate", cert)), key: read(localPath("the private key", key)) };
-  if (pair !== undefined) {
-    const problem = validityProblem(
-      assertUsable(() => summaryOfPem(readPair(pair.cert, pair.key).cert)),
-      wallNow(),
-    );
-    if (problem !== undefined)
-      warn?.(`the certificate ${cert} ${problem}: replace it, or correct the clock of this machine`);
-  }
+  const problem = pair && assertUsable(() => checkPair(pair.cert, pair.key));
+  if (problem !== undefined)
+    warn?.(`the certificate ${cert} ${problem}: replace it, or correct the clock of this machine`);
   const ca = cacert === "" ? folder?.read(FILES.client.certificates) : read(localPath("the CA certificates", cacert));
-  if (ca !== undefined) assertUsable(() => trustedFrom(pemBlocks(ca)));
+  if (ca !== undefined) assertUsable(() => checkAuthorities(ca));
   return { anyServer, ...pair, ...(ca === undefined ? {} : { ca }), ...(serverName === "" ? {} : { serverName }) };
 }
 

@@ -1,0 +1,13 @@
+/** Checks a client's PEM files. It is loaded only for a command that has some, because TLS takes a while to load. */
+import { wallNow } from "../../base/platform/node/real-time.js";
+import { pemBlocks, readPair, summaryOfPem, trustedFrom, validityProblem } from "../../net/tls/index.js";
+
+/** Completes "the certificate …" if it is not valid now. @throws Error if the files are not a certificate and its key */
+export function checkPair(cert: Uint8Array, key: Uint8Array): string | undefined {
+  return validityProblem(summaryOfPem(readPair(cert, key).cert), wallNow());
+}
+
+/** @throws TlsError if the file has anything but certificates */
+export function checkAuthorities(ca: Uint8Array): void {
+  trustedFrom(pemBlocks(ca));
+}

@@ -144,6 +144,9 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["archive", "verify", missing],
     ["archive", "hand-over", `file:///${missing}`, "--cluster-id", "1"],
     ["archive", "run", missing, "--to", "archive"],
+    ["init", "prod", `m1${CONTROLS}`],
+    ["certificate", `shop${CONTROLS}`, "--cluster-dir", missing],
+    ...["add", "switch", "remove"].map((step) => ["authority", step, "--cluster-dir", missing]),
     ["archive", "fetch", "fetched", "--restore-command", String.raw`printf '\033[2J'; false`],
   ];
   const all = [...succeeding, ...failing];

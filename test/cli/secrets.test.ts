@@ -141,11 +141,22 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
   const names = new Set(all.flatMap((args) => [args[0]!, args.slice(0, 2).join(" ")]));
   const inGroups = Object.entries(OFFLINE_GROUPS).flatMap(([group, each]) => each.map((name) => `${group} ${name}`));
   // `open` prints only its address; src/tools/explorer tests what the page shows. `top` needs a server: see top.test.ts.
-  // The others print names of files and IDs.
+  // The others read no data directory, or print only names of files and IDs.
   const missing = [...OFFLINE_SINGLE, ...inGroups].filter((name) => !names.has(name));
   assert.deepEqual(
     missing,
-    ["open", "top", "archive run", "archive hand-over", "archive fetch"],
+    [
+      "certificate",
+      "init",
+      "open",
+      "top",
+      "archive run",
+      "archive hand-over",
+      "archive fetch",
+      "authority add",
+      "authority switch",
+      "authority remove",
+    ],
     "a new command belongs into this test",
   );
 

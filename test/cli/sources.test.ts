@@ -351,7 +351,17 @@ test("the table has every command that reads a source", () => {
     ([, command]) =>
       /<(file|path|dir)/.test(command.usage()) || command.options.some(({ long }) => long === "--data-dir"),
   );
-  const withoutSource = ["archive fetch", "archive hand-over", "snapshot save", "top"];
+  const withoutSource = [
+    "archive fetch",
+    "archive hand-over",
+    "snapshot save",
+    "top",
+    "init",
+    "certificate",
+    "authority add",
+    "authority switch",
+    "authority remove",
+  ];
   const names = [...commandsOf(offlineProgram(() => undefined)), ...withPath].map(([name]) => name);
   assert.deepEqual(Object.keys(TABLE).sort(), names.filter((name) => !withoutSource.includes(name)).sort());
 });

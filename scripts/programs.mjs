@@ -120,7 +120,7 @@ export const CAMPAIGNS = {
     "node --test --test-timeout=480000 dist/test/chart/chart.js",
     "checks the Helm chart; needs scripts/install-kubernetes.sh --promtool",
   ),
-  pods: program("scripts/test-pods.sh", "runs the chart's pods under writes; needs root and npm run package", "6 min"),
+  pods: program("scripts/test-pods.sh", "runs the chart's pods under writes; needs root and npm run package", "10 min"),
   installs: program(
     "node dist/test/package/installs/main.js",
     "installs the package with each package manager, Bun and Deno",

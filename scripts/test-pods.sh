@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs the pods of the Helm chart, with a real control plane and a stand-in for the kubelet. Needs root.
 #
-#   scripts/test-pods.sh [operations] [adoption] [--lag SECONDS]
+#   scripts/test-pods.sh [operations] [mutual-tls] [adoption] [--lag SECONDS]
 #
 # The test runs in namespaces of its own. It has no way to the machine's network, its volumes are in memory, and its mounts
 # and processes end with it.

@@ -5,6 +5,7 @@
  *     npm run campaign -- chart
  */
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
@@ -49,12 +50,14 @@ const SECURED = {
 };
 const MONITORED = { ...SECURED, podMonitor: { enabled: true }, alerts: { enabled: true } };
 const ISSUED = { tls: { client: { issuerRef: { name: "clients" } }, peer: { issuerRef: { name: "peers" } } } };
+const MUTUAL = { tls: { mutual: true } };
+const OWN_AUTHORITIES = { tls: { authoritiesSecretName: "own", extraHosts: ["etcd.example.com"] } };
 
 const readYaml = (name: string): Record<string, unknown> =>
   parse(readFileSync(join(CHART, name), "utf8")) as Record<string, unknown>;
 
 test("helm lint --strict passes", async () => {
-  for (const values of [{}, MONITORED, ISSUED]) {
+  for (const values of [{}, MONITORED, ISSUED, OWN_AUTHORITIES]) {
     const { code, stdout, stderr } = await helm(["lint", "--strict", CHART], values);
     assert.equal(code, 0, stdout + stderr);
   }
@@ -89,6 +92,10 @@ test("wrong values are rejected by name", async () => {
     [{ fullnameOverride: "My etcd" }, /fullnameOverride/],
     [{ tls: { client: { clientCertAuth: true } } }, /clientCertAuth needs/],
     [{ tls: { peer: { secretName: "peer", issuerRef: { name: "peers" } } } }, /tls.peer has both/],
+    [{ tls: { mutual: true, peer: { secretName: "peer" } } }, /remove secretName and issuerRef from tls.peer/],
+    [{ tls: { extraHosts: ["etcd.example.com"] } }, /extraHosts needs tls.mutual/],
+    [{ tls: { mutual: true, extraHosts: ["etcd.example.com:2379"] } }, /tls\/extraHosts/],
+    [{ networkPolicy: { enabled: "no" } }, /networkPolicy\/enabled/],
   ];
   await Promise.all(cases.map(([values, error]) => assert.rejects(render(values), error)));
 });
@@ -132,6 +139,41 @@ test("the pods mount the Secrets of cert-manager's certificates, which have thei
     assert.deepEqual(volumes.find(({ name }) => name === `${kind}-tls`)?.secret, { secretName });
     assert.ok(dnsNames.includes("*.walnut-headless.shop.svc.cluster.local"));
   }
+});
+
+test("the NetworkPolicy closes only the peer port, and not to the pods of a former chart", async () => {
+  const matchLabels = { app: "etcd" };
+  const { spec } = mustFind(await render({ selectorLabels: matchLabels }), "NetworkPolicy", "walnut-peers");
+  assert.deepEqual([spec.policyTypes, spec.podSelector], [["Ingress"], { matchLabels }]);
+  const open = spec.ingress
+    .flatMap(({ from, ports }) => (from ? [] : ports))
+    .filter(({ protocol }) => protocol === "TCP");
+  const isClosed = (number: number): boolean =>
+    !open.some(({ port, endPort = port }) => port === undefined || (port <= number && number <= endPort!));
+  assert.deepEqual(Array.from({ length: 65_535 }, (_, index) => index + 1).filter(isClosed), [2380]);
+  assert.deepEqual(spec.ingress[0], {
+    from: [{ podSelector: { matchLabels } }],
+    ports: [{ protocol: "TCP", port: 2380 }],
+  });
+  assert.ok((await render({ networkPolicy: { enabled: false } })).every(({ kind }) => kind !== "NetworkPolicy"));
+});
+
+test("the values of an older release, as --reuse-values passes them, give the same objects as the defaults", async () => {
+  const older = { networkPolicy: null, tls: { mutual: null, authoritiesSecretName: null, extraHosts: null } };
+  assert.deepEqual(await render(older), await render({}));
+});
+
+test("helm template generates no authority, and takes an existing Secret", async () => {
+  await assert.rejects(
+    render(MUTUAL),
+    /walnut init .*\n *kubectl create secret generic walnut-authorities --namespace shop/,
+  );
+  const manifests = await render(OWN_AUTHORITIES);
+  assert.ok(manifests.every(({ kind }) => kind !== "Secret"));
+  const { volumes, containers } = mustFind(manifests, "StatefulSet").spec.template.spec;
+  assert.deepEqual(volumes.find(({ name }) => name === "authorities")?.secret, { secretName: "own" });
+  const hosts = "walnut,walnut.shop,walnut.shop.svc,walnut.shop.svc.cluster.local,etcd.example.com";
+  assert.ok(containers[0]!.args.includes(`--certificate-hosts=${hosts}`));
 });
 
 test("promtool accepts the rules", async (t) => {
@@ -178,6 +220,10 @@ test("a real API server", async (t) => {
       const { code, stderr } = await helm(["upgrade", "--install", release, CHART, ...access], values);
       assert.equal(code, 0, stderr);
     };
+    const manage = async (...args: string[]): Promise<void> => {
+      const { code, stderr } = await run(join(PROGRAMS, "helm"), [...args, ...access]);
+      assert.equal(code, 0, stderr);
+    };
     const pods = (release: string, count: number): Promise<void> =>
       plane.until(`${release} has ${count} pods`, async () => {
         const names = await plane.kubectl(["get", "pods", "-o=name", `-l=app.kubernetes.io/instance=${release}`]);
@@ -219,6 +265,7 @@ test("a real API server", async (t) => {
           [{ replicas: 3 }, /only 2 of the remaining pods are ready/],
           [{ replicas: 4, image: { tag: "next" } }, /in an upgrade of its own/],
           [{ tls: { peer: { secretName: "peer" } } }, /peer URLs cannot change/],
+          [MUTUAL, /from none to plain-walnut-authorities.*\n *kubectl delete statefulset plain-walnut/],
           [{ fullnameOverride: "other" }, /set fullnameOverride to plain-walnut/],
           [{ selectorLabels: { app: "other" } }, /set selectorLabels to .*"plain"/],
           [{ storage: { size: "9Gi" } }, /set storage.size to 8Gi/],
@@ -230,6 +277,61 @@ test("a real API server", async (t) => {
         await markReady(0);
         await install("plain", { replicas: 3, storage: { size: "8192Mi" } });
         await pods("plain", 3);
+      });
+
+      await t.test("gets authorities once, which no command of Helm changes", async () => {
+        const secret = "mutual-walnut-authorities";
+        const read = async (): Promise<Manifest["data"]> =>
+          (JSON.parse(await plane.kubectl(["get", "secret", secret, "-o=json"])) as Manifest).data;
+        const patch = (data: object): Promise<string> =>
+          plane.kubectl(["patch", "secret", secret, `--patch=${JSON.stringify({ data })}`]);
+        await install("mutual", MUTUAL);
+        const generated = await read();
+        assert.notEqual(generated["peer-ca-key.pem"], generated["client-ca-key.pem"]);
+        for (const kind of ["peer", "client"]) {
+          const { ca, publicKey, validTo } = new X509Certificate(Buffer.from(generated[`${kind}-ca.pem`]!, "base64"));
+          assert.deepEqual([ca, publicKey.asymmetricKeyDetails?.namedCurve], [true, "prime256v1"]);
+          assert.ok(new Date(validTo).getFullYear() >= new Date().getFullYear() + 49, validTo);
+        }
+
+        const replaced = { ...generated, "peer-ca.pem": btoa("replaced") };
+        await patch(replaced);
+        await install("mutual", MUTUAL);
+        await install("mutual", { tls: { authoritiesSecretName: secret } });
+        await manage("rollback", "mutual", "1");
+        await manage("uninstall", "mutual");
+        await install("mutual", MUTUAL);
+        assert.deepEqual(await read(), replaced);
+
+        for (const values of [{ tls: { mutual: false } }, OWN_AUTHORITIES, { tls: SECURED.tls }])
+          await assert.rejects(install("mutual", values), /cannot change while the members run/);
+        await patch({ "client-ca-key.pem": null });
+        await assert.rejects(install("mutual", MUTUAL), /has no key client-ca-key.pem/);
+        await plane.kubectl(["delete", "secret", secret]);
+        await assert.rejects(install("mutual", MUTUAL), /is missing.*Restore the Secret/);
+      });
+
+      await t.test("gets no NetworkPolicy that would open what another one has closed", async () => {
+        const setOther = (spec: object): Promise<string> => {
+          const policy = {
+            apiVersion: "networking.k8s.io/v1",
+            kind: "NetworkPolicy",
+            metadata: { name: "other" },
+            spec,
+          };
+          return plane.kubectl(["apply", "-f", "-"], JSON.stringify(policy));
+        };
+        const hasPolicy = async (release: string, enabled: "auto" | true = "auto"): Promise<boolean> => {
+          await install(release, { replicas: 1, networkPolicy: { enabled } });
+          return (await plane.kubectl(["get", "networkpolicies", "-o=name"])).includes(`/${release}-walnut-peers`);
+        };
+        await setOther({ podSelector: {}, policyTypes: ["Egress"] });
+        assert.equal(await hasPolicy("earlier"), true);
+        for (const podSelector of [{}, { matchLabels: { "app.kubernetes.io/name": "walnut" } }]) {
+          await setOther({ podSelector, policyTypes: ["Ingress"] });
+          assert.deepEqual([await hasPolicy("earlier"), await hasPolicy("later")], [true, false]);
+        }
+        assert.equal(await hasPolicy("later", true), true);
       });
     } finally {
       await plane.stop();

@@ -51,6 +51,12 @@ export interface Manifest {
     readonly template: { readonly spec: PodSpec };
     readonly groups: readonly { readonly rules: readonly { readonly expr: string }[] }[];
     readonly secretName: string;
+    readonly policyTypes: readonly string[];
+    readonly podSelector: object;
+    readonly ingress: readonly {
+      readonly from?: readonly object[];
+      readonly ports: readonly { readonly protocol: string; readonly port?: number; readonly endPort?: number }[];
+    }[];
     readonly dnsNames: readonly string[];
   };
 }

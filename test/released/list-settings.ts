@@ -10,7 +10,7 @@ interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly definitions?: Readonly<Record<string, Schema>>;
   readonly $ref?: string;
-  readonly enum?: readonly string[];
+  readonly enum?: readonly (string | boolean)[];
 }
 
 /** Adds them to `found`. */
@@ -57,7 +57,7 @@ async function listFromHelp(build: Build, words: readonly string[], found: Inter
 function listValues(root: Schema, { properties = {} }: Schema, prefix: string, found: Interface): void {
   for (const [name, given] of Object.entries(properties)) {
     const schema = given.$ref === undefined ? given : root.definitions![given.$ref.split("/").at(-1)!]!;
-    found.add(prefix + name, schema.enum);
+    found.add(prefix + name, schema.enum?.map(String));
     listValues(root, schema, `${prefix}${name}.`, found);
   }
 }

@@ -21,8 +21,15 @@ resources:
     cpu: "2"
     memory: 1Gi
 
-# Each kind takes either a Secret with tls.crt, tls.key and ca.crt, or an issuer of cert-manager.
+# Keeps other pods from the peer port. `auto` leaves the policy out if another one already selects the pods.
+networkPolicy:
+  enabled: auto
+
 tls:
+  mutual: false # TLS with client certificates on both ports, from authorities that the chart generates
+  authoritiesSecretName: "" # the same, from a Secret with peer-ca.pem, peer-ca-key.pem, client-ca.pem and client-ca-key.pem
+  extraHosts: []
+  # Instead, each kind takes either a Secret with tls.crt, tls.key and ca.crt, or an issuer of cert-manager.
   client:
     secretName: ""
     issuerRef: {}

@@ -5,10 +5,9 @@ import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { chown, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AuthDefinition, prefixRange, PutRequest, RangeRequest } from "../../../src/client/index.js";
-import { stepsOf } from "../../docs/page.js";
 import { PROJECT, reference } from "../../support/binaries.js";
 import { DOMAIN } from "../stand-in/objects.js";
-import type { Site } from "./site.js";
+import { commandsOf, type Site } from "./site.js";
 import { Workload, type Access } from "./workload.js";
 
 const PAGE = "docs/how-to/from-bitnami.md";
@@ -19,7 +18,7 @@ const ROLLOUT = "kubectl rollout status statefulset/etcd --timeout=5m";
 
 export async function adoption(site: Site): Promise<void> {
   const page = readFileSync(join(PROJECT, PAGE), "utf8");
-  const [there, back] = page.split("## Go back").map(commandsOf);
+  const [there, back] = page.split("## Go back").map((section) => commandsOf(section, PAGE));
   writeFileSync(join(site.home, "walnut.yaml"), /^( *)```yaml\n([^]*?)^\1```/m.exec(page)![2]!);
   await installEtcd(site);
   const load = new Workload(site, "etcd", { user: ROOT });
@@ -28,6 +27,7 @@ export async function adoption(site: Site): Promise<void> {
 
   assert.deepEqual(await load.step("move to Walnut", 3, () => runWithSameHash(site, there!)), founders);
   assertAllRun(site, "walnut");
+  assert.equal(await site.shell("kubectl get networkpolicies -o jsonpath={.items[*].metadata.name}"), "etcd-peers");
   await assertRights(load, { user: USER });
   await assertRights(load, { token });
 
@@ -42,12 +42,6 @@ export async function adoption(site: Site): Promise<void> {
   await assertRights(load, { user: USER });
   load.stop();
   await site.shell("helm uninstall etcd --cascade=foreground --wait");
-}
-
-/** The tests of the manual skip these blocks, since they have no cluster. */
-function commandsOf(section: string): string {
-  const steps = stepsOf(section.replaceAll(/<!-- test: skip: .*-->/g, ""), PAGE);
-  return steps.map(({ commands }) => commands).join("");
 }
 
 async function installEtcd(site: Site): Promise<void> {

@@ -2,7 +2,7 @@
  * Runs the chart's pods under continuous writes. Start it with `npm run campaign -- pods`, which gives it namespaces of its own.
  *
  *     scripts/install-kubernetes.sh --promtool && scripts/install-seaweedfs.sh && scripts/install-etcd.sh && npm run package
- *     npm run campaign -- pods [operations] [adoption] [--lag SECONDS]
+ *     npm run campaign -- pods [operations] [mutual-tls] [adoption] [--lag SECONDS]
  *
  * `--lag` is the time for which DNS answers, ConfigMaps and Secrets may be out of date: 5 by default, 30 to 90 in real clusters.
  */
@@ -12,11 +12,13 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { PROJECT } from "../../support/binaries.js";
 import { adoption } from "./adoption.js";
+import { mutualTls } from "./mutual-tls.js";
 import { operations } from "./operations.js";
 import { Site } from "./site.js";
 
 const SCENARIOS = new Map([
   ["operations", operations],
+  ["mutual-tls", mutualTls],
   ["adoption", adoption],
 ]);
 const LOGS = "dist/pod-logs";

@@ -76,7 +76,7 @@ export async function operations(site: Site): Promise<void> {
 
   await checkContainer(site);
   load.stop();
-  await site.shell("helm uninstall walnut --cascade=foreground --wait");
+  await site.shell(`helm uninstall walnut --cascade=foreground --wait\nkubectl delete pvc ${PODS}`);
 }
 
 /** The command of the manual works in a pod. The server has run as the pod's user, and its root is read-only. */

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VERSION, X64 } from "../../../packaging/release.js";
+import { stepsOf } from "../../docs/page.js";
 import { unpackImage } from "../../release/image-layout.js";
 import { Root } from "../../release/root.js";
 import { PROJECT, reference, walnut } from "../../support/binaries.js";
@@ -68,17 +69,28 @@ export class Site {
     const home = join(folder, "home");
     mkdirSync(home);
     symlinkSync(join(PROJECT, "packaging"), join(home, "packaging"));
+    symlinkSync(join(images.get(`${REPOSITORY}:${VERSION}`)!.folder, "usr/local/bin/walnut"), join(home, "walnut"));
     return new Site(objects, home, join(logs, "control-plane/kubeconfig.json"), troubles);
   }
 
-  /** Shows and runs commands, with `helm` and `kubectl` in the path. @returns the standard output @throws if one fails */
+  /** Shows and runs commands, with `helm`, `kubectl` and `walnut` in the path. @returns the standard output @throws if one fails */
   async shell(commands: string): Promise<string> {
     console.log(commands.trimEnd().replaceAll(/^/gm, "    $ "));
-    const env = { HOME: this.home, KUBECONFIG: this.#kubeconfig, PATH: `${PROGRAMS}:${process.env["PATH"]}` };
+    const env = {
+      HOME: this.home,
+      KUBECONFIG: this.#kubeconfig,
+      PATH: `${PROGRAMS}:${this.home}:${process.env["PATH"]}`,
+    };
     const { code, stdout, stderr } = await run("bash", ["-euo", "pipefail", "-c", commands], { cwd: this.home, env });
     assert.equal(code, 0, `${commands}\n${stdout}${stderr}`);
     return stdout;
   }
+}
+
+/** The commands in a section of a page. The tests of the manual skip these blocks, since they have no cluster. */
+export function commandsOf(section: string, page: string): string {
+  const steps = stepsOf(section.replaceAll(/<!-- test: skip: .*-->/g, ""), page);
+  return steps.map(({ commands }) => commands).join("");
 }
 
 function makeImages(): Map<string, Image> {

@@ -21,8 +21,8 @@ export type Ids = Readonly<Record<string, bigint>>;
 export class Workload {
   readonly #site: Site;
   readonly #name: string;
-  readonly #access: Access;
-  readonly #writers: readonly Client[];
+  #access: Access;
+  #writers: readonly Client[];
   readonly #load: SteadyLoad;
 
   /** Begins at once. @param name of the service and the StatefulSet */
@@ -30,8 +30,15 @@ export class Workload {
     this.#site = site;
     this.#name = name;
     this.#access = access;
-    this.#writers = Array.from({ length: CLIENTS }, () => this.connect(`${name}.${DOMAIN}`));
+    this.#writers = this.#connectWriters();
     this.#load = new SteadyLoad("load/", PUTS_PER_SECOND, () => this.#writers);
+  }
+
+  /** Goes on with other credentials, as an application does that restarts. */
+  reconnect(access: Access): void {
+    for (const writer of this.#writers) writer.close();
+    this.#access = access;
+    this.#writers = this.#connectWriters();
   }
 
   /** The caller closes it. */
@@ -72,6 +79,10 @@ export class Workload {
   stop(): void {
     this.#load.stop();
     for (const writer of this.#writers) writer.close();
+  }
+
+  #connectWriters(): Client[] {
+    return Array.from({ length: CLIENTS }, () => this.connect(`${this.#name}.${DOMAIN}`));
   }
 
   async #untilVoters(count: number): Promise<Ids> {

@@ -7,6 +7,7 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- $new := last . -}}
 {{- with lookup "apps/v1" "StatefulSet" $root.Release.Namespace $new.metadata.name -}}
 {{- include "walnut.checkFixedFields" (list . $new) -}}
+{{- include "walnut.checkAuthorities" (list $root .) -}}
 {{- include "walnut.checkMembers" (list $root . $new) -}}
 {{- else -}}
 {{- include "walnut.checkName" (list $root $new) -}}
@@ -49,6 +50,22 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- define "walnut.bytes" -}}
 {{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
 {{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[A-Za-z]*$" .)) | floor | int64 -}}
+{{- end -}}
+
+{{/* The first pod of a rolling upgrade and the remaining pods would not trust each other. */}}
+{{- define "walnut.checkAuthorities" -}}
+{{- $root := first . -}}
+{{- $old := dig "annotations" "walnut/authorities" "" (last .).metadata -}}
+{{- $new := include "walnut.authoritiesSecret" $root -}}
+{{- if ne $old $new -}}
+{{- fail (printf "tls.mutual and tls.authoritiesSecretName cannot change while the members run (the Secret of the authorities would change from %s to %s). Keep these values as they were installed, or %s" ($old | default "none") ($new | default "none") (include "walnut.stopAdvice" $root)) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* How to make a change that all members must make at once. */}}
+{{- define "walnut.stopAdvice" -}}
+stop all members with the following command, which keeps their volumes, and repeat the upgrade:
+  kubectl delete statefulset {{ include "walnut.name" . }} --namespace {{ .Release.Namespace }} --cascade=foreground
 {{- end -}}
 
 {{- define "walnut.checkMembers" -}}

@@ -24,13 +24,27 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Release.Namespace }}/{{ include "walnut.name" . }}
 {{- end -}}
 
-{{/* Takes the root and "client" or "peer". Returns the name of the Secret with that certificate; empty without TLS. */}}
+{{/* The name of the Secret with the authorities from which the members issue their own certificates; empty if they do not. */}}
+{{- define "walnut.authoritiesSecret" -}}
+{{- if or .Values.tls.mutual .Values.tls.authoritiesSecretName -}}
+{{ .Values.tls.authoritiesSecretName | default (printf "%s-authorities" (include "walnut.name" .)) }}
+{{- end -}}
+{{- end -}}
+
+{{/* The names of the clients' service, separated by commas. */}}
+{{- define "walnut.serviceHosts" -}}
+{{ printf "%[1]s,%[1]s.%[2]s,%[1]s.%[2]s.svc,%[1]s.%[2]s.svc.%[3]s" (include "walnut.name" .) .Release.Namespace .Values.clusterDomain }}
+{{- end -}}
+
+{{/* Takes the root and "client" or "peer". Returns the name of the Secret with that certificate; empty if there is none. */}}
 {{- define "walnut.tlsSecret" -}}
 {{- $root := first . -}}
 {{- $kind := last . -}}
 {{- $tls := get $root.Values.tls $kind -}}
 {{- if and $tls.secretName $tls.issuerRef -}}
 {{- fail (printf "tls.%s has both secretName and issuerRef: remove one of them" $kind) -}}
+{{- else if and (or $tls.secretName $tls.issuerRef) (include "walnut.authoritiesSecret" $root) -}}
+{{- fail (printf "with tls.mutual or tls.authoritiesSecretName, the members issue their own certificates: remove secretName and issuerRef from tls.%s" $kind) -}}
 {{- else if $tls.issuerRef -}}
 {{ include "walnut.name" $root }}-{{ $kind }}-tls
 {{- else -}}
@@ -40,7 +54,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{/* Takes the same. Returns the scheme of those URLs. */}}
 {{- define "walnut.scheme" -}}
-{{ if include "walnut.tlsSecret" . }}https{{ else }}http{{ end }}
+{{ if or (include "walnut.tlsSecret" .) (include "walnut.authoritiesSecret" (first .)) }}https{{ else }}http{{ end }}
 {{- end -}}
 
 {{/* The list of members, one name=URL in a line. */}}

@@ -6,17 +6,21 @@
 {{- $peerScheme := include "walnut.scheme" (list . "peer") }}
 {{- $clientSecret := include "walnut.tlsSecret" (list . "client") }}
 {{- $peerSecret := include "walnut.tlsSecret" (list . "peer") }}
+{{- $authorities := include "walnut.authoritiesSecret" . }}
 {{- $auth := .Values.auth }}
 {{- $backup := .Values.backup }}
 {{- include "walnut.checkNotForced" . }}
-{{- if and .Values.tls.client.clientCertAuth (not $clientSecret) }}
+{{- if and .Values.tls.client.clientCertAuth (not $clientSecret) (not $authorities) }}
 {{- fail "tls.client.clientCertAuth needs tls.client.secretName or tls.client.issuerRef" }}
+{{- end }}
+{{- if and .Values.tls.extraHosts (not $authorities) }}
+{{- fail "tls.extraHosts needs tls.mutual or tls.authoritiesSecretName" }}
 {{- end }}
 {{- if and (not $backup.url) (or $backup.credentialsSecretName $backup.recipients $backup.identitySecretName) }}
 {{- fail "backup has credentials or keys, but no url: nothing would be backed up" }}
 {{- end }}
 {{- /* Secrets by their folder in /etc/walnut. They are mounted whole: a file mounted with subPath is never renewed. */}}
-{{- $secrets := dict "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName "root" $auth.rootPasswordSecretName "jwt" $auth.jwt.secretName }}
+{{- $secrets := dict "authorities" $authorities "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName "root" $auth.rootPasswordSecretName "jwt" $auth.jwt.secretName }}
 metadata:
   labels: {{- include "walnut.selector" . | nindent 4 }}
   {{- with .Values.podAnnotations }}
@@ -65,11 +69,20 @@ spec:
         - --initial-advertise-peer-urls={{ $peerScheme }}://$(POD_NAME).{{ $domain }}:2380
         # For the probes and Prometheus, which have no client certificate.
         - --listen-metrics-urls=http://0.0.0.0:2381
+        {{- if $authorities }}
+        - --trusted-ca-file=/etc/walnut/authorities/client-ca.pem
+        - --ca-key-file=/etc/walnut/authorities/client-ca-key.pem
+        - --client-cert-auth
+        - --peer-trusted-ca-file=/etc/walnut/authorities/peer-ca.pem
+        - --peer-ca-key-file=/etc/walnut/authorities/peer-ca-key.pem
+        - --peer-client-cert-auth
+        - {{ prepend (.Values.tls.extraHosts | default list) (include "walnut.serviceHosts" .) | join "," | printf "--certificate-hosts=%s" | quote }}
+        {{- end }}
         {{- if $clientSecret }}
         - --cert-file=/etc/walnut/client-tls/tls.crt
         - --key-file=/etc/walnut/client-tls/tls.key
         {{- end }}
-        {{- if .Values.tls.client.clientCertAuth }}
+        {{- if and $clientSecret .Values.tls.client.clientCertAuth }}
         - --trusted-ca-file=/etc/walnut/client-tls/ca.crt
         - --client-cert-auth
         {{- end }}
@@ -106,6 +119,10 @@ spec:
         - name: POD_NAME
           valueFrom:
             fieldRef: { fieldPath: metadata.name }
+        {{- if $authorities }}
+        # With this, a command in `kubectl exec` connects as root.
+        - { name: ETCDCTL_CLUSTER_DIR, value: /etc/walnut/authorities }
+        {{- end }}
         {{- with .Values.extraEnv }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

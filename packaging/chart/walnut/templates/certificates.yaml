@@ -23,10 +23,7 @@ spec:
   dnsNames:
     - "*.{{ include "walnut.domain" $ }}"
     {{- if eq $kind "client" }}
-    - {{ $name }}
-    - {{ $name }}.{{ $.Release.Namespace }}
-    - {{ $name }}.{{ $.Release.Namespace }}.svc
-    - {{ $name }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
+    {{- include "walnut.serviceHosts" $ | splitList "," | toYaml | nindent 4 }}
     - localhost
     {{- end }}
 {{- end }}

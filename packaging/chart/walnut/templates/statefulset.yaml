@@ -10,6 +10,9 @@ metadata:
   annotations:
     # Tells the next upgrade whether it restarts the pods.
     walnut/pod-template: {{ fromYaml $pod | toJson | sha256sum | quote }}
+    {{- with include "walnut.authoritiesSecret" . }}
+    walnut/authorities: {{ quote . }}
+    {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-headless

@@ -78,3 +78,11 @@ spec:
             - { name: ETCD_INITIAL_CLUSTER_TOKEN, value: etcd-cluster-k8s }
             - name: ETCD_INITIAL_CLUSTER
               value: "{{ range $n := until 3 }}{{ if $n }},{{ end }}etcd-{{ $n }}=http://etcd-{{ $n }}.etcd-headless.default.svc.cluster.local:2380{{ end }}"
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: etcd }
+spec:
+  podSelector: { matchLabels: { app.kubernetes.io/component: etcd } }
+  ingress:
+    - ports: [{ port: 2379 }, { port: 2380 }]

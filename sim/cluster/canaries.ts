@@ -367,6 +367,36 @@ export const CANARIES: readonly Canary[] = [
     ],
   },
   {
+    name: "proposal-without-its-term",
+    what: "a delayed proposal is appended in a later term, although its member has made it again",
+    members: 3,
+    changes: [change("src/server/member/start/boot.js", "bindsProposals: true", "bindsProposals: false")],
+  },
+  {
+    name: "proposal-repeated-too-early",
+    what: "a proposal is made again as soon as there is a new leader, which may have it in its log",
+    members: 3,
+    changes: [
+      change(
+        "src/server/member/log/proposals.js",
+        "this.#sent.length > 0) return;",
+        "this.#sent.length > 0) this.onTermBegun(term);",
+      ),
+    ],
+  },
+  {
+    name: "proposal-repeated-after-a-snapshot",
+    what: "a proposal that a snapshot has skipped is taken for lost",
+    members: 3,
+    changes: [change("src/server/member/snapshots/snapshot-installer.js", "proposals.onSnapshotInstalled();", "")],
+  },
+  {
+    name: "proposal-arrives-twice",
+    what: "a leader appends a repeated message again",
+    members: 3,
+    changes: [change("src/server/member/peers/peer-messages.js", "this.#proposals.isRepeated(message)", "false")],
+  },
+  {
     name: "read-on-a-lease",
     what: "linearizable reads depend on clocks that differ and event loops that stall",
     changes: [
@@ -492,9 +522,10 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/cluster/leader-changes.js",
-        "leaseKeeper.onLeadership(leadership.isLeader);",
-        "leaseKeeper.onLeadership(leadership.hasLeader);",
+        "leaseKeeper.onLeadership(leadership.isLeader,",
+        "leaseKeeper.onLeadership(leadership.hasLeader,",
       ),
+      change("src/server/member/log/proposals.js", 'scope === "any leader"', "true"),
       change(
         "src/server/member/leases/lease-keeper.js",
         "await this.#d.consensus.confirmLeadership(); this.#confirmedAt = asked;",
@@ -553,7 +584,7 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/leases/lease-consensus.js",
-        "await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth));",
+        'await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth), "this leader");',
         "current.tables.leases.revoke(ID, current.tables.store);",
       ),
     ],

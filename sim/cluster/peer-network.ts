@@ -94,6 +94,10 @@ const REQUEST_MS_MAX = 7_000;
 const LATE_READS: readonly MessageType[] = [MessageType.append, MessageType.readIndexResponse];
 const LATE_READS_MS_MAX = 1_500;
 
+/** Some proposals arrive after the next election or two, when their member may have made them again. */
+const LATE_PROPOSAL_ONE_IN = 50;
+const LATE_PROPOSAL_MS_MAX = 4_000;
+
 /** Maximum size of the pieces in which a snapshot's database arrives. */
 const PIECE_BYTES_MAX = 4_096;
 
@@ -153,6 +157,10 @@ export class SimPeerNetwork {
       receiving.push(kept);
       this.#receiving.delete(pipe);
     }
+    // The machine of an ended process refuses connections, unless it has failed as a whole.
+    if (this.#chance(2))
+      for (const other of this.#processes.keys())
+        if (!this.isCut(machine.name, other)) this.#reportGone(machine.name, other);
     this.#processes.delete(machine.name);
     for (const stream of this.#streams) {
       if (stream.from === machine.name || stream.to === machine.name) stream.break("the other end has closed");
@@ -166,6 +174,7 @@ export class SimPeerNetwork {
   /** Cuts this direction until `restore` was called as many times. */
   cut(from: string, to: string): void {
     this.#link(from, to).cuts++;
+    if (this.#chance(2)) this.#reportGone(from, to); // a firewall or a proxy can refuse connections to a member that runs
     this.#refreshLinks();
   }
 
@@ -210,8 +219,8 @@ export class SimPeerNetwork {
       return;
     }
     this.#deliverLater(from, to, message.type, bytes, link);
-    // A forwarded proposal is delivered at most once, as over a TCP stream: raft would append it again (etcd relies on that, too).
-    if (message.type !== MessageType.propose && this.#chance(habits.repeatOneIn)) {
+    // A proposal without a term, a change of the members, is delivered at most once, as over a TCP stream: raft would append it again.
+    if ((message.type !== MessageType.propose || message.term !== 0) && this.#chance(habits.repeatOneIn)) {
       this.#counts.add("messages repeated");
       this.#deliverLater(from, to, message.type, bytes, link);
     }
@@ -314,6 +323,8 @@ export class SimPeerNetwork {
     arrival = Math.max(arrival, link.clogUntil);
     if (this.#isLate(to, type)) {
       arrival += (LATE_READS_MS_MAX * this.#random.below(1024)) / 1024;
+    } else if (type === MessageType.propose && this.habits.reorders && this.#chance(LATE_PROPOSAL_ONE_IN)) {
+      arrival += (LATE_PROPOSAL_MS_MAX * this.#random.below(1024)) / 1024;
     } else if (this.habits.laggards.includes(type) && this.#chance(2)) {
       arrival += (this.habits.lagMsMax * this.#random.below(1024)) / 1024;
     } else if (!this.habits.reorders) {
@@ -347,6 +358,12 @@ export class SimPeerNetwork {
     }
     process.learn(from.local.memberId, from.machine.name);
     process.receiver.receive(message);
+  }
+
+  #reportGone(machine: string, to: string): void {
+    const [gone, told] = [this.#processes.get(machine), this.#processes.get(to)];
+    if (gone === undefined || told === undefined || gone === told) return;
+    this.#scheduler.after(this.#delay(), told.owner, () => told.receiver.onGone?.(gone.local.memberId));
   }
 
   #reportUnreachable(from: PeerProcess, id: bigint): void {

@@ -4,6 +4,7 @@
  *
  * It trusts the log: `oracle.ts` checks that committed entries are the same everywhere and never change.
  */
+import { requestIdInEntry } from "../../src/base/proto/entry-parts.js";
 import type { MemberObservation } from "../../src/server/member/index.js";
 import type { Change, HistoryRecorder } from "../check/history.js";
 import { checkLeases, type HeldLease, type LeaseCall, type LeaderPeriod } from "../check/leases.js";
@@ -34,6 +35,7 @@ export class StateWitness {
   readonly #counts: Counts;
   readonly #now: () => number;
   readonly #fail: (violation: ViolationError) => void;
+  readonly #indexOfRequest = new Map<string, number>();
   readonly #leaderPeriods: LeaderPeriod[] = [];
   /** The period of leadership of each process that is the leader. */
   readonly #currentLeaders = new Map<MemberProcess, LeaderPeriod>();
@@ -84,6 +86,7 @@ export class StateWitness {
     }
     this.#writtenMs.push(writtenMs);
     const logged = loggedOf(mark);
+    if (logged.kind !== "nothing") this.#checkOnce(index, mark);
     const done = this.state.apply(logged);
     if (logged.kind === "auth" && done.kind === "done") this.#counts.add(`auth: ${logged.change.kind}`);
     else if (logged.kind === "request" && done.kind === "refused")
@@ -93,6 +96,19 @@ export class StateWitness {
     else if (logged.kind === "checkpoint") this.#counts.add("lease checkpoints");
     if (logged.kind !== "checkpoint") this.#lastIndexButNotes = index;
     if (done.kind === "changed") this.#notify(done.revision, done.changes);
+  }
+
+  /** A request has its own ID, so two entries with the same bytes are the same request. Not so the publications of two starts with a clock that was set back. */
+  #checkOnce(index: number, { data, hash }: EntryMark): void {
+    const id = requestIdInEntry(data);
+    if (id === undefined) return;
+    const request = [id.high, id.low, hash].join();
+    const first = this.#indexOfRequest.get(request);
+    if (first !== undefined)
+      this.#fail(
+        new ViolationError("applied-at-most-once", `the committed entries ${first} and ${index} are the same request`),
+      );
+    this.#indexOfRequest.set(request, index);
   }
 
   #onRevoked(lease: string): void {

@@ -39,6 +39,10 @@ export interface RaftConfig {
   readonly readOnlyOption?: ReadOnlyOption;
   /** A leader confirms the read of a follower at once if the two are a quorum. */
   readonly countsReader?: boolean;
+  /** A follower sends its term with its own proposals. Any raft then appends them only in that term, and never forwards them again. */
+  readonly bindsProposals?: boolean;
+  /** Of two pre-candidates with equal logs, the one with the higher ID gives up, so that they do not split the vote. */
+  readonly yieldsInPreVote?: boolean;
   /** A follower drops proposals instead of forwarding them to the leader. */
   readonly disableProposalForwarding?: boolean;
   /** A leader accepts configuration changes that are invalid for the applied configuration; the application must ensure that they are valid later. */
@@ -92,6 +96,8 @@ export function completeConfig(config: RaftConfig): CompleteConfig {
     disableProposalForwarding: config.disableProposalForwarding ?? false,
     disableConfChangeValidation: config.disableConfChangeValidation ?? false,
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
+    bindsProposals: config.bindsProposals ?? false,
+    yieldsInPreVote: config.yieldsInPreVote ?? false,
     countsReader: config.countsReader ?? false,
   };
 }

@@ -339,8 +339,9 @@ export class RaftCore implements RaftState {
       type === MessageType.voteResponse ||
       type === MessageType.preVoteResponse;
     invariant(isVote === (message.term !== 0), () => `term ${message.term} when sending ${messageTypeName(type)}`);
-    // Requests that a follower forwards have no term, because they are not part of the communication between leader and follower.
-    const forwarded = type === MessageType.propose || type === MessageType.readIndex;
+    // Unless they are bound, requests that a follower forwards have no term, because they are not part of the communication between leader and follower.
+    const isBound = this.config.bindsProposals && message.from === this.id;
+    const forwarded = (type === MessageType.propose && !isBound) || type === MessageType.readIndex;
     const sent: Message = {
       ...message,
       from: message.from === NONE ? this.id : message.from,
@@ -465,6 +466,8 @@ export class RaftCore implements RaftState {
       if (type === MessageType.vote) {
         this.electionElapsed = 0;
         this.vote = message.from;
+      } else if (this.config.yieldsInPreVote && this.role === "pre-candidate" && message.from < this.id) {
+        this.role = "follower"; // its election timeout runs on, in case the other one fails
       }
     } else {
       this.#logVote("rejected", message);

@@ -197,6 +197,14 @@ export class RawNode {
     this.#core.step(makeMessage({ type: MessageType.forgetLeader }));
   }
 
+  /** Makes a leader a follower. It does not campaign until the others have had time for two elections, because its longer log would win. */
+  stepDown(): void {
+    const core = this.#core;
+    if (core.role !== "leader") return;
+    core.becomeFollower(core.term, NONE);
+    core.electionTimeout += 4 * core.config.electionTicks;
+  }
+
   /** Reports that the last message to `id` could not be delivered. */
   reportUnreachable(id: bigint): void {
     this.#core.step(makeMessage({ type: MessageType.unreachable, from: id }));

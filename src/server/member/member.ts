@@ -299,9 +299,10 @@ export class Member implements MemberServices, FailureHandler {
   }
 
   #tick(): void {
-    const { lifecycle, ticks, stall, leaseKeeper, proposals, confirmations, loop } = this.#parts;
+    const { lifecycle, ticks, reach, stall, leaseKeeper, proposals, confirmations, loop } = this.#parts;
     if (!lifecycle.isRunning) return;
     ticks.onTick();
+    reach.onTick();
     leaseKeeper.onTick(stall.isStalled);
     proposals.onTick();
     confirmations.onTick(stall.isStalled);
@@ -396,6 +397,7 @@ export class Member implements MemberServices, FailureHandler {
   #refuseAll(detail: string): void {
     const { versions, links, current, leaseKeeper, streams, proposals, confirmations } = this.#parts;
     for (const timer of this.#timers) timer.cancel();
+    this.#parts.election.stop();
     versions.stop();
     this.#autoCompactor?.stop();
     links.catchUp.dropAll();

@@ -43,6 +43,15 @@ export const METRICS = {
   etcd_server_proposals_applied_total: { kind: "gauge", help: "Index of the last applied entry." },
   etcd_server_proposals_pending: { kind: "gauge", help: "Proposals that wait to be applied." },
   etcd_server_proposals_failed_total: { kind: "counter", help: "Proposals that failed." },
+  walnut_proposals_repeated_total: { kind: "counter", help: "Proposals that were lost with a leader, and made again." },
+  walnut_replication_stuck_seconds: {
+    kind: "gauge",
+    help: "How long this leader's entries have not reached members that answer its heartbeats.",
+  },
+  walnut_replication_step_down_timestamp_seconds: {
+    kind: "gauge",
+    help: "When this member last stepped down for that reason; 0 if it never has.",
+  },
   etcd_server_apply_duration_seconds: {
     kind: "histogram",
     help: "Time to apply a request. Requests applied in one batch count with equal shares of its time.",

@@ -12,6 +12,8 @@ import { AppliedRequests } from "./tables/applied-requests.js";
 import type { BootHooks, Booted } from "./start/boot.js";
 import { ClusterRequests } from "./cluster/cluster-requests.js";
 import { ClusterVersionMonitor } from "./cluster/cluster-version.js";
+import { EarlyElection } from "./cluster/early-election.js";
+import { LeaderReach } from "./cluster/leader-reach.js";
 import { Steering } from "./cluster/steering.js";
 import { OwnVersion } from "./cluster/own-version.js";
 import { CorruptionCheck } from "./maintenance/corruption-check.js";
@@ -113,6 +115,8 @@ interface Consensus extends State {
   readonly links: PeerLinks;
   readonly ticks: Ticks;
   readonly loop: ReadyLoop;
+  readonly election: EarlyElection;
+  readonly reach: LeaderReach;
   readonly proposals: Proposals;
   readonly confirmations: LinearizableReads;
 }
@@ -127,9 +131,11 @@ function withConsensus(below: State): Consensus {
   const links = new PeerLinks({ ...below, abstention, stall });
   const ticks = new Ticks({ ...below, abstention, links, stall, handover });
   const loop = new ReadyLoop({ ...below, links });
+  const election = new EarlyElection({ ...below, abstention, loop });
+  const reach = new LeaderReach({ ...below, handover });
   const proposals = new Proposals({ ...below, loop, timeouts: new RequestTimeouts({ ...below, links }) });
   const confirmations = new LinearizableReads({ ...below, loop }, requestTimeoutMs(options));
-  return { ...below, abstention, stall, handover, links, ticks, loop, proposals, confirmations };
+  return { ...below, abstention, stall, handover, links, ticks, loop, election, reach, proposals, confirmations };
 }
 
 /** The requests of clients, and of autopilot. */

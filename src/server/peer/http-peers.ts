@@ -208,6 +208,8 @@ class RemotePeer {
   readonly #pipeline: Pipeline;
   readonly #snapshots: SnapshotSender;
   readonly #prober: Prober;
+  /** Whether the member has opened a stream since it was last reported as gone. */
+  #wasThere = false;
 
   constructor(context: TransportContext, client: PeerClient, id: bigint, urls: readonly string[]) {
     this.#context = context;
@@ -270,10 +272,22 @@ class RemotePeer {
 
   attach(kind: StreamKind, stream: ResponseStream): void {
     this.#writers[kind].attach(stream);
+    this.#wasThere = true;
+  }
+
+  /** Called when a connection was refused. @returns true once, if no stream is left */
+  hasJustGone(): boolean {
+    const streams = [...Object.values(this.#writers), ...Object.values(this.#readers)];
+    if (!this.#wasThere || streams.some(({ working }) => working)) return false;
+    this.#wasThere = false;
+    return true;
   }
 
   tick(): void {
-    for (const part of [...Object.values(this.#writers), ...Object.values(this.#readers)]) void part.tick();
+    const readers = Object.values(this.#readers);
+    const isHeard = readers.some(({ working }) => working);
+    for (const writer of Object.values(this.#writers)) void writer.tick(isHeard);
+    for (const reader of readers) void reader.tick();
   }
 
   async stop(): Promise<void> {
@@ -327,6 +341,10 @@ class ConnectedPeers implements Peers {
       receiver,
       notify: {
         unreachable: (id) => this.#reportUnreachable(id),
+        refused: (id) => {
+          if (this.#peers.get(id)?.hasJustGone() === true)
+            this.#enqueueNotice({ run: (receiver) => receiver.onGone?.(id) });
+        },
         snapshotSent: (id, delivered) =>
           this.#enqueueNotice({ run: (receiver) => receiver.onSnapshotSent(id, delivered) }),
         removed: () => this.#enqueueNotice({ run: (receiver) => receiver.onRemoved() }),

@@ -6,7 +6,7 @@ import type { IncomingMessage } from "node:http";
 import { describeError } from "../../base/errors.js";
 import { PIPELINE_MESSAGES_MAX, PIPELINE_REQUESTS_MAX } from "../../base/limits.js";
 import { memberIdText } from "../../storage/membership/index.js";
-import { encodeMessage, type Message } from "../../base/proto/raft.js";
+import { encodeMessage, type Message, MessageType } from "../../base/proto/raft.js";
 import { readText } from "./read-body.js";
 import { ConnectionPool } from "./dialer.js";
 import { PeerError } from "./errors.js";
@@ -56,7 +56,7 @@ export class Pipeline {
     for (let message = this.#queue.shift(); message !== undefined; message = this.#queue.shift()) {
       try {
         const bytes = encodeMessage(message);
-        await this.#post(bytes);
+        await this.#post(bytes, message.type !== MessageType.propose);
         if (this.#stopped) break;
         this.#status.activate();
         this.#context.metrics.count("etcd_network_peer_sent_bytes_total", bytes.length, this.#labels);
@@ -70,10 +70,11 @@ export class Pipeline {
     this.#activeRequests--;
   }
 
-  async #post(bytes: Uint8Array): Promise<void> {
+  /** @param mayRepeat false for a proposal, which etcd would append twice. It gets a new connection, so that it needs no second try */
+  async #post(bytes: Uint8Array, mayRepeat: boolean): Promise<void> {
     const url = this.#picker.pick();
     try {
-      const response = await this.#exchange(url, bytes);
+      const response = await (mayRepeat ? this.#exchange(url, bytes) : this.#sendRequest(url, bytes).response);
       await assertAccepted(response, url);
     } catch (error) {
       this.#picker.unreachable(url);
@@ -86,7 +87,7 @@ export class Pipeline {
     try {
       return await first.response;
     } catch (error) {
-      // The other side closed the idle connection just before this request: it was not processed, so retry on a new one.
+      // Most likely the other side closed the idle connection just before this request, so retry on a new one.
       const { code } = error as NodeJS.ErrnoException;
       if (!first.reused() || this.#stopped || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
       return this.#sendRequest(url, bytes).response;

@@ -111,6 +111,7 @@ export class StreamReader {
     const wasOpen = this.#response !== undefined;
     const reason = describeError(error);
     this.#status.deactivate({ action: wasOpen ? "read" : "dial", source: STREAM_NAMES[this.#kind] }, reason);
+    if (isRefusal(error)) this.#context.notify.refused(this.#peerId);
     if (!wasOpen) return;
     // A disconnection is already a warning of the member's status.
     const level = isDisconnection(error) ? "info" : "warn";
@@ -228,6 +229,12 @@ export class StreamReader {
   #fields(): Record<string, unknown> {
     return { "stream-reader-type": STREAM_NAMES[this.#kind], "remote-peer-id": this.#labels["From"] };
   }
+}
+
+/** Whether nothing listens at a port or a unix socket. */
+function isRefusal(error: unknown): boolean {
+  const { code } = error as { readonly code?: unknown };
+  return code === "ECONNREFUSED" || code === "ENOENT";
 }
 
 /** Whether the connection was closed by the other side or by the network, which is not counted as a failure. */

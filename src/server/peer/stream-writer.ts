@@ -25,6 +25,8 @@ export const STREAM_NAMES = { append: "stream MsgApp v2", message: "stream Messa
 /** A buffer that has grown for a larger write is not kept. */
 const REUSED_BYTES_MAX = 2 * STREAM_WRITE_BYTES;
 const SPARE_BUFFERS_MAX = 2;
+/** Two minutes by default, in which the largest entry passes a link of 128 kbit/s. */
+const SLOW_LINK_TIMEOUTS = 24;
 
 interface Attached {
   readonly stream: ResponseStream;
@@ -131,13 +133,18 @@ export class StreamWriter {
     this.#context.metrics.count("etcd_network_peer_sent_bytes_total", bytes.length, this.#labels);
   }
 
-  /** Called three times per connection timeout: keeps an idle stream open, and closes one that makes no progress. */
-  async tick(): Promise<void> {
-    if (this.#isStalled()) {
+  /**
+   * Called three times per connection timeout: keeps an idle stream open, and closes one that makes no progress.
+   *
+   * @param isHeard whether the member's own streams work. It then replaces this one if nothing arrives, and only it can tell: on a slow link, the
+   * system reports the progress of a write after many seconds.
+   */
+  async tick(isHeard = false): Promise<void> {
+    const limitMs = this.#context.timeouts.connectionMs * (isHeard ? SLOW_LINK_TIMEOUTS : 1);
+    if (this.#isStalled(limitMs)) {
       // If only the event loop was blocked, the connection may be ready: let its events be handled first.
       await this.#context.clock.yield();
-      if (this.#isStalled())
-        this.#lost(this.#attached!, `nothing written for ${this.#context.timeouts.connectionMs} ms`);
+      if (this.#isStalled(limitMs)) this.#lost(this.#attached!, `nothing written for ${limitMs} ms`);
       return;
     }
     if (this.#attached === undefined || this.#full) return;
@@ -146,9 +153,9 @@ export class StreamWriter {
     this.#write(this.#attached, buffer);
   }
 
-  #isStalled(): boolean {
+  #isStalled(limitMs: number): boolean {
     const waited = this.#context.clock.now() - this.#progressAt;
-    return this.#attached !== undefined && this.#writes > 0 && waited > this.#context.timeouts.connectionMs;
+    return this.#attached !== undefined && this.#writes > 0 && waited > limitMs;
   }
 
   #lost(attached: Attached, reason: string): void {

@@ -20,6 +20,8 @@ export interface TransportContext {
   /** Notifies the receiver at the end of the turn, so that raft is not called while it is running. */
   readonly notify: {
     unreachable(id: bigint): void;
+    /** Nothing listens at the address of this member. */
+    refused(id: bigint): void;
     snapshotSent(id: bigint, delivered: boolean): void;
     removed(): void;
   };

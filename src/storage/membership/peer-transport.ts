@@ -121,6 +121,8 @@ export interface PeerReceiver {
   isRemoved(id: bigint): boolean;
   /** Called when messages to this member cannot be delivered. */
   onUnreachable(id: bigint): void;
+  /** Called once when all streams with this member have ended and a new connection is refused: most likely its process has ended. */
+  onGone?(id: bigint): void;
   onSnapshotSent(id: bigint, delivered: boolean): void;
   /** Called when another member reports that this member was removed. */
   onRemoved(): void;

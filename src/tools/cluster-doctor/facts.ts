@@ -136,6 +136,8 @@ export interface MemberState {
   readonly alarms: readonly Alarm[] | Unknown;
   /** Whether Walnut reports that a write to its disk hangs. */
   readonly isStalled: boolean;
+  /** How long its entries have not reached the others, and when it last stepped down for that, in seconds since 1970. 0 for neither, and for etcd. */
+  readonly replication: { readonly stuckSeconds: number; readonly steppedDownAt: number };
   /** The members to which it has a connection; empty without metrics. */
   readonly connectedPeers: readonly string[];
   readonly disk: { readonly logSyncs: Histogram; readonly commits: Histogram } | Unknown;

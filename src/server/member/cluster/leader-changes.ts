@@ -3,10 +3,12 @@ import type { LinearizableReads } from "../keys/linearizable-reads.js";
 import type { LeaseKeeper } from "../leases/lease-keeper.js";
 import type { Proposals } from "../log/proposals.js";
 import type { PeerLinks } from "../peers/peer-links.js";
+import type { EarlyElection } from "./early-election.js";
 import type { Leadership } from "./leadership.js";
 
 export interface LeaderChangesDependencies {
   readonly leadership: Leadership;
+  readonly election: EarlyElection;
   readonly links: PeerLinks;
   readonly leaseKeeper: LeaseKeeper;
   readonly confirmations: LinearizableReads;
@@ -22,12 +24,12 @@ export class LeaderChanges {
 
   /** raft reports another leader or another role. @param leader 0n if there is none */
   onLeader(leader: bigint): void {
-    const { leadership, links, leaseKeeper, confirmations, proposals } = this.#d;
+    const { leadership, election, links, leaseKeeper, confirmations, proposals } = this.#d;
     const isNew = leadership.onLeader(leader);
     if (!leadership.isLeader) links.catchUp.dropAll(); // only a leader sends entries
-    leaseKeeper.onLeadership(leadership.isLeader); //     only a leader expires leases
+    leaseKeeper.onLeadership(leadership.isLeader, election.savedMs); // only a leader expires leases
     if (!isNew) return;
-    confirmations.onLeaderChanged(); //                   the old leader will not confirm them
+    confirmations.retry(); //                             the old leader will not confirm them
     proposals.retry(); //                                 those that waited for a leader
   }
 }

@@ -104,6 +104,11 @@ export class Leadership {
     return this.#staleLeader.onTick(this.#d.clock.now());
   }
 
+  /** This member is not certain of its leadership until `onConfirmed`. */
+  doubt(): void {
+    this.#staleLeader.doubt();
+  }
+
   /** A majority has confirmed this member's leadership, in a request sent after the doubt arose. */
   onConfirmed(): void {
     this.#staleLeader.onConfirmed();

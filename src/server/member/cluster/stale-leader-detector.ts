@@ -26,6 +26,10 @@ export class StaleLeaderDetector {
     return sinceLastMs;
   }
 
+  doubt(): void {
+    this.#mayBeStale = true;
+  }
+
   /** A majority has confirmed this member's leadership, in a request sent after the doubt arose. */
   onConfirmed(): void {
     this.#mayBeStale = false;

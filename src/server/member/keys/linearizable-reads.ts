@@ -173,17 +173,8 @@ export class LinearizableReads {
       .catch((error: unknown) => member.fail(error));
   }
 
-  onLeaderChanged(): void {
-    const current = this.#current;
-    if (current === undefined || current.index !== undefined) return;
-    this.#reject(
-      current,
-      new RequestError("SERVER_LEADER_CHANGED", "the leader changed before the read was confirmed"),
-    );
-  }
-
-  /** The leader has committed an entry of its own term, and only now can answer read index requests. */
-  onTermBegun(): void {
+  /** Asks again: there is a new leader, or it has committed an entry of its own term, and only now can answer. */
+  retry(): void {
     const current = this.#current;
     if (current !== undefined && current.index === undefined) this.#request(current);
   }

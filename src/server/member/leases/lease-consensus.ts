@@ -35,11 +35,11 @@ export class LeaseConsensus {
   /** Proposes the revocation of an expired lease, as root; resolves when it is applied. */
   async revoke(ID: bigint): Promise<void> {
     const { requests, current } = this.#d;
-    await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth));
+    await requests.request({ leaseRevoke: { ID } }, rootCaller(current.tables.auth), "this leader");
   }
 
   /** Proposes to store the remaining TTL of leases; resolves when it is applied. */
   async checkpoint(checkpoints: readonly LeaseCheckpoint[]): Promise<void> {
-    await this.#d.requests.request({ leaseCheckpoint: { checkpoints: [...checkpoints] } });
+    await this.#d.requests.request({ leaseCheckpoint: { checkpoints: [...checkpoints] } }, undefined, "this leader");
   }
 }

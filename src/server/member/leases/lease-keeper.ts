@@ -89,8 +89,8 @@ export class LeaseKeeper {
     return this.#d.current.tables.leases;
   }
 
-  /** This member has become the leader, or has lost leadership. */
-  onLeadership(isLeader: boolean): void {
+  /** This member has become the leader, or has lost leadership. @param earlyMs see `EarlyElection.savedMs` */
+  onLeadership(isLeader: boolean, earlyMs = 0): void {
     if (isLeader === this.#isPrimary) return;
     this.#isPrimary = isLeader;
     this.#due = [];
@@ -101,7 +101,7 @@ export class LeaseKeeper {
       this.#refuseWaiting("this member is no longer the leader");
       return;
     }
-    leases.promote(this.#options.extendMs);
+    leases.promote(this.#options.extendMs + earlyMs);
     this.#checkpointAt = this.#d.clock.now() + this.#options.checkpointMs;
     this.#timer = this.#d.clock.every(CHECK_INTERVAL_MS, () => void this.#checkExpired());
     void this.#promote(leases);

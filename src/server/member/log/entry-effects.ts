@@ -15,6 +15,7 @@ import type { Snapshotter } from "../snapshots/snapshotter.js";
 import { checkClusterVersion, checkDowngrade } from "../start/supported-versions.js";
 import type { ApplierEvents } from "../tables/applier.js";
 import type { CurrentTables } from "../tables/current-tables.js";
+import type { Proposals } from "./proposals.js";
 
 /** Passed to raft for a rejected configuration change: adds and removes no member. */
 const NO_CHANGE: ConfChange = { id: 0n, type: ConfChangeType.addNode, nodeId: NONE, context: EMPTY_BYTES };
@@ -28,6 +29,7 @@ export interface EntryEffectsDependencies {
   readonly current: CurrentTables;
   readonly links: PeerLinks;
   readonly ticks: Ticks;
+  readonly proposals: Proposals;
   readonly confirmations: LinearizableReads;
   readonly maintenance: MaintenanceRequests;
   readonly leaseKeeper: LeaseKeeper;
@@ -67,7 +69,8 @@ export class EntryEffects implements ApplierEvents {
   }
 
   onTermBegun(term: number): void {
-    this.#d.confirmations.onTermBegun();
+    this.#d.proposals.onTermBegun(term);
+    this.#d.confirmations.retry();
     this.#d.versions.onTermBegun(term);
   }
 

@@ -17,7 +17,7 @@ import type { Lifecycle } from "../lifecycle.js";
 import { encodeMembershipUpdate, type MembershipUpdate } from "./membership-requests.js";
 import type { MemberOptions } from "../options.js";
 import type { LocalIdentity } from "../../../storage/membership/peer-transport.js";
-import type { Answer, Proposals } from "./proposals.js";
+import type { Answer, Proposals, Scope } from "./proposals.js";
 import type { RequestIds } from "./request-ids.js";
 
 const NO_REQUEST = InternalRaftRequest.decode(EMPTY_BYTES);
@@ -50,13 +50,17 @@ export class LoggedRequests {
   }
 
   /** @param caller the user, whose permissions are checked when the entry is applied */
-  async request(fields: Partial<InternalRaftRequest>, { username, revision }: Caller = ANONYMOUS): Promise<Answer> {
+  async request(
+    fields: Partial<InternalRaftRequest>,
+    { username, revision }: Caller = ANONYMOUS,
+    scope?: Scope,
+  ): Promise<Answer> {
     this.assertAccepting(fields.leaseRevoke !== undefined);
     const id = this.#d.ids.next();
     const request = { ...NO_REQUEST, ...fields, header: { ID: bigintOf(id), username, authRevision: revision } };
     const data = InternalRaftRequest.encode(request).finish();
     this.#assertNotTooLarge(data);
-    return this.#propose(requestTypeOf(fields), id, data);
+    return this.#propose(requestTypeOf(fields), id, data, scope);
   }
 
   /** Proposes a request for the user of the call. */
@@ -86,13 +90,14 @@ export class LoggedRequests {
       update.kind === "attributes" ? "ClusterMemberAttrSet" : "ClusterVersionSet",
       id,
       encodeMembershipUpdate(bigintOf(id), update, this.#d.membership.clusterVersion),
+      update.kind === "attributes" ? "any leader" : "this leader",
     );
   }
 
-  #propose(type: string, id: RequestId, data: Uint8Array): Promise<Answer> {
+  #propose(type: string, id: RequestId, data: Uint8Array, scope: Scope | undefined): Promise<Answer> {
     const { proposals, times } = this.#d;
     return new Promise((resolve, reject) =>
-      proposals.proposeWithCallback(id, data, times.proposing(type, { resolve, reject })),
+      proposals.proposeWithCallback(id, data, times.proposing(type, { resolve, reject }), scope),
     );
   }
 

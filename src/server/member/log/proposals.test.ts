@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
 import { ConfChangeType } from "../../../base/proto/raft.js";
-import { RaftError } from "../../../raft/index.js";
+import { type BasicStatus, RaftError } from "../../../raft/index.js";
 import { RequestError } from "../errors.js";
 import { Proposals } from "./proposals.js";
 import { noMetrics } from "../metrics.js";
@@ -13,10 +13,17 @@ const TIMEOUT_MS = 100;
 function fixture(): {
   readonly proposals: Proposals;
   readonly given: string[];
-  readonly state: { now: number; hasLeader: boolean; accepts: boolean; scheduled: number; rejected: number };
+  readonly state: {
+    now: number;
+    hasLeader: boolean;
+    accepts: boolean;
+    term: number;
+    scheduled: number;
+    rejected: number;
+  };
 } {
   const given: string[] = [];
-  const state = { now: 0, hasLeader: true, accepts: true, scheduled: 0, rejected: 0 };
+  const state = { now: 0, hasLeader: true, accepts: true, term: 1, scheduled: 0, rejected: 0 };
   const accept = (what: string): void => {
     if (!state.accepts) {
       state.rejected++;
@@ -29,6 +36,7 @@ function fixture(): {
       proposeBatch: (datas) => {
         if (datas.length > 0) accept(datas.map((data) => `${data[0]}`).join(" "));
       },
+      basicStatus: () => ({ role: "leader", term: state.term }) as BasicStatus,
       proposeConfChange: () => accept("change"),
     },
     leadership: state,
@@ -163,4 +171,51 @@ test("a request whose ID has the lower half of a pending one fails at once, and 
   await assert.rejects(proposals.propose({ high: 1, low: 1 }, Uint8Array.of(9)), { code: "SERVER_TIMEOUT" });
   proposals.onOutcome({ high: 0, low: 1 }, { kind: "refused", error: new RequestError("SERVER_TIMEOUT", "its own") });
   await assert.rejects(pending, /its own/);
+});
+
+test("a request that a later term has passed by is proposed again, before newer ones", () => {
+  const { proposals, given, state } = fixture();
+  for (const byte of [1, 2, 3]) void propose(proposals, byte);
+  proposals.flush();
+  state.term = 2;
+  void propose(proposals, 4);
+  proposals.onTermBegun(1);
+  proposals.flush();
+  assert.deepEqual(given, ["1 2 3"], "the new leader may still commit them");
+  proposals.onOutcome({ high: 0, low: 2 }, { kind: "answer", response: undefined });
+  for (let times = 0; times < 2; times++) {
+    proposals.onTermBegun(2);
+    proposals.flush();
+  }
+  assert.deepEqual(given, ["1 2 3", "1 3 4"]);
+});
+
+test("a request that a snapshot may contain is not proposed again", async () => {
+  const { proposals, given, state } = fixture();
+  const answer = propose(proposals, 1);
+  proposals.flush();
+  proposals.onSnapshotInstalled();
+  proposals.onTermBegun(++state.term);
+  proposals.flush();
+  assert.deepEqual(given, ["1"]);
+  state.now = TIMEOUT_MS;
+  proposals.onTick();
+  await assert.rejects(answer, { code: "SERVER_TIMEOUT" });
+});
+
+test("a leader's own decision is not passed to the next leader, whether it was sent or not", async () => {
+  const { proposals, given, state } = fixture();
+  const decide = (low: number): Promise<void> => {
+    const answer = new Promise((resolve, reject) =>
+      proposals.proposeWithCallback({ high: 0, low }, Uint8Array.of(low), { resolve, reject }, "this leader"),
+    );
+    return assert.rejects(answer, { code: "SERVER_NOT_PRIMARY" });
+  };
+  const sent = decide(1);
+  proposals.flush();
+  const waiting = decide(2);
+  proposals.onTermBegun(++state.term);
+  proposals.flush();
+  await Promise.all([sent, waiting]);
+  assert.deepEqual(given, ["1"]);
 });

@@ -2,8 +2,13 @@
  * Proposals on their way to raft. Requests received during one turn of the event loop are passed to raft as one proposal with many entries, which
  * needs one append per follower and one response, not one per request.
  *
- * raft accepts proposals only while it knows a leader; until then they wait here, up to their timeout, as in etcd. An accepted proposal may still
- * be lost on the way to the leader. Its caller then gets a timeout error, and it is not proposed again, because it might already be in the log.
+ * raft accepts proposals only while it knows a leader; until then they wait here, up to their timeout, as in etcd.
+ *
+ * An accepted proposal can enter the log only in the term in which it was accepted (`bindsProposals`), and terms never decrease along the log. So
+ * if this member applies an entry of a later term without having seen the proposal, the proposal is lost for good, and is made again.
+ *
+ * Invariant: a request is applied at most once. Where its fate is not certain, because the term goes on or a snapshot has skipped entries, its caller
+ * gets a timeout. So does the caller of a configuration change, whose checks may be outdated.
  */
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
 import type { ConfChange } from "../../../base/proto/raft.js";
@@ -22,7 +27,7 @@ import type { RequestTimeouts } from "./request-timeouts.js";
 export type Answer = Outcome & { readonly kind: "answer" };
 
 export interface ProposalsDependencies {
-  readonly node: Pick<RawNode, "proposeBatch" | "proposeConfChange">;
+  readonly node: Pick<RawNode, "proposeBatch" | "proposeConfChange" | "basicStatus">;
   readonly clock: Pick<Clock, "now">;
   readonly metrics: Metrics;
   /** Without a leader raft drops every proposal, and logs a message each time. */
@@ -32,10 +37,16 @@ export interface ProposalsDependencies {
   readonly timeouts: Pick<RequestTimeouts, "ms" | "error">;
 }
 
+/** `this leader` is for decisions that another leader might not share, such as the expiry of a lease. */
+export type Scope = "any leader" | "this leader";
+
 /** The data of an entry, or a configuration change, with its caller. */
 interface Proposal {
+  readonly id: RequestId;
   readonly wait: Wait;
   readonly what: Uint8Array | ConfChange;
+  /** The only term in which it may be made; 0 for any. */
+  readonly onlyTerm: number;
 }
 
 /**
@@ -48,7 +59,10 @@ export class Proposals implements OutcomeReceiver {
   readonly #waiters: Waiters<Answer>;
   /** Proposals that raft has not accepted yet, oldest first. */
   #pending: Proposal[] = [];
-  /** raft has dropped the oldest one, and nothing has happened since that makes a retry worthwhile. */
+  /** Requests that raft has accepted in `#sentTerm`, oldest first. Some may have been answered. */
+  #sent: Proposal[] = [];
+  #sentTerm = 0;
+  /** raft has dropped the oldest pending one, and nothing has happened since that makes a retry worthwhile. */
   #isBlocked = false;
 
   constructor(d: ProposalsDependencies) {
@@ -67,8 +81,11 @@ export class Proposals implements OutcomeReceiver {
   }
 
   /** `propose` with a callback. */
-  proposeWithCallback(id: RequestId, data: Uint8Array, receiver: Receiver<Answer>): void {
-    this.#add(id, data, receiver);
+  proposeWithCallback(id: RequestId, data: Uint8Array, receiver: Receiver<Answer>, scope: Scope = "any leader"): void {
+    if (scope === "any leader") return this.#add(id, data, receiver);
+    const { role, term } = this.#d.node.basicStatus();
+    if (role === "leader") this.#add(id, data, receiver, term);
+    else receiver.reject(leaderChanged());
   }
 
   changeConfiguration(change: ConfChange): Promise<Answer> {
@@ -85,23 +102,56 @@ export class Proposals implements OutcomeReceiver {
     });
   }
 
-  #add(id: RequestId, what: Uint8Array | ConfChange, receiver: Receiver<Answer>): void {
+  #add(id: RequestId, what: Uint8Array | ConfChange, receiver: Receiver<Answer>, onlyTerm = 0): void {
     const wait = this.#waiters.wait(id, this.#d.clock.now(), receiver);
     if (wait === undefined) return;
-    this.#pending.push({ wait, what });
+    this.#pending.push({ id, wait, what, onlyTerm });
     this.#d.loop.schedule();
   }
 
   /** Passes the pending proposals to raft, in order, until it drops one. */
   flush(): void {
+    this.#forgetAnswered();
     if (!this.#d.leadership.hasLeader) this.#isBlocked = true;
+    if (this.#pending.length === 0 || this.#isBlocked) return;
+    const { term } = this.#d.node.basicStatus();
+    // Those of the earlier term may be lost, and must not overwrite what their clients have sent since.
+    if (term !== this.#sentTerm && this.#sent.length > 0) return;
+    this.#sentTerm = term;
+    for (const { id, onlyTerm } of this.#pending)
+      if (onlyTerm !== 0 && onlyTerm !== term) this.#waiters.refuse(id, leaderChanged());
     let accepted = 0;
     while (accepted < this.#pending.length && !this.#isBlocked) {
       const batch = this.#nextBatch(accepted);
       if (this.#tryPropose(batch)) accepted += batch.count;
       else this.#isBlocked = true;
     }
-    if (accepted > 0) this.#pending = this.#pending.slice(accepted);
+    for (const proposal of this.#pending.splice(0, accepted))
+      if (proposal.what instanceof Uint8Array) this.#sent.push(proposal);
+  }
+
+  /** Answers come in order, so this takes few steps. What follows a lost request is forgotten at the next tick. */
+  #forgetAnswered(): void {
+    const sent = this.#sent;
+    let count = 0;
+    while (count < sent.length && sent[count]!.wait.isSettled) count++;
+    if (count > 0) this.#sent = sent.slice(count);
+  }
+
+  /** An entry of this term was applied. */
+  onTermBegun(term: number): void {
+    if (term <= this.#sentTerm) return;
+    const lost = this.#sent.filter(({ wait }) => !wait.isSettled);
+    if (lost.length > 0) this.#d.metrics.count("walnut_proposals_repeated_total", lost.length);
+    this.#pending = [...lost, ...this.#pending];
+    this.#sent = [];
+    this.retry();
+  }
+
+  /** The snapshot may contain any request that was sent until now. */
+  onSnapshotInstalled(): void {
+    this.#sent = [];
+    this.retry();
   }
 
   /** Retries dropped proposals, after a leader was elected or some time has passed. */
@@ -149,12 +199,18 @@ export class Proposals implements OutcomeReceiver {
   onTick(): void {
     const expired = this.#waiters.expire(this.#d.clock.now());
     if (expired > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", expired);
+    this.#sent = this.#sent.filter(({ wait }) => !wait.isSettled);
     this.retry();
   }
 
   /** Rejects all pending and future callers. */
   close(error: RequestError): void {
     this.#pending = [];
+    this.#sent = [];
     this.#waiters.close(error);
   }
+}
+
+function leaderChanged(): RequestError {
+  return new RequestError("SERVER_NOT_PRIMARY", "the leader has changed; the request was not applied");
 }

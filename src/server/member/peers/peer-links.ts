@@ -40,14 +40,13 @@ export class PeerLinks {
   /** Limits the rate of missing entries to learners, so that they do not delay other members. */
   readonly catchUp: CatchUpThrottle;
   readonly notices: CommitNotices;
-  readonly #repeated: RepeatedAppends;
+  readonly repeated = new RepeatedAppends();
   #peers = NO_PEERS;
   #redirects: ReadonlyMap<bigint, readonly string[]> = new Map();
 
   constructor(d: PeerLinksDependencies) {
     this.#d = d;
     const { clock, membership, abstention } = d;
-    this.#repeated = new RepeatedAppends(() => clock.now());
     this.notices = new CommitNotices(clock, (messages) => this.catchUp.send(messages));
     this.catchUp = new CatchUpThrottle({
       clock,
@@ -70,7 +69,9 @@ export class PeerLinks {
   }
 
   send(all: readonly Message[]): void {
-    const messages = all.filter((message) => this.#repeated.maySend(message) && this.notices.maySend(message));
+    const messages = all
+      .map((message) => this.repeated.shorten(message))
+      .filter((message) => this.notices.maySend(message));
     if (messages.length === 0) return;
     const waitMs = this.#d.stall.recentWaitMs;
     this.catchUp.send(

@@ -6,6 +6,9 @@ import { type Message, MessageType } from "../../../base/proto/raft.js";
 import { RaftError, type RawNode } from "../../../raft/index.js";
 import type { Access } from "../access/access.js";
 import type { ClusterRequests } from "../cluster/cluster-requests.js";
+import type { EarlyElection } from "../cluster/early-election.js";
+import type { LeaderReach } from "../cluster/leader-reach.js";
+import { RepeatedProposals } from "./repeated-proposals.js";
 import type { Steering } from "../cluster/steering.js";
 import type { Abstention } from "../start/damaged-end.js";
 import { MemberError } from "../errors.js";
@@ -32,6 +35,8 @@ export interface PeerMessagesDependencies {
   readonly abstention: Abstention;
   readonly links: PeerLinks;
   readonly handover: Handover;
+  readonly election: EarlyElection;
+  readonly reach: LeaderReach;
   readonly steering: Steering;
   readonly exchange: SnapshotExchange;
   readonly access: Access;
@@ -44,6 +49,7 @@ export interface PeerMessagesDependencies {
 
 export class PeerMessages implements PeerReceiver {
   readonly #d: PeerMessagesDependencies;
+  readonly #proposals = new RepeatedProposals();
 
   constructor(d: PeerMessagesDependencies) {
     this.#d = d;
@@ -63,7 +69,9 @@ export class PeerMessages implements PeerReceiver {
     if (message.type === MessageType.heartbeatResponse && membership.member(message.from) !== undefined) {
       handover.onHeartbeatResponse(message);
       this.#d.steering.onHeartbeatResponse(message.from);
+      this.#d.reach.onHeartbeatResponse(message.from);
     }
+    if (message.type === MessageType.appendResponse && !message.reject) this.#d.links.repeated.onAccepted(message.from);
     if (message.type === MessageType.propose || message.type === MessageType.readIndex)
       this.#d.links.notices.onRequest(message.from);
     const why = invalidProposalReason(message);
@@ -74,6 +82,7 @@ export class PeerMessages implements PeerReceiver {
       });
       return;
     }
+    if (this.#proposals.isRepeated(message)) return;
     // Nothing was committed without the last voter, so entries that only a removed leader has must not cost it the election.
     const stepped = this.#isFromLastVoter(message) ? { ...message, logTerm: message.term } : message;
     this.#callRaft(() => node.step(stepped));
@@ -99,6 +108,10 @@ export class PeerMessages implements PeerReceiver {
   onUnreachable(id: bigint): void {
     this.#d.links.catchUp.drop(id);
     this.#callRaft(() => this.#d.node.reportUnreachable(id));
+  }
+
+  onGone(id: bigint): void {
+    this.#callRaft(() => this.#d.election.onPeerGone(id));
   }
 
   onSnapshotSent(id: bigint, delivered: boolean): void {

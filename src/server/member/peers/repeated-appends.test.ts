@@ -13,10 +13,10 @@ function append(to: bigint, index: number, bytes: number): Message {
   return makeMessage({ type: MessageType.append, from: 1n, to, term: 1, index, entries });
 }
 
-test("a large append is not repeated for each of many heartbeats; all other messages are sent", () => {
+test("the entries of a large append are repeated only after a response; all others are sent", () => {
   const clock = new SimClock();
   let sent = 0;
-  const peers: Partial<Peers> = { send: (messages) => void (sent += messages.length) };
+  const peers: Partial<Peers> = { send: (messages) => void (sent += messages[0]!.entries.length) };
   const links = new PeerLinks({
     local: { memberId: 1n, clusterId: 1n },
     transport: { connect: () => peers } as Partial<PeerTransport> as PeerTransport,
@@ -34,9 +34,9 @@ test("a large append is not repeated for each of many heartbeats; all other mess
     return sent;
   };
   const probe = (): Message => append(2n, 7, 500_000);
-  assert.equal(sentOfTen(probe), 2);
-  clock.advance(100);
-  assert.equal(sentOfTen(probe), 1, "it may have been lost");
+  assert.equal(sentOfTen(probe), 1);
+  links.repeated.onAccepted(2n);
+  assert.equal(sentOfTen(probe), 1, "they were lost");
   assert.equal(
     sentOfTen((count) => append(BigInt(3 + count), 7, 500_000)),
     10,

@@ -1,40 +1,36 @@
 /**
- * Drops large appends that were just sent to the same member.
+ * Sends the entries of a large append only once until its member responds.
  *
- * While a leader probes a member, raft repeats its append for each answer to a heartbeat, and each linearizable read causes a heartbeat. A member
- * that returns to a busy cluster would get the same 512 KiB hundreds of times a second, and read them all before the entries that it needs. If the
- * first one was lost, a later heartbeat repeats it.
+ * While a leader probes a member, raft repeats its append for each response to a heartbeat. On a slow link, or in a cluster with many reads, the
+ * copies would pile up ahead of the entries that the member needs. An append without entries probes just as well: if the first one was lost, the
+ * response to it makes raft send the entries again.
  */
 import { kibibytes } from "../../../base/units.js";
 import { MessageType, type Message } from "../../../base/proto/raft.js";
 
 /** Smaller appends cost little, and are repeated as raft wants. */
 const LARGE_BYTES = kibibytes(32);
-/** etcd's default heartbeat interval: a cluster without reads repeats an append that often. */
-const REPEAT_AFTER_MS = 100;
 
 export class RepeatedAppends {
-  readonly #now: () => number;
-  /** By receiver: the position of the last append with entries, and when it was last repeated. */
-  readonly #last = new Map<bigint, { term: number; index: number; repeatedAt: number }>();
+  /** By receiver: the position of the last append with entries; the index is -1 once the receiver has accepted an append. */
+  readonly #last = new Map<bigint, { term: number; index: number }>();
 
-  /** @param now monotonic milliseconds */
-  constructor(now: () => number) {
-    this.#now = now;
-  }
-
-  /** Call it once for each outgoing message, in order. */
-  maySend({ type, to, term, index, entries }: Message): boolean {
-    if (type !== MessageType.append || entries.length === 0) return true;
+  /** The message to send instead. Call it once for each outgoing message, in order. */
+  shorten(message: Message): Message {
+    const { type, to, term, index, entries } = message;
+    if (type !== MessageType.append || entries.length === 0) return message;
     const last = this.#last.get(to);
     if (last?.index !== index || last.term !== term) {
-      this.#last.set(to, { term, index, repeatedAt: -Infinity });
-      return true;
+      this.#last.set(to, { term, index });
+      return message;
     }
-    if (entries.reduce((bytes, { data }) => bytes + data.length, 0) < LARGE_BYTES) return true;
-    const now = this.#now();
-    if (now - last.repeatedAt < REPEAT_AFTER_MS) return false;
-    last.repeatedAt = now;
-    return true;
+    return entries.reduce((bytes, { data }) => bytes + data.length, 0) < LARGE_BYTES
+      ? message
+      : { ...message, entries: [] };
+  }
+
+  onAccepted(from: bigint): void {
+    const last = this.#last.get(from);
+    if (last !== undefined) last.index = -1;
   }
 }

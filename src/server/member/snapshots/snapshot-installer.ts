@@ -1,4 +1,5 @@
 /** Replaces this member's state with a snapshot received from the leader, and notifies the parts that depend on it. */
+import type { Proposals } from "../log/proposals.js";
 import { describeError } from "../../../base/errors.js";
 import type { Log } from "../../../base/platform/log.js";
 import type { Snapshot } from "../../../base/proto/raft.js";
@@ -21,6 +22,7 @@ export interface SnapshotInstallerDependencies {
   readonly membership: Membership;
   readonly snapshotter: Snapshotter;
   readonly links: PeerLinks;
+  readonly proposals: Proposals;
   readonly confirmations: LinearizableReads;
   readonly access: Access;
   readonly publication: Publication;
@@ -58,9 +60,10 @@ export class SnapshotInstaller {
 
   /** The entries that the snapshot replaces were never applied here, so this makes up for what they would have caused. */
   #onInstalled(index: number): void {
-    const { snapshotter, links, confirmations, access, publication, membership, ticks } = this.#d;
+    const { snapshotter, links, proposals, confirmations, access, publication, membership, ticks } = this.#d;
     snapshotter.onInstalled(index);
     links.sync();
+    proposals.onSnapshotInstalled();
     confirmations.onApplied();
     access.onApplied();
     publication.onSnapshotInstalled();

@@ -649,6 +649,8 @@ function makeNode(platform: Platform, options: MemberOptions, id: bigint, storag
     checkQuorum: true,
     preVote: options.preVote,
     countsReader: true,
+    bindsProposals: true,
+    yieldsInPreVote: true,
     readOnlyOption: options.leaseReads ? "lease-based" : "safe",
     log: raftLogger(platform.log),
     random: platform.random,

@@ -25,10 +25,31 @@ export function checkLeader(cluster: ClusterView): Outcome {
     seen: leaders.length === 0 ? "a member that has not answered" : namesOf(leaders),
     findings: [
       ...(leaders.length > 1 ? [severalLeaders(cluster, leaders)] : []),
+      ...cluster.answering.flatMap((member) => stuckEntries(cluster, member) ?? []),
       ...without.map((member) => isCutOff(cluster, member)),
     ],
     gaps,
   };
+}
+
+const STUCK_SECONDS_MIN = 2;
+/** The fault outlasts the step down: large writes through that member still fail. */
+const STEP_DOWN_SHOWN_SECONDS = 3_600;
+
+function stuckEntries(cluster: ClusterView, member: Answering): Problem | undefined {
+  const { stuckSeconds, steppedDownAt } = member.state.replication;
+  const name = nameOf(member);
+  const cause = "its heartbeats reach the other members, but its entries do not";
+  const advice = `Check that large packets pass from ${name} to the others, for example with ping -M do -s 1472. A wrong MTU is the usual cause`;
+  const common = { members: [member.id], steps: [step(advice)] };
+  if (stuckSeconds >= STUCK_SECONDS_MIN) {
+    const summary = `No write has succeeded for ${Math.round(stuckSeconds)} seconds. ${name} leads, and ${cause}.`;
+    return { ...common, code: "entries-stuck", severity: "critical", summary };
+  }
+  const ageSeconds = Date.parse(cluster.facts.time) / 1000 - steppedDownAt;
+  if (ageSeconds > STEP_DOWN_SHOWN_SECONDS) return undefined;
+  const summary = `${name} gave up the leadership within the last hour, because ${cause}.`;
+  return { ...common, code: "entries-were-stuck", severity: "warning", summary };
 }
 
 function severalLeaders(cluster: ClusterView, leaders: readonly Answering[]): Problem {

@@ -164,6 +164,10 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
     compactRevision: page?.value("etcd_debugging_mvcc_compact_revision") ?? null,
     alarms,
     isStalled,
+    replication: {
+      stuckSeconds: page?.value("walnut_replication_stuck_seconds") ?? 0,
+      steppedDownAt: page?.value("walnut_replication_step_down_timestamp_seconds") ?? 0,
+    },
     connectedPeers: page?.labelsSet("etcd_network_active_peers", "Remote") ?? [],
     disk: logSyncs === undefined || commits === undefined ? missing : { logSyncs, commits },
     hash,

@@ -64,6 +64,7 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     compactRevision: 300,
     alarms: [],
     isStalled: false,
+    replication: { stuckSeconds: 0, steppedDownAt: 0 },
     connectedPeers: [],
     disk: { logSyncs: histogram(1000), commits: histogram(1000) },
     hash: { value: 7, revision: 400, compactRevision: 300 },

@@ -29,8 +29,10 @@ export function parseMemberList(content: string, refuse: (why: string) => never)
     const [, host, clientPort = CLIENT_PORT, peerPort = PEER_PORT] = SHORT_PLACE.exec(place) ?? [];
     if (host === undefined) {
       const parsed = parsePeerUrls([place]);
-      const forms = place.includes("//") ? "" : "; without a scheme, write HOST or HOST:CLIENT_PORT:PEER_PORT";
-      return { name, url: "fault" in parsed ? refuse(parsed.fault + forms) : parsed.urls[0]! };
+      const forms =
+        "write HOST, or HOST:CLIENT_PORT:PEER_PORT with both ports, or a peer URL, whose scheme must be http or https";
+      if ("fault" in parsed && !place.includes("//")) refuse(`${JSON.stringify(pair.trim().slice(0, 100))}: ${forms}`);
+      return { name, url: "fault" in parsed ? refuse(parsed.fault) : parsed.urls[0]! };
     }
     if (clientPorts.has(name)) refuse(`it has ${name} twice; each member needs its own name`);
     const ports = [Number(clientPort), Number(peerPort)] as const;

@@ -7,6 +7,8 @@ export const COMMAND_ORGANIZATION = "walnut command";
 
 export interface SecurityPage {
   readonly isAuthEnabled: boolean;
+  /** The listen URLs for clients without TLS. */
+  readonly plainClientUrls: readonly string[];
   readonly client: PortSecurity;
   readonly peer: PortSecurity;
 }

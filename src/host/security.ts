@@ -1,6 +1,12 @@
 /** Tells the log and root which ports are open to the network, and which certificates are in use. */
 import type { Log } from "../base/platform/index.js";
-import { isOnNetwork, SECURITY_PATH, type PortCertificates, type SecurityPage } from "../base/security-page.js";
+import {
+  isOnNetwork,
+  SECURITY_PATH,
+  type PortCertificates,
+  type SecurityPage,
+  type UsedCertificate,
+} from "../base/security-page.js";
 import type { Tls } from "../net/tls/index.js";
 import { onlyGet, type PageHandler, refusalUnlessRoot } from "../server/api/index.js";
 import type { MemberServices } from "../server/member/index.js";
@@ -36,13 +42,24 @@ export function securityEndpoint(
   ports: () => Readonly<Record<"client" | "peer", ListeningPort>>,
 ): [path: string, PageHandler] {
   const certificates = ({ tls }: ListeningPort): PortCertificates => tls?.connections.report() ?? NO_CERTIFICATES;
+  // `walnut certificate` puts the user into the subject.
+  const isWithdrawn = ({ subject, authorityId }: UsedCertificate): boolean => {
+    const user = /^(?:CN|O)=([\w.@-]+)$/.exec(subject)?.[1];
+    return access.isEnabled && authorityId !== null && user !== undefined && access.hasUser?.(user) === false;
+  };
   const handler = onlyGet(async (request, isStranger: boolean) => {
     const refusal = await refusalUnlessRoot(access, request, isStranger);
     if (refusal !== undefined) return refusal;
     const { client, peer } = ports();
+    const { authorities, inUse } = certificates(client);
     const page: SecurityPage = {
       isAuthEnabled: access.isEnabled,
-      client: { ...certificates(client), openUrls: access.isEnabled ? [] : openUrls(client) },
+      plainClientUrls: client.urls.filter((url) => url.startsWith("http:")),
+      client: {
+        authorities,
+        inUse: inUse.filter((used) => !isWithdrawn(used)),
+        openUrls: access.isEnabled ? [] : openUrls(client),
+      },
       peer: { ...certificates(peer), openUrls: openUrls(peer) },
     };
     return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };

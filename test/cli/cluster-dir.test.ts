@@ -50,6 +50,11 @@ test("a member and the commands take their settings from the folder", async (t) 
     "cd m2; cp prod/peer-ca-key.pem prod/client-ca-key.pem; walnut --cluster-dir prod --name m1",
     /is not the key of an authority in/,
   );
+  await site.fails(
+    "cd m3; echo 'backup_url: x' >> prod/walnut.yml; walnut --cluster-dir prod --name m1",
+    /unknown key backup_url: .*backup-url/,
+  );
+  await site.fails("cd m3; : > prod/walnut.yml; walnut --cluster-dir prod --name m1", /it is incomplete/);
   await site.fails("cd m3; rm prod/walnut.yml; walnut --cluster-dir prod --name m1", /must be a complete copy/);
   for (const path of ["members", "walnut.yml"].map((name) => site.path("m1/prod", name)))
     writeFileSync(path, `\ufeff${readFileSync(path, "utf8").replaceAll("\n", "  # rack 2, left\r\n")}`, "utf16le");
@@ -71,7 +76,8 @@ test("a member and the commands take their settings from the folder", async (t) 
   await site.fails("walnut doctor --cluster-dir prod --fix", /name a data directory/);
 
   const certificate = "walnut certificate --cluster-dir prod";
-  await site.must(`${certificate} shop --read /shop/; chmod 640 shop/key.pem; ${certificate} shop --force`);
+  await site.must(`${certificate} shop --read /shop/; chmod 640 shop/key.pem`);
+  assert.match(await site.must(`${certificate} shop --force`), /It may read the prefix "\/shop\/"\./);
   assert.equal(statSync(site.path("shop/key.pem")).mode & 0o777, 0o640);
   for (const [words, error] of [
     ["shop", /shop is not empty/],

@@ -31,6 +31,8 @@ test("no write is lost when a member is wiped, both authorities are replaced, an
   await site.start("m2");
   assert.deepEqual(await site.findings(), []);
 
+  await site.must("walnut certificate gone --cluster-dir prod --role shop; walnut user delete gone --cluster-dir prod");
+  await connectAs(site, "gone"); // a withdrawn certificate holds nothing up
   await site.must(`cp -r shop old; ${authority("add")}`);
   await site.fails(authority("remove"), /the next one for prod is `walnut authority switch`/);
   site.copy(["m1", "m2"]);

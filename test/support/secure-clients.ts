@@ -100,7 +100,11 @@ export async function checkClients(t: TestContext, site: SecureSite): Promise<vo
     const add = "walnut certificate intern --cluster-dir prod --read /shop/ --force";
     const printed = /^ +walnut .*/m.exec(await site.must(add))![0];
     assert.match(await site.must(printed), /^\/shop\/a$/m);
-    await site.must("walnut user delete intern --cluster-dir prod");
+    const watching = site.shell(`${etcdctl("intern")} watch /shop/a --rev 1 > watched`);
+    await until(async () => (await site.shell("grep PUT watched")).code === 0, "the first event", PATIENTLY);
+    await site.must("walnut user delete intern --cluster-dir prod; walnut put /shop/a secret --cluster-dir prod");
+    assert.match((await watching).stderr, DENIED);
+    assert.doesNotMatch(await site.must("cat watched"), /secret/);
     await site.fails(add, /old certificates work again/);
     await site.fails(printed, DENIED);
   });

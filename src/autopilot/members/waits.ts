@@ -28,8 +28,8 @@ export function tlsWait(answers: readonly Answer[]): Wait | undefined {
   const cause = failed[0]!.tlsFailure!.replace(/current time \S+/, "the current time");
   return askFor(
     "peer-tls",
-    `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost. Check the clocks, and renew or ` +
-      "correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides",
+    `the connections to ${namesOf(failed)} fail because of a peer certificate (${cause}). No data is lost. Check the clocks. With --cluster-dir, all machines ` +
+      "need a current copy of the folder of one `walnut init`. Without it, renew or correct the files of --peer-cert-file, --peer-key-file and --peer-trusted-ca-file on both sides",
   );
 }
 

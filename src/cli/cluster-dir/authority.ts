@@ -101,6 +101,9 @@ function stepsAfter(step: Step, ports: readonly Port[], dir: string): string[] {
   const next = `\`walnut authority ${step === "add" ? "switch" : "remove"} --cluster-dir ${dir}\``;
   const steps = [
     "Copy the folder to each machine, and to your copy off the machines. The members need no restart.",
+    ...(step === "remove"
+      ? ["Delete each older copy. Members that start from one, also after a restore, trust the old certificates again."]
+      : []),
     ...(ports.includes("client") ? ofClients[step] : []),
     step === "remove" ? `Check the result with ${check}.` : `Run ${next}. ${check} says when that is safe.`,
   ];

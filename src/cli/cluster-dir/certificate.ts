@@ -27,12 +27,12 @@ export interface CertificateFlags extends Rights {
 }
 
 /** X.509 limits a common name to 64 characters, and clients separate the password from the name with a colon. */
-const USER_NAME = /^\w[\w.@+-]{0,63}$/;
+const USER_NAME = /^\w[\w.@-]{0,63}$/;
 
 /** @throws ClusterDirError, TlsError, or an error of the client; no file is changed then */
 export async function runCertificate(name: string, flags: CertificateFlags): Promise<void> {
   const folder = new ClusterDir(mustClusterDir(flags.clusterDir, cleanEnvironment()));
-  if (!USER_NAME.test(name)) refuse(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ + -`);
+  if (!USER_NAME.test(name)) refuse(`"${name}" cannot be a name: use up to 64 letters, digits and the signs _ . @ -`);
   if (name === MEMBER_NAME) refuse(`the certificates of members have the name ${MEMBER_NAME}: choose another`);
   const output = resolve(flags.output || name);
   if (flags.secret === undefined) await checkOutput(output, flags);
@@ -71,6 +71,7 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
       const until = summaryOfPem(cert).notAfter.slice(0, 10);
       print(
         `${user.isNew ? "Added" : "Kept"} the user ${name}. Its files are in ${output}, and are valid until ${until}.`,
+        `It may ${(await user.describeRights()).join(", and ") || "do nothing"}.`,
         "",
       );
       print(...usageLines(name, flags, globals.endpoints));

@@ -1,4 +1,6 @@
 /** The user of a client's certificate, and the role of the same name that has its permissions. A repeated command completes one that has failed. */
+import { equalBytes } from "../../base/bytes.js";
+import { quoteBytes } from "../../base/go-quote.js";
 import { AuthDefinition, authpb } from "../../base/proto/index.js";
 import { type Client, prefixEnd, RpcError } from "../../client/index.js";
 import { refuse } from "./layout.js";
@@ -79,8 +81,23 @@ export class ClientUser {
       const permType = authpb.Permission_Type[readwrite.includes(prefix) ? "READWRITE" : "READ"];
       await client.auth(methods.roleGrantPermission, { name, perm: { permType, key, rangeEnd: prefixEnd(key) } });
     }
-    for (const role of needsOwnRole ? [name, ...roles] : roles)
-      await client.auth(methods.userGrantRole, { user: name, role });
+    const { roles: present } = await client.auth(methods.userGet, { name });
+    for (const role of new Set(needsOwnRole ? [name, ...roles] : roles))
+      if (!present.includes(role)) await client.auth(methods.userGrantRole, { user: name, role });
+  }
+
+  /** All its permissions, also earlier ones. Each completes "it may …". */
+  async describeRights(): Promise<string[]> {
+    const { roles } = await this.#client.auth(methods.userGet, { name: this.#name });
+    if (roles.includes("root")) return ["do everything"];
+    const answers = await Promise.all(roles.map((role) => this.#client.auth(methods.roleGet, { role })));
+    return answers
+      .flatMap(({ perm }) => perm)
+      .map(({ permType, key, rangeEnd }) => {
+        const keys =
+          rangeEnd.length === 0 ? "the key" : equalBytes(rangeEnd, prefixEnd(key)) ? "the prefix" : "a range from";
+        return `${["read", "write", "read and write"][permType]} ${keys} ${quoteBytes(key)}`;
+      });
   }
 }
 

@@ -20,6 +20,17 @@ interface Settings {
 export function readConfiguration(folder: ClusterDir): Settings {
   const path = folder.pathOf(FILES.configuration);
   const { given, warnings } = parseConfigFile(decodeConfigText(folder.read(FILES.configuration), path), path);
+  // With a mistyped backup-url, members that have lost their disks would begin an empty cluster.
+  const unknown = warnings.find(({ fields }) => "key" in fields)?.fields;
+  if (unknown !== undefined) {
+    const advice = unknown["advice"] ?? "correct or remove it";
+    throw new ClusterDirError("CLUSTER_DIR_INVALID", `${path} has the unknown key ${unknown["key"]}: ${advice}`);
+  }
+  if (!given.has("initial-cluster-token"))
+    throw new ClusterDirError(
+      "CLUSTER_DIR_INVALID",
+      `${path} has no initial-cluster-token, so it is incomplete: copy the file again`,
+    );
   const placed = [...given].map(
     ([name, value]) => [name, name.endsWith("-file") ? resolve(folder.path, value) : value] as const,
   );

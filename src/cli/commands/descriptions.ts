@@ -159,7 +159,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   init: [
     "Write the folder from which a secure cluster starts",
     "walnut init prod m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --backup-url s3://bucket/prod",
-    "walnut init trial m1=localhost:2379 m2=localhost:22379 m3=localhost:32379",
+    "walnut init trial m1=localhost m2=localhost:22379:22380 m3=localhost:32379:32380",
   ],
   lease: ["Grant, renew, revoke or list leases"],
   "lease grant": ["Grant a lease with a time to live in seconds", "walnut lease grant 60"],

@@ -126,7 +126,10 @@ export function failureLines(error: unknown): { readonly lines: readonly string[
   const exitCode = exitCodeOf(error);
   const unreachable = unreachableIn(error);
   const reason = unreachable === undefined ? "" : ` (${unreachable.reason})`;
-  const next = nextStep(sentence)?.replace(/^no response in time/, (start) => start + reason);
+  const ofCertificate = `the server's certificate was rejected${reason}. Check --cacert or --cluster-dir, the host in --endpoints, and the clock`;
+  const next = reason.includes("x509: ")
+    ? ofCertificate
+    : nextStep(sentence)?.replace(/^no response in time/, (start) => start + reason);
   const isReported = error instanceof CommandFailure && error.isReported;
   const first = isReported ? [] : [`Error: ${sentence}`];
   return { lines: [...first, ...(next === undefined ? [] : [`walnut: ${next}`])], exitCode };

@@ -113,6 +113,8 @@ export interface AccessChecks {
   readonly isEnabled: boolean;
   /** The user of a token that is known here, for reports. It checks nothing, and does not renew the token. */
   userOfToken(token: string): string | undefined;
+  /** Whether this user exists. */
+  hasUser?(name: string): boolean;
   /** Any user. For granting leases, listing leases without keys, members and alarms. */
   requireUser(context: CallContext | undefined): Promise<void>;
   /** A user with the role root. */

@@ -87,6 +87,15 @@ export class Access implements AccessChecks, WatchPermissions {
     return this.#d.tokens.peek(token.startsWith(BEARER_PREFIX) ? token.slice(BEARER_PREFIX.length) : token);
   }
 
+  maybeUserOf({ token, commonName }: CallContext): string | undefined {
+    const name = token === undefined ? commonName : this.userOfToken(token);
+    return name !== undefined && this.hasUser(name) ? name : undefined;
+  }
+
+  hasUser(name: string): boolean {
+    return this.#d.current.tables.auth.user(name) !== undefined;
+  }
+
   /** @deprecated Use `usesCommonNames`. */
   takesCommonNames(): boolean {
     return this.usesCommonNames();

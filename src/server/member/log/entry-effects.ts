@@ -15,6 +15,7 @@ import type { Snapshotter } from "../snapshots/snapshotter.js";
 import { checkClusterVersion, checkDowngrade } from "../start/supported-versions.js";
 import type { ApplierEvents } from "../tables/applier.js";
 import type { CurrentTables } from "../tables/current-tables.js";
+import type { WatchStreams } from "../watches/watch-streams.js";
 import type { Proposals } from "./proposals.js";
 
 /** Passed to raft for a rejected configuration change: adds and removes no member. */
@@ -33,6 +34,7 @@ export interface EntryEffectsDependencies {
   readonly confirmations: LinearizableReads;
   readonly maintenance: MaintenanceRequests;
   readonly leaseKeeper: LeaseKeeper;
+  readonly watches: WatchStreams;
   readonly versions: ClusterVersionMonitor;
   readonly snapshotter: Snapshotter;
 }
@@ -72,6 +74,10 @@ export class EntryEffects implements ApplierEvents {
     this.#d.proposals.onTermBegun(term);
     this.#d.confirmations.retry();
     this.#d.versions.onTermBegun(term);
+  }
+
+  onUserDeleted(): void {
+    this.#d.watches.endForDeletedUsers(this.#d.current.tables.auth);
   }
 
   onQuotaExceeded(): void {

@@ -105,6 +105,7 @@ export interface ApplierEvents {
   onQuotaExceeded(): void;
   onLeaseGranted(seconds: number): void;
   onLeaseRevoked(id: bigint): void;
+  onUserDeleted?(): void;
   /** This member was removed from the cluster and must stop. */
   onRemoved(): void;
 }
@@ -457,6 +458,7 @@ export class Applier {
     if (request.alarm !== undefined) return { kind: "answer", response: this.#applyAlarm(request.alarm) };
     const caller = callerOf(request);
     const answer = auth.apply(request, caller, entry.index);
+    if (request.authUserDelete !== undefined) this.#events.onUserDeleted?.();
     if (answer !== undefined) return { kind: "answer", response: answer };
     this.#assertNotCorrupt();
     if (request.put !== undefined) return this.#mustApplyPut(request.put, caller);

@@ -27,6 +27,7 @@ import {
 import { equalOptions, type WatcherOptions } from "../../../storage/mvcc/watcher.js";
 import type { Clock, Random, Timer } from "../../../base/platform/index.js";
 import { BackgroundPacer } from "../../../base/platform/background-pacer.js";
+import { AuthError, type AuthTables } from "../../auth/index.js";
 import type { CallContext } from "../contract.js";
 import { RequestError } from "../errors.js";
 import type { Metrics } from "../metrics.js";
@@ -57,6 +58,8 @@ const JITTER = 0.1;
 export interface WatchPermissions {
   /** Throws or rejects with a coded error if the caller may not read the keys. */
   mayWatch(span: KeySpan, context: CallContext): void | Promise<void>;
+  /** The user of a call that was permitted, if it has one. */
+  maybeUserOf?(context: CallContext): string | undefined;
 }
 
 export interface WatchStreamsDependencies {
@@ -148,6 +151,15 @@ export class WatchStreams {
     return stream;
   }
 
+  /** Ends the streams of users that were deleted. etcd leaves them open, so that they receive changes for ever. */
+  endForDeletedUsers(auth: Pick<AuthTables, "isEnabled" | "user">): void {
+    if (!auth.isEnabled) return;
+    for (const stream of this.#streams) {
+      if (stream.user !== undefined && auth.user(stream.user) === undefined)
+        stream.end(new AuthError("AUTH_PERMISSION_DENIED", `the user ${stream.user} was deleted`));
+    }
+  }
+
   /** Ends all open and future streams. */
   close(error: RequestError): void {
     if (this.#closed !== undefined) return;
@@ -195,6 +207,8 @@ class Stream implements WatchStream, WatchReceiver {
   readonly #watchers: Watchers;
   readonly #context: CallContext;
   readonly #callbacks: StreamCallbacks;
+  /** Set with the first watcher. */
+  user: string | undefined;
   /** Called when the stream closes, if it requires a leader. */
   removeLossCallback: (() => void) | undefined;
   /** Watchers by ID: active ones, and ended ones with a compacted start revision that the client has not canceled yet. */
@@ -246,6 +260,7 @@ class Stream implements WatchStream, WatchReceiver {
   }
 
   #add(request: WatchCreation): void {
+    this.user ??= this.#callbacks.access.maybeUserOf?.(this.#context);
     if (this.#isClosed) return;
     let watcher: Watcher;
     try {

@@ -3,7 +3,7 @@ import { type ClusterView, counted } from "../cluster-view.js";
 import { type CertificateFacts, isKnown, securityOf, type Unknown } from "../facts.js";
 import type { Outcome, Problem } from "../finding.js";
 import { clientsInUse } from "./authorities.js";
-import { disabledAuthProblems, openPortProblems } from "./open-ports.js";
+import { unfinishedMoveProblems, openPortProblems } from "./open-ports.js";
 
 const DAY_MS = 24 * 3_600_000;
 const NOTICE_MS = 30 * DAY_MS;
@@ -40,7 +40,7 @@ function withUnlisted(cluster: ClusterView, outcome: Outcome): Outcome {
 
 function judge(cluster: ClusterView, port: "client" | "peer"): Outcome {
   const certificates = certificatesOf(cluster, port);
-  const open = [...openPortProblems(cluster, port), ...(port === "client" ? disabledAuthProblems(cluster) : [])];
+  const open = [...openPortProblems(cluster, port), ...(port === "client" ? unfinishedMoveProblems(cluster) : [])];
   if (certificates.length === 0) return { seen: "no TLS", findings: open };
   const ends = certificates.flatMap(({ validity }) => (isKnown(validity) ? [validity.notAfter] : [])).sort();
   return {

@@ -28,8 +28,24 @@ function openUrls(member: MemberFacts, port: "client" | "peer"): readonly string
   return [state.endpoint, ...clientUrls.filter((url) => url.startsWith("http:"))].filter(isOnNetwork);
 }
 
-/** The last step of a move to TLS is easily forgotten. */
-export function disabledAuthProblems(cluster: ClusterView): Problem[] {
+/** What is left to do for members that issue their certificates. The last steps of a move to TLS are easily forgotten. */
+export function unfinishedMoveProblems(cluster: ClusterView): Problem[] {
+  return [...cluster.facts.members.flatMap(plainPortProblems), ...disabledAuthProblems(cluster)];
+}
+
+function plainPortProblems(member: MemberFacts): Problem[] {
+  const page = securityOf(member);
+  if (page === undefined || page.client.authorities.length === 0 || page.plainClientUrls.length === 0) return [];
+  const summary = `${namesOf([member])} also serves clients without TLS and without a certificate, at ${page.plainClientUrls.join(", ")}.`;
+  const steps = [
+    step(
+      "Unless that is intended, remove --allow-http, --listen-client-urls or their variables, and restart the member",
+    ),
+  ];
+  return [{ code: "client-port-plain", severity: "note", members: [member.id], summary, steps }];
+}
+
+function disabledAuthProblems(cluster: ClusterView): Problem[] {
   const pages = cluster.facts.members.flatMap((member) => securityOf(member) ?? []);
   if (!pages.some(({ isAuthEnabled, client }) => !isAuthEnabled && client.authorities.length > 0)) return [];
   const commands = [

@@ -7,8 +7,10 @@ const text = (value: unknown): string => textOf(value) ?? "";
 
 /** Null for any other page, such as that of a proxy. */
 export function parseSecurityPage(body: string): SecurityPage | null {
-  const { isAuthEnabled, client, peer } = fieldsOf(parseJson(body));
-  return typeof isAuthEnabled === "boolean" ? { isAuthEnabled, client: portOf(client), peer: portOf(peer) } : null;
+  const { isAuthEnabled, plainClientUrls, client, peer } = fieldsOf(parseJson(body));
+  return typeof isAuthEnabled === "boolean"
+    ? { isAuthEnabled, plainClientUrls: listOf(plainClientUrls).map(text), client: portOf(client), peer: portOf(peer) }
+    : null;
 }
 
 function portOf(value: unknown): PortSecurity {

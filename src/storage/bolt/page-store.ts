@@ -25,7 +25,7 @@ import { compareKeysAt, damage, parseHeader, parsePage, type Page, type PageOrig
 import { PageTable } from "./page-table.js";
 import { ReadAhead } from "./read-ahead.js";
 
-/** Limit of the pages that the clock's hand passes for one added page. */
+/** Limit of the pages that the clock's hand passes for one added page, and for each of its overflow pages. */
 const EVICTION_STEPS_MAX = 256;
 /** Largest buffer that is kept for lent pages. */
 const LENT_BYTES_MAX = 256 * 1024;
@@ -240,13 +240,13 @@ export class PageStore {
     if (old !== undefined) this.#bytes -= old.span * this.pageSize;
     pages.set(id, page);
     this.#bytes += page.span * this.pageSize;
-    if (this.#bytes > this.#budgetBytes) this.#evict(id);
+    if (this.#bytes > this.#budgetBytes) this.#evict(id, page.span);
   }
 
   /** Moves the clock's hand until the limit is met, but only a limited distance: pinned pages may exceed it for a while. */
-  #evict(spared: number): void {
+  #evict(spared: number, span: number): void {
     const pages = this.#pages;
-    for (let steps = EVICTION_STEPS_MAX; steps > 0 && this.#bytes > this.#budgetBytes; steps--) {
+    for (let steps = EVICTION_STEPS_MAX * span; steps > 0 && this.#bytes > this.#budgetBytes; steps--) {
       if (this.#hand >= pages.end) this.#hand = 0;
       const id = this.#hand++;
       const page = pages.get(id);

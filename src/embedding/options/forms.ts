@@ -62,6 +62,7 @@ const MEMBER: TableOf<Omit<MemberOptions, "advertiseClientUrls">> = {
   catchUpEntries: "number",
   keptEntryBytes: "number",
   snapshotBytes: "number",
+  workBytes: "number",
   cacheBytes: "number",
   snapshotsKept: "number",
   segmentsKept: "number",

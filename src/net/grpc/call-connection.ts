@@ -4,6 +4,9 @@ import type { DeadlineWheel } from "./deadline-wheel.js";
 import type { GzipQueue } from "./gzip-queue.js";
 import type { CallMeter, CallObserver, ClientSecurity, ConnectionMeters, ErrorMapper, Traffic } from "./handler.js";
 import type { RepeatableMemory } from "./repeatable-messages.js";
+import type { WorkMemory } from "../../base/platform/work-memory.js";
+import type { LogFields } from "../../base/platform/log.js";
+import type { LimitKind } from "./limit-log.js";
 
 /** An HTTP/2 stream, whatever data the connection attaches to it. */
 export type CallStream = Http2Stream<unknown>;
@@ -42,6 +45,10 @@ export interface CallConnection<Call> extends StreamConnection {
   readonly traffic: Traffic;
   readonly gzipQueue: GzipQueue;
   readonly repeatableMemory: RepeatableMemory;
+  /** Undefined without a memory limit. */
+  readonly memory: WorkMemory | undefined;
+  /** Logs that a limit has ended a call. */
+  report(kind: LimitKind, fields: LogFields): void;
   /** Whether too much data waits for the client, so that this method should generate no more. */
   isCongested(path: string): boolean;
   /** Calls `onDrain` of a call when its method is no longer congested. */
@@ -51,8 +58,8 @@ export interface CallConnection<Call> extends StreamConnection {
   sendOnDemand(stream: CallStream, body: BodyOnDemand): void;
   /** Continues a stream whose data on demand was missing. */
   resumeStream(stream: CallStream): void;
-  /** The approximate time: read once per turn of the event loop. */
-  timeOfTurn(): number;
+  /** The exact time, unlike `now`. */
+  readClock(): number;
   answer(
     stream: CallStream,
     head: OutgoingFields,
@@ -62,13 +69,8 @@ export interface CallConnection<Call> extends StreamConnection {
   ): void;
   /** Lets the meter of a call with a large answer decide when the queued data is sent, until little is left. */
   sendInTurnsOf(meter: CallMeter): void;
-  answerInParts(
-    stream: CallStream,
-    head: OutgoingFields,
-    prefix: Uint8Array,
-    body: BodyInParts,
-    trailers: OutgoingFields,
-  ): void;
+  /** Queues a message that is generated while it is sent. Only `finish` may follow it before the drain event. */
+  sendInParts(stream: CallStream, prefix: Uint8Array, body: BodyInParts): void;
   /** Counts a closed stream as open until `release`. */
   hold(stream: CallStream): void;
   release(stream: CallStream): void;

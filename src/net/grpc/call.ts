@@ -30,6 +30,11 @@ import type {
 import { framed, RepeatableMessages, type RepeatableStream, sizeOf } from "./repeatable-messages.js";
 import type { Route } from "./route.js";
 import { GrpcError, GrpcStatus } from "./status.js";
+import type { Room } from "../../base/platform/byte-budget.js";
+import { describeError } from "../../base/errors.js";
+import { SMALL_REQUEST_BYTES, SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.js";
+import { joinParts } from "./handler.js";
+import { OutgoingParts } from "./outgoing-parts.js";
 
 const NO_BYTES = new Uint8Array(0);
 const OK_TRAILERS = OutgoingFields.constant(["grpc-status", "0"]);
@@ -41,6 +46,9 @@ const sharedBeginning = new Uint8Array(256);
 /** Reasons of aborted signals. Created once, because collecting a stack trace is expensive and useless here. */
 const CALL_ENDED = new Error("the call has ended");
 const CLIENT_DISCONNECTED = new Error("the client has disconnected");
+
+/** Under a memory limit, a stream queues only this much of a large message that can be generated again. */
+const QUEUED_REPEATABLE_BYTES = 16 * 1024;
 
 type CallState =
   | "running" //
@@ -74,6 +82,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** Bytes granted from the connection's budget for large messages, and whether a grant was requested. */
   granted = 0;
   #asksGrant = false;
+  /** Under a memory limit: the room of a large request until its handler is done, or of an answer while it is compressed. */
+  #room: Room | undefined = undefined;
   /** Bytes of an incomplete or waiting request beside those. */
   requestBytes = 0;
   /** The request, while it is held back. */
@@ -83,7 +93,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** Whether it counts for `runningCallsMax`. */
   #isCounted = false;
   /** When the headers were received. */
-  readonly #began: number;
+  readonly receivedAt: number;
   /** Since when the client has to send a message or to read the answer; `Infinity` if it has to do neither. */
   waitsSince: number;
   #meter: CallMeter | undefined = undefined;
@@ -103,7 +113,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     this.#stream = stream;
     this.#fields = fields;
     this.#route = route;
-    this.#began = now;
+    this.receivedAt = now;
     this.waitsSince = now;
   }
 
@@ -139,6 +149,10 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   get hasLargeAnswers(): boolean {
     const handler = this.#route.handler!;
     return handler.kind !== "bidirectional" && handler.hasLargeAnswers === true;
+  }
+  /** Whether the client cannot send the rest of its request, because of the memory limit. */
+  get waitsForMemory(): boolean {
+    return this.#asksGrant && this.#connection.memory !== undefined;
   }
   get timeoutMs(): number | undefined {
     return this.#route.timeoutMs;
@@ -196,13 +210,14 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
       // A request that is held back keeps its grant, so that the client cannot send many more.
       if (this.parkedRequest === undefined) this.#connection.releaseGrant(this);
     });
+    this.#room?.onProgress(end - start);
     try {
       this.#deframer.push(bytes, start, end);
     } catch (error) {
       this.refuse(error);
       return;
     }
-    if (this.#state === "running" && this.parkedRequest === undefined && this.granted === 0) {
+    if (this.#state === "running" && this.parkedRequest === undefined && (this.granted === 0 || this.#asksGrant)) {
       this.#connection.holdRequest(this, this.#deframer.gatheredBytes);
     }
     if (ended) this.#endInput();
@@ -214,8 +229,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
    * window.
    */
   #allowMore(): void {
-    const deframer = this.#deframer!;
     if (!this.#isReading) return;
+    const deframer = this.#deframer!;
     const waits = deframer.midMessage || (this.#route.handler!.kind !== "bidirectional" && !this.#hasRequest);
     this.waitsSince = waits ? this.#connection.now : Infinity;
     const window = this.#stream.receiveWindow;
@@ -231,6 +246,42 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   /** Called when the connection has memory for the rest of a large message. */
   onGrant(): void {
+    const deframer = this.#deframer;
+    if (deframer === undefined || this.#hasRequest || !this.#needsRoom) return this.#allowRest();
+    this.#withRoom(deframer.gatheredBytes + deframer.missingBytes, () => {
+      this.waitsSince = this.#connection.now;
+      deframer.reserve();
+      this.#allowRest();
+    });
+  }
+
+  get #needsRoom(): boolean {
+    return this.#connection.memory !== undefined && this.hasLargeAnswers;
+  }
+
+  /** Continues when the budget has room for the request. Until its handler runs, a stalled client loses that room. */
+  #withRoom(bytes: number, then: () => void): void {
+    this.#releaseRoom();
+    const room = (this.#room = this.#connection.memory!.requests.roomFor(this.peer));
+    const proceed = (): void => {
+      if (this.#room !== room) return;
+      room.watchClient(() => {
+        this.#connection.report("stalled", { method: this.path });
+        this.reject();
+      });
+      then();
+    };
+    const wait = room.take(bytes);
+    if (wait === undefined) proceed();
+    else void wait.then(proceed);
+  }
+
+  #releaseRoom(): void {
+    this.#room?.release();
+    this.#room = undefined;
+  }
+
+  #allowRest(): void {
     this.#asksGrant = false;
     this.#connection.allow(this.#stream, (this.#deframer?.missingBytes ?? 0) - this.#stream.receiveWindow);
   }
@@ -310,13 +361,24 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   #takeRequest(message: Uint8Array): void {
     this.#hasRequest = true;
     this.waitsSince = Infinity;
-    this.#connection.admit(this, message);
+    if (message.length > SMALL_REQUEST_BYTES && this.#needsRoom) this.#admitLarge(message);
+    else this.#connection.admit(this, message);
+  }
+
+  /** A request has no room yet if it fitted into the stream's window, and too little if it was compressed. */
+  #admitLarge(message: Uint8Array): void {
+    if (this.#room !== undefined && !this.#asksGrant && !this.#route.gzip) return this.#connection.admit(this, message);
+    this.#withRoom(message.length, () => this.#connection.admit(this, message));
+    if (this.#room?.isWaiting !== true) return;
+    this.parkedRequest = message;
+    this.#connection.holdRequest(this, message.length);
   }
 
   /** Calls the handler with the single request. */
   runRequest(request: Uint8Array): void {
     if (this.#state !== "running") return;
     if (this.parkedRequest !== undefined || this.requestBytes > 0) this.#releaseRequest();
+    this.#room?.unwatchClient();
     this.#isCounted = this.hasLargeAnswers;
     if (this.#isCounted) this.#connection.countRunning(this.path, 1);
     const handler = this.#route.handler!;
@@ -331,7 +393,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
       return;
     }
     this.#connection.reset(this.#stream, ErrorCode.refusedStream);
-    this.abort();
+    this.abort(GrpcStatus.unavailable);
   }
 
   #releaseRequest(): void {
@@ -353,7 +415,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
       const answer = handle(request, this);
       if (answer instanceof Promise) this.#awaitAnswer(answer);
       else if (answer !== undefined) this.#answer(answer);
-      else if (this.#state === "running") this.#answersLater = true;
+      else if (this.#state === "running" && !this.#headSent) this.#answersLater = true;
     } catch (error) {
       this.refuse(error);
     }
@@ -374,30 +436,77 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   answerInParts(message: MessageInParts): void {
     if (this.#answersLater) this.#settle();
-    if (this.#state !== "running") return;
-    this.#countSent(message.size);
-    if (this.#route.gzip) {
-      this.#sendCompressed((then) => this.#connection.gzipQueue.compressParts(message, then));
-      this.#end(OK_TRAILERS, GrpcStatus.ok);
-      return;
-    }
-    this.#headSent = true;
-    this.#close(GrpcStatus.ok);
-    writePrefix(sharedPrefix, message.size, false);
-    const { meter } = this;
-    if (meter !== undefined) this.#connection.sendInTurnsOf(meter);
-    this.#connection.answerInParts(this.#stream, this.#route.head, sharedPrefix, message, OK_TRAILERS);
+    const { room, size } = message;
+    if (this.#state !== "running") return room?.release();
+    if (!this.#compresses(message)) return this.#answerInParts(message);
+    this.#releaseRoom();
+    this.#sendHead();
+    this.#room = room;
+    this.#compressParts(message, (compressed) => {
+      this.#room = undefined;
+      this.#answerInParts(compressed, size);
+    });
+  }
+
+  /** @param plainBytes the size before the compression, if the message is compressed */
+  #answerInParts(message: MessageInParts, plainBytes?: number): void {
+    const { room } = message;
+    this.#close(GrpcStatus.ok, true);
+    this.#sendParts(message, plainBytes, (status) => {
+      room?.release();
+      this.meter?.onEnded(status, this.#connection.readClock() - this.receivedAt);
+    });
+    this.#connection.finish(this.#stream, OK_TRAILERS);
     this.#connection.ended(this);
+  }
+
+  /** A compressed message is in memory as a whole. Without room for that it is sent as it is, which gRPC allows on any stream. */
+  #compresses({ size, room }: MessageInParts): boolean {
+    return this.#route.gzip && (room === undefined || room.tryKeep(size));
+  }
+
+  /** @param then not called if the call has ended meanwhile */
+  #compressParts(message: MessageInParts, then: (compressed: MessageInParts) => void): void {
+    const { room } = message;
+    const onCompressed = (bytes: Uint8Array): void => {
+      if (this.#state === "running") then({ size: bytes.length, parts: () => [bytes], room });
+    };
+    // Parts that may fail are read here, where the call can still end with their error.
+    if (room === undefined) this.#connection.gzipQueue.compressParts(message, onCompressed);
+    else this.#connection.gzipQueue.compress(joinParts(message), onCompressed);
+  }
+
+  /** Sends a message in the client's turns. @param plainBytes the size before the compression, if it is compressed */
+  #sendParts(message: MessageInParts, plainBytes?: number, onEnded?: (status: number) => void): void {
+    const connection = this.#connection;
+    const { meter, path: method } = this;
+    const parts = new OutgoingParts(message, {
+      onStalled: () => {
+        connection.report("stalled", { method });
+        connection.reset(this.#stream, ErrorCode.enhanceYourCalm);
+      },
+      onFailed: (error) => connection.report("lost", { method, error: describeError(error) }),
+      onEnded: (status, sentBytes) => {
+        this.#countSent(status === GrpcStatus.ok ? (plainBytes ?? sentBytes) : sentBytes);
+        if (onEnded !== undefined) onEnded(status);
+        else if (status !== GrpcStatus.ok) this.abort(status);
+      },
+    });
+    this.#sendHead();
+    if (meter !== undefined) connection.sendInTurnsOf(meter);
+    writePrefix(sharedPrefix, message.size, plainBytes !== undefined);
+    connection.sendInParts(this.#stream, sharedPrefix, parts);
   }
 
   #settle(): void {
     this.#answersLater = false;
+    this.#releaseRoom();
     if (this.#isHeld) this.#connection.release(this.#stream);
   }
 
-  /** The call ends while its handler is still running. */
+  /** The call ends. A handler that is still running keeps its stream and its room. */
   #leaveHandler(): void {
-    if (!this.#answersLater) return;
+    if (!this.#answersLater) return this.#releaseRoom();
     this.#isHeld = true;
     this.#connection.hold(this.#stream);
   }
@@ -429,7 +538,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
         if (this.#state !== "running") break;
         counters?.sent.add(1);
         this.#endCount();
-        if (!this.send(message)) await this.#drained();
+        this.#releaseRoom();
+        if (!this.#sendNext(message)) await this.#drained();
       }
       this.#settle();
       if (this.#state !== "running") return;
@@ -439,6 +549,14 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
       this.#settle();
       this.refuse(error);
     }
+  }
+
+  #sendNext(message: Uint8Array | MessageInParts): boolean {
+    if (message instanceof Uint8Array) return this.send(message);
+    if (this.#compresses(message))
+      this.#compressParts(message, (compressed) => this.#sendParts(compressed, message.size));
+    else this.#sendParts(message);
+    return false;
   }
 
   /** Resolves when more can be written, or the call has ended. */
@@ -556,7 +674,10 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
 
   mayQueue(bytes: number): boolean {
     // The size of compressed messages is not known yet, and none may overtake them.
-    if (this.#route.gzip) return this.#compressing > 0 || this.#connection.hasSlack(this.path, 0);
+    if (this.#compressing > 0) return true;
+    const isLarge = bytes > QUEUED_REPEATABLE_BYTES && this.#stream.queuedBytes + bytes > SMALL_RESPONSE_BYTES;
+    if (isLarge && this.#connection.memory !== undefined) return false;
+    if (this.#route.gzip) return this.#connection.hasSlack(this.path, 0);
     return bytes <= this.#windowLeft || this.#connection.hasSlack(this.path, bytes);
   }
 
@@ -571,7 +692,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     for (const pieces of messages) this.#countSent(sizeOf(pieces));
     const pieces = framed(messages);
     // Fill the window in any case: only a client that reads on causes the messages to be generated again.
-    const sent = Math.max(0, Math.min(this.#windowLeft, sizeOf(pieces)));
+    const sentMax = this.#connection.memory === undefined ? Infinity : QUEUED_REPEATABLE_BYTES;
+    const sent = Math.max(0, Math.min(this.#windowLeft, sentMax, sizeOf(pieces)));
     let left = sent;
     let more = false;
     for (const piece of pieces) {
@@ -596,7 +718,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** No status can follow an incomplete message. After this code, etcd's clients resume on a new stream. */
   onLost(): void {
     this.#connection.reset(this.#stream, ErrorCode.internalError);
-    this.abort();
+    this.abort(GrpcStatus.internal);
   }
 
   #countSent(bytes: number): void {
@@ -656,7 +778,8 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     else finish();
   }
 
-  #close(status: number): void {
+  /** @param isSending whether an answer in parts follows, at whose end the meter is told */
+  #close(status: number, isSending = false): void {
     this.#state = "ended";
     this.#inbox = undefined;
     this.waitsSince = this.#connection.now;
@@ -664,7 +787,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     this.#releaseRequest();
     this.#endCount();
     this.#wakeDrained();
-    this.#observeEnd(status);
+    this.#observeEnd(status, isSending);
     this.#signalAbort(CALL_ENDED);
     this.#messages?.closed();
   }
@@ -676,7 +799,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   }
 
   /** The client has disconnected or is being disconnected: nothing more is sent. */
-  abort(): void {
+  abort(status: number = GrpcStatus.cancelled): void {
     this.#connection.wheel.cancel(this);
     if (this.#state !== "running") return;
     this.#state = "aborted";
@@ -687,7 +810,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     this.#releaseRequest();
     this.#endCount();
     this.#wakeDrained();
-    this.#observeEnd(GrpcStatus.cancelled);
+    this.#observeEnd(status);
     this.#messages?.closed();
   }
 
@@ -697,13 +820,13 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     waiting?.();
   }
 
-  #observeEnd(status: number): void {
+  #observeEnd(status: number, isSending = false): void {
     const { handler } = this.#route;
     const { observer, meters } = this.#connection;
     if (handler === undefined || (observer === undefined && meters === undefined)) return;
-    const tookMs = this.#connection.timeOfTurn() - this.#began;
+    const tookMs = this.#connection.readClock() - this.receivedAt;
     observer?.ended(this.path, handler.kind, status, tookMs, this.peer);
-    if (meters === undefined) return;
+    if (meters === undefined || isSending) return;
     if (status !== GrpcStatus.ok || this.#meter !== undefined) this.meter!.onEnded(status, tookMs);
     else {
       const bytes = (this.#unmeteredRequest?.length ?? 0) + this.#unmeteredSentBytes;

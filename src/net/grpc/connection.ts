@@ -43,11 +43,13 @@ import type {
 } from "./handler.js";
 import type { GrpcLimits } from "./limits.js";
 import { HttpCall, type HttpCallHandler } from "./http-call.js";
-import type { LimitLog } from "./limit-log.js";
+import type { LimitKind, LimitLog } from "./limit-log.js";
 import { RepeatableMemory } from "./repeatable-messages.js";
 import type { Router } from "./route.js";
 import { GrpcError, GrpcStatus } from "./status.js";
 import { excessOf } from "./unread-streams.js";
+import { SMALL_REQUEST_BYTES, type WorkMemory } from "../../base/platform/work-memory.js";
+import type { LogFields } from "../../base/platform/log.js";
 
 /** The call of a stream. */
 export type ConnectionCall = ServerCall | HttpCall;
@@ -70,9 +72,10 @@ export interface ConnectionHost {
   readonly plain: HttpCallService | undefined;
   readonly buffers: BufferPool;
   readonly fieldMemory: HeaderMemory;
+  /** Both are undefined without a memory limit. */
+  readonly memory: WorkMemory | undefined;
+  readonly repeatableMemory: RepeatableMemory | undefined;
   now(): number;
-  /** The time of this turn of the event loop: the clock is read once per turn. */
-  timeOfTurn(): number;
   /** Size of received and sent messages. */
   readonly traffic: Traffic;
   /** Calls `flush` at the end of the turn. */
@@ -220,7 +223,13 @@ export class GrpcConnection
     return (this.#gzipQueue ??= new GzipQueue());
   }
   get repeatableMemory(): RepeatableMemory {
-    return (this.#repeatableMemory ??= new RepeatableMemory(this.#host.limits.repeatableBytesMax));
+    return (
+      this.#host.repeatableMemory ??
+      (this.#repeatableMemory ??= new RepeatableMemory(this.#host.limits.repeatableBytesMax))
+    );
+  }
+  get memory(): WorkMemory | undefined {
+    return this.#host.memory;
   }
   get callCount(): number {
     return this.#http2.streamCount;
@@ -254,14 +263,8 @@ export class GrpcConnection
   sendInTurnsOf(meter: CallMeter): void {
     this.#largeSender = meter;
   }
-  answerInParts(
-    stream: Http2Stream<ConnectionCall>,
-    head: OutgoingFields,
-    prefix: Uint8Array,
-    body: BodyInParts,
-    trailers: OutgoingFields,
-  ): void {
-    this.#http2.answerInParts(stream, head, prefix, body, trailers);
+  sendInParts(stream: Http2Stream<ConnectionCall>, prefix: Uint8Array, body: BodyInParts): void {
+    this.#http2.sendInParts(stream, prefix, body);
     this.flushSoon();
   }
   respond(stream: Http2Stream<ConnectionCall>, head: OutgoingFields): void {
@@ -344,6 +347,15 @@ export class GrpcConnection
       call.reject();
       return;
     }
+    const { memory } = this.#host;
+    if (memory !== undefined) {
+      if (more > 0 && bytes > SMALL_REQUEST_BYTES && !memory.mayWait(this.#requestBytes)) {
+        this.report("waiting", { "limit-bytes": memory.waitingBytesMax });
+        call.reject();
+        return;
+      }
+      memory.waitingBytes += more;
+    }
     this.#requestBytes += more;
     call.requestBytes = bytes;
   }
@@ -375,9 +387,12 @@ export class GrpcConnection
     }
   }
 
-  /** The approximate time: read once per turn of the event loop. */
-  timeOfTurn(): number {
-    return this.#receiving ? this.now : this.#host.timeOfTurn();
+  readClock(): number {
+    return this.#host.now();
+  }
+
+  report(kind: LimitKind, fields: LogFields): void {
+    this.#host.limitLog.report(kind, this.peer, this.now, fields);
   }
 
   // ---- Input.
@@ -762,7 +777,8 @@ export class GrpcConnection
       if (call === undefined || stream.closed) continue;
       const waited = now - call.waitsSince;
       if (call.isRunning && waited >= requestStallMs) {
-        call.refuse(new GrpcError(GrpcStatus.cancelled, "the request was not received in time"));
+        if (call instanceof ServerCall && call.waitsForMemory) call.reject();
+        else call.refuse(new GrpcError(GrpcStatus.cancelled, "the request was not received in time"));
       } else if (!call.isRunning && waited >= answerStallMs) {
         if (stream.heldBytes > 0 && stream.idleSweeps * sweepMs < answerStallMs) continue;
         // The client does not read the answer; or has read it, but never ended its own side.

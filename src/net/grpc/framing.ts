@@ -133,9 +133,16 @@ export class Deframer {
     return at + count;
   }
 
+  /** Allocates all of the current message, when there is memory for it. */
+  reserve(): void {
+    if (this.hasPrefix) this.#grow(this.#size);
+  }
+
   #grow(needed: number): void {
     if (needed <= this.#message.length) return;
-    const grown = new Uint8Array(Math.min(this.#size, Math.max(needed * 2, this.#firstBufferBytes)));
+    const grown = new Uint8Array(
+      Math.min(this.#size, Math.max(2 ** Math.ceil(Math.log2(needed)), this.#firstBufferBytes)),
+    );
     grown.set(this.#message.subarray(0, this.#messageBytes));
     this.#message = grown;
   }

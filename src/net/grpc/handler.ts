@@ -6,6 +6,7 @@
  */
 import type { ClientSecurity } from "../http/index.js";
 import { HTTP2_LIMITS } from "../http2/index.js";
+import type { Room } from "../../base/platform/byte-budget.js";
 
 export type { ClientSecurity } from "../http/index.js";
 
@@ -28,6 +29,8 @@ export interface Call {
   readonly signal: AbortSignal;
   /** Undefined on a server without meters. That of a unary call is created on first use. */
   readonly meter?: CallMeter | undefined;
+  /** When its headers were read, in monotonic milliseconds. */
+  readonly receivedAt?: number;
 }
 
 /** Follows one call, for a server that knows who uses it. Sizes are those of messages without compression. */
@@ -35,7 +38,7 @@ export interface CallMeter {
   /** @param message stays valid, and must not change */
   onReceived(message: Uint8Array): void;
   onSent(bytes: number): void;
-  /** Called once. A large answer may still be on its way. */
+  /** Called once; for an answer in parts, when it was sent or given up. */
   onEnded(status: number, tookMs: number): void;
   /** Calls `work`, which sends the next piece of a large answer, when it is the client's turn: now or later. */
   sendInTurn(work: () => void): void;
@@ -65,7 +68,21 @@ export type Meters = () => ConnectionMeters;
 export interface MessageInParts {
   /** Total size of all parts. */
   readonly size: number;
+  /** Only the parts of a message with a room may fail. That resets the stream, because no status can follow a part of a message. */
   parts(): Iterable<Uint8Array>;
+  /** Its memory in a budget, which a client that does not read loses. A unary call releases it; the handler of a stream does that itself. */
+  readonly room?: Room | undefined;
+}
+
+/** The bytes of a message in one buffer. */
+export function joinParts(message: MessageInParts): Uint8Array {
+  const whole = new Uint8Array(message.size);
+  let at = 0;
+  for (const part of message.parts()) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
 }
 
 /**
@@ -132,7 +149,7 @@ export type Handler =
       readonly kind: "unary";
       /**
        * Whether answers can be much larger than their requests, so that only `runningCallsMax` calls of a connection run at
-       * once. Such a call must not wait for other calls.
+       * once. Such a call must not wait for other calls. Under a memory limit, its request waits for room if it is large.
        */
       readonly hasLargeAnswers?: boolean;
       /** Whether its answers are sent before the queued data of other calls on the connection. For small ones that must not be late. */
@@ -148,7 +165,7 @@ export type Handler =
        * The next message is requested when the client can receive it: then at most `UNSENT_BYTES_MAX` of the last
        * messages are not sent yet, and must not change. `return` is called when the call is aborted.
        */
-      readonly handle: (request: Uint8Array, call: Call) => AsyncIterable<Uint8Array>;
+      readonly handle: (request: Uint8Array, call: Call) => AsyncIterable<Uint8Array | MessageInParts>;
     }
   | {
       /** Client streaming is a bidirectional call with one answer. */
@@ -181,7 +198,7 @@ export interface CallObserver {
   messagesOf?(path: string, kind: HandlerKind): MessageCounters;
   started(path: string, kind: HandlerKind): void;
   /**
-   * @param tookMs since the call's first bytes were received, until the turn in which it ended
+   * @param tookMs since the call's first bytes were received, until its handler has answered
    * @param peer the client's address
    */
   ended(path: string, kind: HandlerKind, status: number, tookMs: number, peer: string): void;

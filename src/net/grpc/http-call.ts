@@ -65,6 +65,7 @@ export class HttpCall {
       header: (name) => fields.get(name === "host" ? ":authority" : name) ?? fields.get(name),
       body: () => this.#body(),
       pieces: (mustSend) => this.#pieces(mustSend),
+      disconnect: () => this.refuse(),
     });
     if (typeof answer.body !== "string" && !(answer.body instanceof Uint8Array)) {
       await this.#sendInParts(answer, answer.body, method);
@@ -176,7 +177,7 @@ export class HttpCall {
     this.#wake();
   }
 
-  /** The request was not received in time. */
+  /** The request was not received in time, or its answer is not read. */
   refuse(): void {
     this.#connection.reset(this.stream, ErrorCode.cancel);
     this.abort();

@@ -10,6 +10,9 @@ const MESSAGES = {
   requests: "rejected a call, because too many requests of its connection are incomplete or waiting",
   metadata: "refused a call, because running calls have too much metadata",
   unread: "reset streams whose responses the client does not read, to free memory",
+  waiting: "rejected a call, because too many large requests wait for memory; the client may send it again",
+  stalled: "reset a call whose client neither sends nor reads, because other calls wait for its memory",
+  lost: "reset a call, because the rest of its response could not be read",
   closed: "closed a client connection that exceeded a limit",
 } as const;
 

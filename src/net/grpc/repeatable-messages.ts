@@ -97,7 +97,7 @@ export class RepeatableMessages implements BodyOnDemand {
   }
 }
 
-/** Decides which repeatable messages of a connection are in memory. */
+/** Decides which repeatable messages are in memory: those of a connection, or under a memory limit those of all connections. */
 export class RepeatableMemory {
   readonly #bytesMax: number;
   /** Oldest first. */

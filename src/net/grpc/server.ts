@@ -23,6 +23,8 @@ import type { CallObserver, ClientSecurity, ErrorMapper, HandlerTable, Meters, T
 import { LimitLog } from "./limit-log.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
 import { Router } from "./route.js";
+import type { WorkMemory } from "../../base/platform/work-memory.js";
+import { RepeatableMemory } from "./repeatable-messages.js";
 
 /** Options of a server. Times are in milliseconds. */
 export interface GrpcServerOptions {
@@ -61,6 +63,8 @@ export interface GrpcServerDependencies {
   readonly mapError: ErrorMapper;
   readonly observer?: CallObserver;
   readonly meters?: Meters | undefined;
+  /** Limits the memory of large calls over all connections. */
+  readonly memory?: WorkMemory | undefined;
   /** For warnings about clients that reach a limit. */
   readonly log?: Log | undefined;
   /** Handles HTTP/2 requests other than gRPC: an `HttpServer`. Without it they are rejected. */
@@ -78,8 +82,6 @@ export class GrpcServer {
   /** Connections with output to write at the end of the turn. */
   #toFlush: GrpcConnection[] = [];
   #turnEnds = false;
-  /** The time of this turn; undefined until it is needed. */
-  #turnTime: number | undefined;
   /** When the first input of this turn was received. */
   #turnBegan: number | undefined;
   /** Connections that are paused until the next turn. */
@@ -89,7 +91,7 @@ export class GrpcServer {
   #onAllClosed: (() => void) | undefined;
 
   constructor(options: GrpcServerOptions, dependencies: GrpcServerDependencies) {
-    const { clock, handlers, mapError, observer, meters, log = silentLog, plain } = dependencies;
+    const { clock, handlers, mapError, observer, meters, memory, log = silentLog, plain } = dependencies;
     const { streamsMax, messageBytesMax, pingGapMsMin, keepAliveMs, keepAliveTimeoutMs } = options;
     const { gzip = true, limits = GRPC_LIMITS } = options;
     observer?.serves?.(handlers);
@@ -106,13 +108,14 @@ export class GrpcServer {
       mapError,
       observer,
       meters,
+      memory,
+      repeatableMemory: memory && new RepeatableMemory(memory.eventBytesMax),
       limitLog: new LimitLog(log),
       wheel: this.#wheel,
       buffers: new BufferPool(limits.spareBytesMax),
       fieldMemory: new HeaderMemory(limits.fieldBytesMax),
       plain: plain && { bodyBytesMax: plain.bodyBytesMax, answer: async (...request) => plain.answer(...request) },
       now: () => clock.now(),
-      timeOfTurn: () => this.#timeOfTurn(),
       traffic: this.traffic,
       flushLater: (connection) => this.#flushLater(connection),
       isTurnOver: (now) => this.#isTurnOver(now),
@@ -167,15 +170,6 @@ export class GrpcServer {
 
   #flushLater(connection: GrpcConnection): void {
     this.#toFlush.push(connection);
-    this.#endTurnSoon();
-  }
-
-  #timeOfTurn(): number {
-    this.#endTurnSoon();
-    return (this.#turnTime ??= this.#clock.now());
-  }
-
-  #endTurnSoon(): void {
     if (this.#turnEnds) return;
     this.#turnEnds = true;
     setImmediate(() => this.#flushAll());
@@ -183,7 +177,6 @@ export class GrpcServer {
 
   #flushAll(): void {
     this.#turnEnds = false;
-    this.#turnTime = undefined;
     const connections = this.#toFlush;
     this.#toFlush = [];
     for (const connection of connections) connection.flush();
@@ -210,6 +203,7 @@ export class GrpcServer {
   #sweep(): void {
     const now = this.#clock.now();
     for (const connection of this.#connections) connection.sweep(now);
+    this.#host.repeatableMemory?.sweep();
   }
 
   #onClosed(connection: GrpcConnection): void {

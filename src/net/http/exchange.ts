@@ -142,6 +142,7 @@ export class Exchange {
         header: (name) => fields.get(name)?.[0],
         body: () => this.#whole(),
         pieces: (mustSend: () => boolean) => this.#read(mustSend),
+        disconnect: () => void this.#connection.socket.destroy(),
       };
       const answer = await this.#host.answer(target, transport);
       return "begin" in answer ? await this.#stream(answer) : await this.#sendAnswer(answer);

@@ -31,6 +31,8 @@ export interface HttpRequest extends HttpHead {
    * with a `BodyFault` for invalid data, and over HTTP/1.1 with `BodyStalled` after a timeout.
    */
   pieces(owes: () => boolean): AsyncIterable<Uint8Array>;
+  /** Ends the request at once, so that the client sees an incomplete answer. */
+  disconnect?(): void;
 }
 
 /** A request as received by the transport; its target is parsed in one place, `target.ts`. */

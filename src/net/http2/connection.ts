@@ -177,6 +177,10 @@ export class Http2Connection<User> {
     const events = {
       onSent: (stream: Http2Stream<User>) => this.#onSent(stream),
       onDrained: (stream: Http2Stream<User>) => listener.onDrain(stream),
+      onLost: (stream: Http2Stream<User>) => {
+        this.reset(stream, ErrorCode.internalError);
+        listener.onReset(stream);
+      },
     };
     this.#sender = new Sender(limits, events, allocate);
     this.#sendSettings();
@@ -278,7 +282,14 @@ export class Http2Connection<User> {
     body: BodyInParts,
     trailers: OutgoingFields,
   ): void {
-    if (!this.#hasEnded(stream)) this.#sender.answerInParts(stream, head, prefix, body, trailers);
+    this.respond(stream, head);
+    this.sendInParts(stream, prefix, body);
+    this.finish(stream, trailers);
+  }
+
+  /** Queues a message that is generated while it is sent. Only `finish` may follow it before `onDrain`. */
+  sendInParts(stream: Http2Stream<User>, prefix: Uint8Array, body: BodyInParts): void {
+    if (!this.#hasEnded(stream)) this.#sender.sendInParts(stream, prefix, body);
   }
 
   respond(stream: Http2Stream<User>, head: OutgoingFields): void {

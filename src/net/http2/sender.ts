@@ -45,6 +45,8 @@ export interface SenderEvents<User> {
   onSent(stream: Http2Stream<User>): void;
   /** The stream's queue has space again after `send` has returned false. */
   onDrained(stream: Http2Stream<User>): void;
+  /** The next part of a body could not be generated, so the stream must be reset. */
+  onLost?(stream: Http2Stream<User>): void;
 }
 
 /** Size of the data in the queues of some streams, and of those among them that are unread. */
@@ -202,20 +204,13 @@ export class Sender<User> {
     this.finish(stream, NO_TRAILERS);
   }
 
-  /** The same as `answer` for a message that is generated while it is sent. */
-  answerInParts(
-    stream: Http2Stream<User>,
-    head: OutgoingFields,
-    prefix: Uint8Array,
-    body: BodyInParts,
-    trailers: OutgoingFields,
-  ): void {
-    this.respond(stream, head);
+  /** Queues a message that is generated while it is sent. Only trailers may follow it before `onDrained`. */
+  sendInParts(stream: Http2Stream<User>, prefix: Uint8Array, body: BodyInParts): void {
     (stream.queuedChunks ??= []).push(prefix.slice());
     stream.queuedParts = body.parts()[Symbol.iterator]();
+    stream.awaitsDrain = true;
     this.#countQueued(stream, prefix.length + body.size);
     this.#enterRing(stream);
-    this.finish(stream, trailers);
   }
 
   /** Starts an answer. */
@@ -276,7 +271,7 @@ export class Sender<User> {
     stream.queuedBytes = 0;
     stream.queuedHead = undefined;
     stream.queuedChunks = undefined;
-    stream.queuedParts = undefined;
+    endParts(stream);
     stream.queuedFrom = 0;
     stream.queuedTrailers = undefined;
     if (chunks !== undefined) for (const chunk of chunks) if (!(chunk instanceof Uint8Array)) chunk.release();
@@ -391,7 +386,7 @@ export class Sender<User> {
       if (size <= 0 || !this.#writeQueued(stream, size)) return false;
     }
     if (stream.queuedBytes > 0) return true;
-    stream.queuedParts = undefined; // it references the source of the parts
+    endParts(stream);
     if (stream.queuedTrailers !== undefined) {
       const trailers = stream.queuedTrailers;
       stream.queuedTrailers = undefined;
@@ -414,7 +409,7 @@ export class Sender<User> {
     this.#events.onSent(stream);
   }
 
-  /** Writes a frame of at most this size. Returns false if its first bytes are on demand and missing. */
+  /** Writes a frame of at most this size. Returns false if its first bytes are on demand and missing, or a part is lost. */
   #writeQueued(stream: Http2Stream<User>, sizeMax: number): boolean {
     stream.idleSweeps = 0;
     this.#setUnread(stream, false);
@@ -427,7 +422,14 @@ export class Sender<User> {
     let at = start;
     let used = 0;
     while (at < end) {
-      if (used === chunks.length) chunks.push(nextPart(stream));
+      if (used === chunks.length) {
+        const part = nextPart(stream);
+        if (part === undefined) {
+          this.#events.onLost?.(stream);
+          return false;
+        }
+        chunks.push(part);
+      }
       const chunk = chunks[used]!;
       if (!(chunk instanceof Uint8Array)) break;
       const from = stream.queuedFrom;
@@ -525,9 +527,21 @@ export class Sender<User> {
   }
 }
 
-function nextPart<User>(stream: Http2Stream<User>): Uint8Array {
+function endParts<User>(stream: Http2Stream<User>): void {
+  const parts = stream.queuedParts;
+  stream.queuedParts = undefined;
+  parts?.return?.();
+}
+
+/** Undefined if the body has failed, which it reports itself. */
+function nextPart<User>(stream: Http2Stream<User>): Uint8Array | undefined {
   for (;;) {
-    const next = stream.queuedParts?.next();
+    let next: IteratorResult<Uint8Array> | undefined;
+    try {
+      next = stream.queuedParts?.next();
+    } catch {
+      return undefined;
+    }
     invariant(next !== undefined && next.done !== true, "the parts of a body have its announced size");
     if (next.value.length > 0) return next.value;
   }

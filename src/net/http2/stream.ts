@@ -1,7 +1,10 @@
 /** A stream of a connection: the windows of both directions, and the output queue. Only the connection modifies it. */
 import type { OutgoingFields } from "./fields.js";
 
-/** Data that is generated while it is sent. A part is valid until the next one is requested. */
+/**
+ * Data that is generated while it is sent. A part is valid until the next one is requested. If generating it fails, the stream is
+ * reset. `return` of the iterator is called when all was sent, or the stream has ended.
+ */
 export interface BodyInParts {
   readonly size: number;
   parts(): Iterable<Uint8Array>;

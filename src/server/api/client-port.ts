@@ -106,6 +106,7 @@ export function serveClientPort(
       clock,
       handlers,
       log,
+      memory: dependencies.member.memory,
       meters: usage && (() => usage.connectionMeters()),
       mapError: errorMapper(dependencies),
       ...(http === undefined ? {} : { plain: http }),
@@ -151,7 +152,7 @@ function httpServer(
   const gateway = options.gateway
     ? new Gateway(
         { messageBytesMax: bytesMax, answers },
-        { clock, handlers, mapError, meterOf: usage?.meterOf, ...observed },
+        { clock, handlers, mapError, meterOf: usage?.meterOf, memory: member.memory, ...observed },
       )
     : undefined;
   if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);

@@ -6,7 +6,6 @@
  * `npm run bench -- member` measures the effect.
  */
 import type { Handler, UnaryCall } from "../../net/grpc/handler.js";
-import type { Clock } from "../../base/platform/clock.js";
 import { ResponseEncoder } from "../../base/proto/fast/response-encoder.js";
 import { decodeGet, decodeSimpleRange } from "../../base/proto/fast/get.js";
 import { isLargeTxn } from "../../base/proto/fast/large-responses.js";
@@ -23,7 +22,7 @@ import { isReadOnlyTxn, type StoredPairs } from "../../storage/mvcc/index.js";
 import type { Receiver } from "../member/contract.js";
 import type { MemberServices } from "../member/services.js";
 import { checkPut, checkRange, checkTxn } from "./checks.js";
-import { sendWriteTxn, sendRange, sendReadTxn } from "./kv-responses.js";
+import { sendWriteTxn, sendRange, sendReadTxn, trySend } from "./kv-responses.js";
 import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies } from "./request-handling.js";
 
 /** Answers a call. Invariant: it throws nothing into the member, which calls it in the middle of its work. */
@@ -40,7 +39,7 @@ abstract class Reply<Answer> implements Receiver<Answer> {
 
   resolve(answer: Answer): void {
     try {
-      this.call.answer(this.encode(answer));
+      this.send(answer);
     } catch (error) {
       this.call.fail(error);
     }
@@ -48,6 +47,10 @@ abstract class Reply<Answer> implements Receiver<Answer> {
 
   reject(error: unknown): void {
     this.call.fail(error);
+  }
+
+  protected send(answer: Answer): void {
+    this.call.answer(this.encode(answer));
   }
 
   protected abstract encode(answer: Answer): Uint8Array;
@@ -61,22 +64,40 @@ class PutReply extends Reply<PutResponse> {
   }
 }
 
-class GetReply extends Reply<Uint8Array | undefined> {
+/** Leaves a range to the general path if it has too many pairs, or has to wait for room. */
+abstract class RangeReply<Answer> extends Reply<Answer> {
+  readonly #request: Uint8Array;
+
+  constructor(call: UnaryCall, member: MemberServices, encoder: ResponseEncoder, request: Uint8Array) {
+    super(call, member, encoder);
+    this.#request = request;
+  }
+
+  protected override send(answer: Answer): void {
+    if (!trySend(this.member, this.call, this.encode(answer))) this.readInTurns();
+  }
+
+  protected readInTurns(): void {
+    sendRange(this.member, this.call, RangeRequest.decode(this.#request), true);
+  }
+}
+
+class GetReply extends RangeReply<Uint8Array | undefined> {
   protected override encode(pair: Uint8Array | undefined): Uint8Array {
     return this.encoder.get(this.member.requests.header(), pair);
   }
 }
 
 class TxnReply extends Reply<TxnResponse> {
-  readonly #clock: Clock;
+  readonly #dependencies: ServiceDependencies;
 
-  constructor(call: UnaryCall, { member, clock }: ServiceDependencies, encoder: ResponseEncoder) {
-    super(call, member, encoder);
-    this.#clock = clock;
+  constructor(call: UnaryCall, dependencies: ServiceDependencies, encoder: ResponseEncoder) {
+    super(call, dependencies.member, encoder);
+    this.#dependencies = dependencies;
   }
 
   override resolve(response: TxnResponse): void {
-    if (isLargeTxn(response)) sendWriteTxn(this.call, response, this.#clock);
+    if (isLargeTxn(response)) sendWriteTxn(this.#dependencies, this.call, response);
     else super.resolve(response);
   }
 
@@ -87,18 +108,10 @@ class TxnReply extends Reply<TxnResponse> {
   }
 }
 
-class SpanReply extends Reply<StoredPairs | undefined> {
-  readonly #long: () => void;
-
-  /** @param long answers a range with too many pairs */
-  constructor(call: UnaryCall, member: MemberServices, encoder: ResponseEncoder, long: () => void) {
-    super(call, member, encoder);
-    this.#long = long;
-  }
-
-  override resolve(found: StoredPairs | undefined): void {
-    if (found !== undefined) super.resolve(found);
-    else this.#long();
+class SpanReply extends RangeReply<StoredPairs | undefined> {
+  protected override send(found: StoredPairs | undefined): void {
+    if (found !== undefined) super.send(found);
+    else this.readInTurns();
   }
 
   protected override encode(found: StoredPairs): Uint8Array {
@@ -130,25 +143,19 @@ export function rangeHandler(dependencies: ServiceDependencies): Handler {
       const get = decodeGet(bytes);
       if (get !== undefined) {
         checkCall(dependencies, call, "unary", get.serializable);
-        member.reads.getWithCallback(get, new GetReply(call, member, encoder), contextOf(call));
+        member.reads.getWithCallback(get, new GetReply(call, member, encoder, bytes), contextOf(call));
         return undefined;
       }
       const span = decodeSimpleRange(bytes);
-      const context = contextOf(call);
       if (span === undefined) {
         const request = decodeRequest(RangeRequest, bytes);
         checkCall(dependencies, call, "unary", request.serializable);
         checkRange(request, answersOf(member));
-        sendRange(call, member.reads.readRange(request, context));
+        sendRange(member, call, request);
         return undefined;
       }
       checkCall(dependencies, call, "unary", span.serializable);
-      const long = (): void => {
-        // Its read index was confirmed the first time: a serializable read is enough.
-        const request = { ...RangeRequest.decode(bytes), serializable: true };
-        sendRange(call, member.reads.readRange(request, context));
-      };
-      member.reads.rangeWithCallback(span, new SpanReply(call, member, encoder, long), context);
+      member.reads.rangeWithCallback(span, new SpanReply(call, member, encoder, bytes), contextOf(call));
       return undefined;
     },
   };
@@ -166,7 +173,7 @@ export function txnHandler(dependencies: ServiceDependencies): Handler {
       checkTxn(request, member.limits.txnOperationsMax, answersOf(member));
       const reply = new TxnReply(call, dependencies, encoder);
       const context = contextOf(call);
-      if (isReadOnlyTxn(request)) sendReadTxn(call, member.reads.readTxn(request, context));
+      if (isReadOnlyTxn(request)) sendReadTxn(member, call, request);
       else if (known !== undefined) member.writes.txnWithCallback(known, bytes, reply, context);
       else {
         member.writes.txn(request, context).then(

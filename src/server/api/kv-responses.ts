@@ -1,54 +1,111 @@
-/** Sends answers that may have many pairs: small ones as one message, large ones in parts. */
-import type { MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
-import type { Clock } from "../../base/platform/clock.js";
+/** Sends answers that may have many pairs: small ones as one message, large ones in parts. Under a memory limit, large ones wait for room. */
+import { type Call, joinParts, type MessageInParts, type UnaryCall } from "../../net/grpc/handler.js";
+import type { Room } from "../../base/platform/byte-budget.js";
 import { runInSlices } from "../../base/platform/slices.js";
+import { SMALL_RESPONSE_BYTES } from "../../base/platform/work-memory.js";
 import {
   writeTxnMessage,
   deleteRangeMessage,
   rangeMessage,
+  rangeStreamMessage,
   readTxnMessage,
 } from "../../base/proto/fast/large-responses.js";
-import type { DeleteRangeResponse, TxnResponse } from "../../base/proto/generated/etcdserverpb/kv.js";
-import type { EncodedRangeResponse, EncodedTxnResponse } from "../member/contract.js";
+import type {
+  DeleteRangeResponse,
+  RangeRequest,
+  TxnRequest,
+  TxnResponse,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
+import type { MemberServices } from "../member/services.js";
+import { contextOf, type ServiceDependencies } from "./request-handling.js";
 
 /** Messages up to this size are joined, so that they share a write with others. */
 const JOINED_BYTES_MAX = 16 * 1024;
 
-export function sendRange(call: UnaryCall, answer: Promise<EncodedRangeResponse>): void {
-  send(call, answer.then(rangeMessage));
-}
-
-export function sendReadTxn(call: UnaryCall, answer: Promise<EncodedTxnResponse>): void {
-  send(call, answer.then(readTxnMessage));
-}
-
-/** @param answer one for which `isLargeTxn` is true */
-export function sendWriteTxn(call: UnaryCall, answer: TxnResponse, clock: Clock): void {
-  send(call, runInSlices(writeTxnMessage(answer), clock));
-}
-
-export function sendDeleteRange(call: UnaryCall, answer: Promise<DeleteRangeResponse>, clock: Clock): void {
-  send(
+/** Reads a range and sends it. @param isConfirmed whether the call has already waited for its read index */
+export function sendRange(member: MemberServices, call: UnaryCall, request: RangeRequest, isConfirmed = false): void {
+  const room = roomFor(member, call);
+  void send(
+    member,
     call,
-    answer.then((response) => runInSlices(deleteRangeMessage(response), clock)),
+    member.reads.readRange(request, contextOf(call), { room, isConfirmed }).then(rangeMessage),
+    room,
   );
 }
 
-function send(call: UnaryCall, message: Promise<MessageInParts>): void {
-  message
-    .then((found) => {
-      if (found.size > JOINED_BYTES_MAX) call.answerInParts(found);
-      else call.answer(joined(found));
-    })
-    .catch((error: unknown) => call.fail(error));
+/** Runs a read-only transaction and sends its answer. */
+export function sendReadTxn(member: MemberServices, call: UnaryCall, request: TxnRequest): void {
+  const room = roomFor(member, call);
+  void send(member, call, member.reads.readTxn(request, contextOf(call), room).then(readTxnMessage), room);
 }
 
-function joined(message: MessageInParts): Uint8Array {
-  const whole = new Uint8Array(message.size);
-  let at = 0;
-  for (const part of message.parts()) {
-    whole.set(part, at);
-    at += part.length;
+/** @param answer one for which `isLargeTxn` is true */
+export function sendWriteTxn({ member, clock }: ServiceDependencies, call: UnaryCall, answer: TxnResponse): void {
+  void send(member, call, runInSlices(writeTxnMessage(answer), clock), roomFor(member, call));
+}
+
+export function sendDeleteRange(
+  { member, clock }: ServiceDependencies,
+  call: UnaryCall,
+  answer: Promise<DeleteRangeResponse>,
+): void {
+  const message = answer.then((response) => runInSlices(deleteRangeMessage(response), clock));
+  void send(member, call, message, roomFor(member, call));
+}
+
+/** Sends an encoded answer. Returns false instead if it is large, and the budget has nothing to spare. */
+export function trySend(member: MemberServices, call: UnaryCall, answer: Uint8Array): boolean {
+  if (answer.length <= SMALL_RESPONSE_BYTES || member.memory === undefined) {
+    call.answer(answer);
+    return true;
   }
-  return whole;
+  const room = member.memory.responses.roomFor(call.peer);
+  if (!room.tryKeep(answer.length)) return false;
+  call.answerInParts({ size: answer.length, parts: () => [answer], room });
+  return true;
+}
+
+/** The messages of RangeStream. They share one room, so that the stream waits only once. */
+export async function* rangeMessages(
+  member: MemberServices,
+  call: Call,
+  request: RangeRequest,
+): AsyncGenerator<Uint8Array | MessageInParts> {
+  const room = roomFor(member, call);
+  try {
+    for await (const piece of member.reads.readRangeStream(request, contextOf(call), room)) {
+      const message = rangeStreamMessage(piece);
+      if (room !== undefined && lacksRoom(message, room)) await room.take(member.reads.sendingBytes(), call);
+      yield room === undefined && message.size <= JOINED_BYTES_MAX ? joinParts(message) : { ...message, room };
+      room?.giveBack(room.keptBytes);
+    }
+  } finally {
+    room?.release();
+  }
+}
+
+const roomFor = ({ memory }: MemberServices, { peer }: Call): Room | undefined => memory?.responses.roomFor(peer);
+
+const lacksRoom = ({ size }: MessageInParts, { keptBytes }: Room): boolean => size - keptBytes > SMALL_RESPONSE_BYTES;
+
+/** Never rejects. */
+async function send(
+  member: MemberServices,
+  call: UnaryCall,
+  answer: Promise<MessageInParts>,
+  room: Room | undefined,
+): Promise<void> {
+  try {
+    const message = await answer;
+    if (message.size <= (room === undefined ? JOINED_BYTES_MAX : SMALL_RESPONSE_BYTES)) {
+      room?.release();
+      return call.answer(joinParts(message));
+    }
+    if (room !== undefined && lacksRoom(message, room))
+      await room.take(Math.min(message.size, member.reads.sendingBytes()), call);
+    call.answerInParts({ ...message, room });
+  } catch (error) {
+    room?.release();
+    call.fail(error);
+  }
 }

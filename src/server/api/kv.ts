@@ -5,12 +5,10 @@ import {
   CompactionResponse,
   DeleteRangeRequest,
   RangeRequest,
-  type RangeResponse,
-  RangeStreamResponse,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import { checkDeleteRange, checkRangeStream } from "./checks.js";
 import { putHandler, rangeHandler, txnHandler } from "./kv-fast-paths.js";
-import { sendDeleteRange } from "./kv-responses.js";
+import { rangeMessages, sendDeleteRange } from "./kv-responses.js";
 import { answersOf, checkCall, contextOf, decodeRequest, type ServiceDependencies, unary } from "./request-handling.js";
 
 export function kvHandlers(dependencies: ServiceDependencies): [string, Handler][] {
@@ -25,7 +23,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
           const request = decodeRequest(RangeRequest, bytes);
           checkCall(dependencies, call, "stream", false);
           checkRangeStream(request, answersOf(member));
-          return rangeMessages(member.reads.rangeStream(request, contextOf(call)));
+          return rangeMessages(member, call, request);
         },
       },
     ],
@@ -38,7 +36,7 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
           const request = decodeRequest(DeleteRangeRequest, bytes);
           checkCall(dependencies, call, "unary", false);
           checkDeleteRange(request);
-          sendDeleteRange(call, member.writes.deleteRange(request, contextOf(call)), dependencies.clock);
+          sendDeleteRange(dependencies, call, member.writes.deleteRange(request, contextOf(call)));
           return undefined;
         },
       },
@@ -53,8 +51,4 @@ export function kvHandlers(dependencies: ServiceDependencies): [string, Handler]
     ],
   ];
   return handlers.map(([path, handler]) => [path, { ...handler, hasLargeAnswers: !path.endsWith("/Compact") }]);
-}
-
-async function* rangeMessages(pieces: AsyncIterable<RangeResponse>): AsyncGenerator<Uint8Array> {
-  for await (const rangeResponse of pieces) yield RangeStreamResponse.encode({ rangeResponse }).finish();
 }

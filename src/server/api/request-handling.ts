@@ -148,6 +148,10 @@ class Context implements CallContext {
     return this.#call.signal;
   }
 
+  get receivedAt(): number | undefined {
+    return this.#call.receivedAt;
+  }
+
   get share(): ClientShare | undefined {
     return CallAccount.of(this.#call);
   }

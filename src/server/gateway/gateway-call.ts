@@ -2,7 +2,7 @@
  * A call from the JSON gateway, as the handler sees it. Metadata are derived from the HTTP headers like in etcd's
  * gateway (grpc-gateway).
  */
-import type { CallMeter, MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
+import type { CallMeter, ClientSecurity, MessageInParts, UnaryCall } from "../../net/grpc/handler.js";
 import type { HttpRequest } from "../../net/grpc/index.js";
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { Clock, Timer } from "../../base/platform/clock.js";
@@ -47,18 +47,18 @@ export class GatewayCall implements UnaryCall {
   readonly #request: HttpRequest;
   readonly #controller = new AbortController();
   readonly #deadline: Timer | undefined;
-  readonly #clock: Clock;
+  readonly receivedAt: number;
   #hasEnded = false;
   meter: CallMeter | undefined;
   /** Set by the code that runs the handler. */
-  onAnswer: (message: Uint8Array) => void = () => undefined;
+  onAnswer: (message: Uint8Array | MessageInParts) => void = () => undefined;
   /** Called for every end without an answer: an error of the handler, the deadline, or `CLIENT_CANCELED`. */
   onFailure: (error: unknown) => void = () => undefined;
 
   constructor(path: string, request: HttpRequest, timeoutMs: number | undefined, clock: Clock) {
     this.path = path;
     this.#request = request;
-    this.#clock = clock;
+    this.receivedAt = clock.now();
     if (timeoutMs !== undefined) {
       this.#deadline = clock.after(Math.min(timeoutMs, TIMER_MS_MAX), () => this.fail(DEADLINE_EXCEEDED));
     }
@@ -68,6 +68,10 @@ export class GatewayCall implements UnaryCall {
 
   get peer(): string {
     return this.#request.peer;
+  }
+  /** For the logs only: the metadata `grpcgateway-accept` keeps the certificate from being used for a login. */
+  get security(): ClientSecurity | undefined {
+    return this.#request.security;
   }
   get signal(): AbortSignal {
     return this.#controller.signal;
@@ -96,10 +100,9 @@ export class GatewayCall implements UnaryCall {
   }
 
   answerInParts(message: MessageInParts): void {
-    joinInSlices(message, this.#clock).then(
-      (bytes) => this.answer(bytes),
-      (error: unknown) => this.fail(error),
-    );
+    if (this.#hasEnded) return message.room?.release();
+    this.end();
+    this.onAnswer(message);
   }
 
   fail(error: unknown): void {
@@ -115,22 +118,4 @@ export class GatewayCall implements UnaryCall {
     this.#deadline?.cancel();
     this.#controller.abort(new Error("the call has ended"));
   }
-}
-
-/** Number of bytes to copy before the event loop gets a turn. */
-const SLICE_BYTES = 512 * 1024;
-
-/** Joins a message: JSON is written from the whole message. */
-export async function joinInSlices(message: MessageInParts, clock: Pick<Clock, "yield">): Promise<Uint8Array> {
-  const whole = new Uint8Array(message.size);
-  let at = 0;
-  let sliceEnd = SLICE_BYTES;
-  for (const part of message.parts()) {
-    whole.set(part, at);
-    at += part.length;
-    if (at < sliceEnd) continue;
-    sliceEnd = at + SLICE_BYTES;
-    await clock.yield();
-  }
-  return whole;
 }

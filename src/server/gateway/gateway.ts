@@ -14,6 +14,7 @@ import type {
   HandlerKind,
   HandlerTable,
   MessageCounters,
+  MessageInParts,
   MessageStream,
   MeterFactory,
   Traffic,
@@ -29,12 +30,16 @@ import {
 import { GrpcError, GrpcStatus } from "../../net/grpc/status.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { type AnswerBehaviour, ANSWERS, OLDEST_VERSION } from "../../base/versions/index.js";
-import { GatewayCall, CLIENT_CANCELED, joinInSlices, timeoutOf } from "./gateway-call.js";
+import { GatewayCall, CLIENT_CANCELED, timeoutOf } from "./gateway-call.js";
 import { JsonError, type JsonDocument, JsonReader } from "./json-reader.js";
 import { messageFromJson } from "./json-to-message.js";
 import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
 import { ResponseLines } from "./response-lines.js";
 import { GATEWAY_ROUTES, gatewayPath, type GatewayRoute } from "./routes.js";
+import type { WorkMemory } from "../../base/platform/work-memory.js";
+import { joinParts } from "../../net/grpc/handler.js";
+import { OutgoingParts } from "../../net/grpc/outgoing-parts.js";
+import { RequestRoom } from "./request-room.js";
 
 export interface GatewayDependencies {
   readonly clock: Clock;
@@ -42,6 +47,8 @@ export interface GatewayDependencies {
   readonly mapError: ErrorMapper;
   readonly observer?: CallObserver;
   readonly meterOf?: MeterFactory | undefined;
+  /** Undefined without a memory limit. */
+  readonly memory?: WorkMemory | undefined;
 }
 
 export interface GatewayOptions {
@@ -89,18 +96,20 @@ export class Gateway implements HttpTable {
   readonly #mapError: ErrorMapper;
   readonly #observer: CallObserver | undefined;
   readonly #meterOf: MeterFactory | undefined;
+  readonly #memory: WorkMemory | undefined;
   readonly #messageBytesMax: number;
   readonly #answers: () => AnswerBehaviour;
   /** Size of the messages, as if they had been sent over gRPC. */
   readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #serve: HttpHandler = (request) => this.#answer(request);
 
-  constructor(options: GatewayOptions, { clock, handlers, mapError, observer, meterOf }: GatewayDependencies) {
+  constructor(options: GatewayOptions, { clock, handlers, mapError, observer, meterOf, memory }: GatewayDependencies) {
     this.#clock = clock;
     this.#handlers = handlers;
     this.#mapError = mapError;
     this.#observer = observer;
     this.#meterOf = meterOf;
+    this.#memory = memory;
     this.#messageBytesMax = options.messageBytesMax;
     this.#answers = options.answers ?? (() => ANSWERS[OLDEST_VERSION]);
   }
@@ -134,34 +143,79 @@ export class Gateway implements HttpTable {
     const call = new GatewayCall(route.path, request, timeoutMs, this.#clock);
     call.meter = this.#meterOf?.(call, handler.kind);
     const observed = new ObservedCall(this.#observer, this.traffic, handler, call, this.#clock);
+    const memory = handler.kind === "unary" && handler.hasLargeAnswers === true ? this.#memory : undefined;
+    const room = memory && new RequestRoom(memory, request, this.jsonBytesMax);
     try {
       if (handler.kind === "bidirectional")
         return await this.#callBidirectional(request, route, handler.handle, call, observed);
-      const message = await this.#requestMessage(request, route);
-      observed.begin(); // an invalid message is not counted as a call
+      const message = await this.#requestMessage(request, route, room);
+      room?.onReceived();
+      observed.begin(); // an invalid message is not counted in the metrics
       observed.onReceived(message);
       if (handler.kind === "serverStreaming") return await this.#stream(route, handler.handle, message, call, observed);
       const answer = await runUnary(handler.handle, message, call);
-      observed.onSent(answer);
-      observed.end(GrpcStatus.ok);
-      const body = isLarge(answer) ? this.#pieces(route, answer) : jsonOf(route.response, answer);
-      return { status: 200, headers: SERVED, body };
+      return { status: 200, headers: SERVED, body: this.#bodyOf(request, route, answer, call, observed) };
     } catch (error) {
       call.end();
       observed.end(this.#toStatus(error).status);
       throw error;
+    } finally {
+      room?.release();
     }
   }
 
-  async *#pieces(route: GatewayRoute, answer: Uint8Array): AsyncGenerator<Uint8Array> {
-    for await (const text of jsonInPieces(route.response, answer, this.#clock)) yield Buffer.from(text);
+  /** The JSON of a unary call's answer. The call is recorded when that has been sent. */
+  #bodyOf(
+    request: HttpRequest,
+    route: GatewayRoute,
+    answer: Message,
+    call: GatewayCall,
+    observed: ObservedCall,
+  ): HttpAnswer["body"] {
+    const message: MessageInParts =
+      answer instanceof Uint8Array ? { size: answer.length, parts: () => [answer] } : answer;
+    const { size, room } = message;
+    const onEnded = (status: number, length: number): void => {
+      room?.release();
+      observed.onSent({ length });
+      observed.end(status);
+    };
+    if (room === undefined && !isLarge({ length: size })) {
+      const json = jsonOf(route.response, bytesOf(answer));
+      onEnded(GrpcStatus.ok, size);
+      return json;
+    }
+    const parts = new OutgoingParts(message, { onStalled: () => request.disconnect?.(), onEnded });
+    // The body of a client that has gone may never be read.
+    if (request.signal.aborted) parts.return();
+    else request.signal.addEventListener("abort", () => parts.return(), { once: true });
+    return this.#pieces(route, parts, call);
+  }
+
+  /** Converts an answer piece by piece, in the client's turns. */
+  async *#pieces(route: GatewayRoute, parts: OutgoingParts, { meter }: GatewayCall): AsyncGenerator<Uint8Array> {
+    const texts = jsonInPieces(route.response, parts);
+    // oxlint-disable-next-line typescript/require-await -- an error must reject, and not be thrown into the queue of turns
+    const convert = async (): Promise<Uint8Array | undefined> => {
+      const text = texts.next();
+      return text.done === true ? undefined : Buffer.from(text.value);
+    };
+    const next = (): ReturnType<typeof convert> =>
+      meter === undefined
+        ? this.#clock.yield().then(convert)
+        : new Promise((resolve) => meter.sendInTurn(() => resolve(convert())));
+    try {
+      for (let piece = await next(); piece !== undefined; piece = await next()) yield piece;
+    } finally {
+      parts.return();
+    }
   }
 
   /** Reads the single message of a request; as in etcd, anything after it is ignored. */
-  async #requestMessage(request: HttpRequest, route: GatewayRoute): Promise<Uint8Array> {
+  async #requestMessage(request: HttpRequest, route: GatewayRoute, room: RequestRoom | undefined): Promise<Uint8Array> {
     const isForm = request.header("content-type") === FORM && (request.header(OVERRIDE) ?? "") !== "";
     // The body of such a request is a form and was already read.
-    const document = isForm ? undefined : await new Documents(request, this.jsonBytesMax).next();
+    const document = isForm ? undefined : await new Documents(room ?? request, this.jsonBytesMax).next();
     return document === undefined ? new Uint8Array(0) : this.#messageOf(route, document);
   }
 
@@ -186,13 +240,13 @@ export class Gateway implements HttpTable {
     const failed = new Promise<never>((_, reject) => (call.onFailure = reject));
     failed.catch(() => undefined); // it may reject between two messages
     const messages = handle(message, call)[Symbol.asyncIterator]();
-    const next = (): Promise<IteratorResult<Uint8Array>> => Promise.race([messages.next(), failed]);
+    const next = (): Promise<IteratorResult<Message>> => Promise.race([messages.next(), failed]);
     const leave = (): void => {
       call.end();
       // The generator may be working on a message that is not needed any more.
       void messages.return?.().catch(() => undefined);
     };
-    let first: IteratorResult<Uint8Array>;
+    let first: IteratorResult<Message>;
     try {
       first = await next();
     } catch (error) {
@@ -206,15 +260,16 @@ export class Gateway implements HttpTable {
 
   async *#lines(
     route: GatewayRoute,
-    first: IteratorResult<Uint8Array>,
-    next: () => Promise<IteratorResult<Uint8Array>>,
+    first: IteratorResult<Message>,
+    next: () => Promise<IteratorResult<Message>>,
     leave: () => void,
     observed: ObservedCall,
   ): AsyncGenerator<Uint8Array> {
     try {
       for (let result = first; result.done !== true; result = await next()) {
-        observed.onSent(result.value);
-        yield Buffer.from(listOf(await jsonInSlices(route.response, result.value, this.#clock)));
+        const message = bytesOf(result.value);
+        observed.onSent(message);
+        yield Buffer.from(listOf(await jsonInSlices(route.response, message, this.#clock)));
       }
       observed.end(GrpcStatus.ok);
     } catch (error) {
@@ -314,9 +369,11 @@ export class Gateway implements HttpTable {
   /** Encodes the line of a large message while it is sent. @param parts consecutive parts of the message */
   async *#longLine(route: GatewayRoute, parts: readonly Uint8Array[]): AsyncGenerator<string> {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
-    const message = await joinInSlices({ size, parts: () => parts }, this.#clock);
     yield '{"result":';
-    yield* jsonInPieces(route.response, message, this.#clock);
+    for (const text of jsonInPieces(route.response, { size, parts: () => parts })) {
+      yield text;
+      await this.#clock.yield();
+    }
     yield "}\n";
   }
 
@@ -393,13 +450,17 @@ function routeOf(request: HttpRequest): GatewayRoute {
   return route;
 }
 
+type Message = Uint8Array | MessageInParts;
+
+const bytesOf = (message: Message): Uint8Array => (message instanceof Uint8Array ? message : joinParts(message));
+
 const listOf = (json: string): string => `{"result":${json}}\n`;
 
 async function runUnary(
   handle: Extract<Handler, { kind: "unary" }>["handle"],
   message: Uint8Array,
   call: GatewayCall,
-): Promise<Uint8Array> {
+): Promise<Message> {
   return new Promise((resolve, reject) => {
     call.onAnswer = resolve;
     call.onFailure = reject;
@@ -418,14 +479,13 @@ async function runUnary(
   });
 }
 
-/** Reports a call to the metrics and its meter. `end` has no effect before `begin`. */
+/** Reports a call to the metrics and its meter. One that ends before `begin` is reported only to its meter. */
 class ObservedCall {
   readonly #observer: CallObserver | undefined;
   readonly #traffic: Traffic;
   readonly #kind: HandlerKind;
   readonly #call: GatewayCall;
   readonly #clock: Clock;
-  readonly #began: number;
   #state: "new" | "running" | "ended" = "new";
   #counters: MessageCounters | undefined;
 
@@ -441,7 +501,6 @@ class ObservedCall {
     this.#kind = kind;
     this.#call = call;
     this.#clock = clock;
-    this.#began = clock.now();
   }
 
   begin(): void {
@@ -463,11 +522,12 @@ class ObservedCall {
   }
 
   end(status: number): void {
-    if (this.#state !== "running") return;
+    if (this.#state === "ended") return;
+    const hasBegun = this.#state === "running";
     this.#state = "ended";
     const { path, peer, meter } = this.#call;
-    const tookMs = this.#clock.now() - this.#began;
-    this.#observer?.ended(path, this.#kind, status, tookMs, peer);
+    const tookMs = this.#clock.now() - this.#call.receivedAt;
+    if (hasBegun) this.#observer?.ended(path, this.#kind, status, tookMs, peer);
     meter?.onEnded(status, tookMs);
   }
 }
@@ -500,7 +560,7 @@ class Documents {
   readonly #bytesMax: number;
   #count = 0;
 
-  constructor(request: HttpRequest, bytesMax: number) {
+  constructor(request: Pick<HttpRequest, "pieces">, bytesMax: number) {
     this.#bytesMax = bytesMax;
     // A client may pause between two values.
     const mustSend = (): boolean => this.#count === 0 || this.#reader.isInValue;

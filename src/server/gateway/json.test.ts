@@ -266,7 +266,8 @@ test("encoding a large answer in parts gives the same text, for nested messages 
   for (const [name, wire] of messages) {
     const type = messageType(name);
     const pieces: string[] = [];
-    for await (const piece of jsonInPieces(type, wire, { yield: () => Promise.resolve() })) pieces.push(piece);
+    const parts = Array.from({ length: Math.ceil(wire.length / 7) }, (_, i) => wire.subarray(7 * i, 7 * i + 7));
+    for (const piece of jsonInPieces(type, { size: wire.length, parts: () => parts })) pieces.push(piece);
     assert.equal(pieces.join(""), jsonOf(type, wire));
     assert.ok(wire.length === 0 || pieces.length > 3, `${pieces.length} pieces`);
     assert.ok(

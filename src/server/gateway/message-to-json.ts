@@ -10,9 +10,13 @@ import { WireReader, WireType } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Field, MessageType } from "../../base/proto/descriptors.js";
+import type { MessageInParts } from "../../net/grpc/handler.js";
+import { PartReader } from "./part-reader.js";
 
 /** Messages above this size are encoded in slices of about 2 ms. */
 const SLICE_BYTES = 256 * 1024;
+/** Size of a piece of `jsonInPieces`. A multiple of three, so that base64 needs no padding within a value. */
+const PIECE_BYTES = 48 * 1024;
 
 /** The JSON of a message, encoded at once. */
 export function jsonOf(type: MessageType, bytes: Uint8Array): string {
@@ -39,31 +43,26 @@ export async function jsonInSlices(type: MessageType, bytes: Uint8Array, clock: 
 }
 
 /**
- * The same as a sequence of parts, for messages whose text is too long for one string. The fields must be in the
+ * The same as a sequence of parts, for messages that should not be in memory as a whole. The fields must be in the
  * order of the definition, as written by all encoders.
  */
-export async function* jsonInPieces(
-  type: MessageType,
-  bytes: Uint8Array,
-  clock: Pick<Clock, "yield">,
-): AsyncGenerator<string> {
-  const reader = new WireReader(bytes);
+export function jsonInPieces(type: MessageType, message: MessageInParts): Generator<string> {
+  return piecesOf(type, new PartReader(message.parts()), message.size);
+}
+
+function* piecesOf(type: MessageType, reader: PartReader, size: number): Generator<string> {
   let text = "{";
   let last: Field | undefined;
-  while (!reader.done) {
-    const tag = reader.tag();
+  for (const end = reader.offset + size; reader.offset < end;) {
+    const tag = reader.varint();
     const field = type.byNumber.get(Math.floor(tag / 8));
-    if (field === undefined) {
-      reader.skip(tag);
-      continue;
-    }
-    const nested = field.kind === "message" ? reader.bytes() : undefined;
-    const isLong = nested !== undefined && nested.length > SLICE_BYTES;
-    const value = isLong
-      ? ""
-      : nested === undefined
-        ? valueOf(field, reader)
-        : jsonOf((field as MessageField).message, nested);
+    const length = tag % 8 === WireType.bytes ? reader.varint() : undefined;
+    const isLong =
+      length !== undefined && length > PIECE_BYTES && (field?.kind === "message" || field?.kind === "bytes");
+    const bytes = isLong ? undefined : length === undefined ? reader.number(tag) : reader.bytes(length);
+    if (field === undefined) continue;
+    const value =
+      bytes === undefined ? "" : isVarint(field) ? valueOf(field, new WireReader(bytes)) : contentOf(field, bytes);
     if (value === undefined && !field.isRepeated && field.oneof === undefined) continue;
     if (field === last && field.isRepeated) text += ",";
     else {
@@ -75,19 +74,25 @@ export async function* jsonInPieces(
     if (isLong) {
       yield text;
       text = "";
-      yield* jsonInPieces((field as MessageField).message, nested, clock);
+      yield* field.kind === "message" ? piecesOf(field.message, reader, length) : base64InPieces(reader, length);
     } else text += value ?? zeroOf(field);
-    if (text.length < SLICE_BYTES) continue;
+    if (text.length < PIECE_BYTES) continue;
     yield text;
     text = "";
-    await clock.yield();
   }
   yield `${text}${last?.isRepeated === true ? "]" : ""}}`;
 }
 
+function* base64InPieces(reader: PartReader, size: number): Generator<string> {
+  for (let left = size; left > 0; left -= PIECE_BYTES) {
+    const text = viewOf(reader.bytes(Math.min(left, PIECE_BYTES))).toString("base64");
+    yield `${left === size ? '"' : ""}${text}${left <= PIECE_BYTES ? '"' : ""}`;
+  }
+}
+
 /** Whether a message should be encoded in parts. */
-export function isLarge(bytes: Uint8Array): boolean {
-  return bytes.length > SLICE_BYTES;
+export function isLarge({ length }: { readonly length: number }): boolean {
+  return length > SLICE_BYTES;
 }
 
 type MessageField = Extract<Field, { kind: "message" }>;
@@ -160,14 +165,9 @@ function valueOf(field: Field, reader: WireReader): string | undefined {
   switch (field.kind) {
     case "message":
       return write(field.message, reader.message());
-    case "bytes": {
-      const bytes = reader.bytes();
-      return bytes.length === 0 ? undefined : `"${viewOf(bytes).toString("base64")}"`;
-    }
-    case "string": {
-      const bytes = reader.bytes();
-      return bytes.length === 0 ? undefined : JSON.stringify(viewOf(bytes).toString());
-    }
+    case "bytes":
+    case "string":
+      return contentOf(field, reader.bytes());
     case "bool":
       return reader.bool() ? "true" : undefined;
     case "enum": {
@@ -185,6 +185,13 @@ function valueOf(field: Field, reader: WireReader): string | undefined {
     case "uint64":
       return quoted(reader.varint64());
   }
+}
+
+/** The same for the content of a field with a length. */
+function contentOf(field: Field, bytes: Uint8Array): string | undefined {
+  if (field.kind === "message") return jsonOf(field.message, bytes);
+  if (bytes.length === 0) return undefined;
+  return field.kind === "bytes" ? `"${viewOf(bytes).toString("base64")}"` : JSON.stringify(viewOf(bytes).toString());
 }
 
 const unlessZero = (value: bigint): string | undefined => (value === 0n ? undefined : String(value));

@@ -114,6 +114,7 @@ class GatewaySocket {
       header: (name) => this.#header(name),
       body: () => Promise.reject(new Error("the body of a websocket has no end")),
       pieces: () => this.#pieces(),
+      disconnect: () => this.#socket.terminate(),
     };
   }
 

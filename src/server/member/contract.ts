@@ -60,6 +60,8 @@ export interface CallContext {
   readonly commonName?: string | undefined;
   /** Undefined for calls within the process, whose long reads take no turns with others. */
   readonly share?: ClientShare | undefined;
+  /** When the call arrived, by the member's clock. Undefined for calls within the process. */
+  readonly receivedAt?: number | undefined;
 }
 
 /** A client's share of the member's thread (docs/fairness.md). It runs the steps of a long read in the client's turns. */
@@ -92,6 +94,11 @@ export interface EncodedRangeResponse {
   readonly pairs: EncodedPairs;
   readonly more: boolean;
   readonly count: number;
+}
+
+/** A piece of a streamed range. Only the last one has a header. */
+export interface EncodedRangePiece extends Omit<EncodedRangeResponse, "header"> {
+  readonly header: ResponseHeader | undefined;
 }
 
 /** A `TxnResponse` that contains only ranges. */

@@ -48,6 +48,7 @@ import type { OwnVersion } from "./cluster/own-version.js";
 import type { ClusterView } from "./cluster/reconfiguration.js";
 import type { AbortSignalLike } from "./contract.js";
 import type { MemberServices } from "./services.js";
+import { WorkMemory } from "../../base/platform/work-memory.js";
 
 export interface MemberDependencies {
   readonly platform: Platform;
@@ -110,6 +111,7 @@ export class Member implements MemberServices, FailureHandler {
   readonly clusterId: bigint;
   readonly name: string;
   readonly limits: { readonly requestBytesMax: number; readonly txnOperationsMax: number };
+  readonly memory: WorkMemory | undefined;
 
   readonly reads: KeyReads;
   readonly writes: KeyWrites;
@@ -196,6 +198,7 @@ export class Member implements MemberServices, FailureHandler {
     this.memberId = booted.memberId;
     this.clusterId = booted.clusterId;
     this.name = options.name;
+    this.memory = options.workBytes === undefined ? undefined : new WorkMemory(options.workBytes, this.#parts.clock);
     this.limits = { requestBytesMax: options.requestBytesMax, txnOperationsMax: options.txnOperationsMax };
     this.reads = parts.reads;
     this.writes = parts.writes;

@@ -69,6 +69,8 @@ export interface MemberOptions {
   readonly keptEntryBytes: number | undefined;
   /** Size of the cache of `db`'s pages; undefined selects 256 MiB. */
   readonly cacheBytes: number | undefined;
+  /** Size of the budget for work in progress, beyond which large calls wait or go in parts (docs/memory-limit.md); undefined for no limit. */
+  readonly workBytes: number | undefined;
   /** Number of files to keep when old ones are purged; 0 keeps all. */
   readonly snapshotsKept: number;
   readonly segmentsKept: number;
@@ -164,6 +166,7 @@ export function defaultOptions(dataDir: string): MemberOptions {
     catchUpEntries: CATCH_UP_ENTRIES,
     keptEntryBytes: undefined,
     cacheBytes: undefined,
+    workBytes: undefined,
     snapshotsKept: SNAPSHOTS_KEPT,
     segmentsKept: SEGMENTS_KEPT,
     segmentBytes: SEGMENT_BYTES,
@@ -230,6 +233,8 @@ export function checkOptions(options: MemberOptions): void {
   if (options.leaseRevocationsPerSecond < 0) {
     refuse(`--lease-revoke-rate=${options.leaseRevocationsPerSecond}: it must be 0 (no limit) or more`);
   }
+  if (options.workBytes !== undefined && !(options.workBytes > 0))
+    refuse(`workBytes is ${options.workBytes}: it must be over 0, or undefined for no limit`);
   if (options.heartbeatMs <= 0) refuse(`--heartbeat-interval=${options.heartbeatMs}: it must be over 0 (milliseconds)`);
   if (5 * options.heartbeatMs > options.electionMs) {
     refuse(

@@ -188,6 +188,7 @@ function withLeasesAndWatches(below: Requests): LeasesAndWatches {
       deliveriesPerTurnMax: options.watchDeliveriesPerTurnMax,
       // oxlint-disable-next-line typescript/no-deprecated -- existing programs set it
       scanRowsMax: options.watchWalkRowsMax ?? options.watchScanRowsMax,
+      batchBytesMax: options.workBytes === undefined ? undefined : 2 * options.workBytes,
     },
     leaderLoss: leadership.loss,
   });

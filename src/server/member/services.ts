@@ -16,6 +16,7 @@ import type { LoggedRequests } from "./log/logged-requests.js";
 import type { MaintenanceRequests } from "./maintenance/maintenance-requests.js";
 import type { OpenStreams } from "./watches/open-streams.js";
 import type { WatchStreams } from "./watches/watch-streams.js";
+import type { WorkMemory } from "../../base/platform/work-memory.js";
 
 export interface MemberServices {
   readonly memberId: bigint;
@@ -23,10 +24,20 @@ export interface MemberServices {
   readonly name: string;
   /** Limits that the API's checks need. */
   readonly limits: { readonly requestBytesMax: number; readonly txnOperationsMax: number };
+  /** Undefined without a memory limit. */
+  readonly memory?: WorkMemory | undefined;
 
   readonly reads: Pick<
     KeyReads,
-    "range" | "readRange" | "rangeStream" | "getWithCallback" | "rangeWithCallback" | "readTxn" | "probe"
+    | "range"
+    | "readRange"
+    | "rangeStream"
+    | "readRangeStream"
+    | "sendingBytes"
+    | "getWithCallback"
+    | "rangeWithCallback"
+    | "readTxn"
+    | "probe"
   >;
   readonly writes: Pick<KeyWrites, "put" | "putWithCallback" | "deleteRange" | "txn" | "txnWithCallback" | "compact">;
   readonly leases: Pick<

@@ -30,8 +30,8 @@ export function isForcedVoter({ type, context }: ConfChange): boolean {
 /** The index of the last such entry up to `commit`; 0 if there is none. */
 export function lastForcedIndex(entries: readonly Entry[], commit: number): number {
   const found = entries.findLast(
-    ({ type, index, data }) =>
-      type === EntryType.confChange && index <= commit && isForcedVoter(decodeConfChange(data)),
+    (entry) =>
+      entry.type === EntryType.confChange && entry.index <= commit && isForcedVoter(decodeConfChange(entry.data)),
   );
   return found?.index ?? 0;
 }

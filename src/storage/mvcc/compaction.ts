@@ -44,6 +44,7 @@ import {
   RevisionSet,
   subOf,
 } from "./revision.js";
+import { HistoryLoans } from "./history-loans.js";
 
 export interface KeyValueHash {
   readonly hash: number;
@@ -75,6 +76,10 @@ export interface FinishedCompaction {
 
 /** Number of hashes of past compactions to keep, as in etcd. */
 const HASHES_KEPT = 10;
+
+/** A compaction waits a minute at most for responses that are being sent. */
+const LOAN_CHECK_MS = 100;
+const LOAN_CHECKS_MAX = 600;
 
 const KEY_BUCKET_NAME = bytesFromLatin1(BUCKETS.key);
 
@@ -111,6 +116,7 @@ interface CompactorDependencies {
 }
 
 export class Compactor {
+  readonly loans: HistoryLoans;
   readonly #d: CompactorDependencies;
   readonly #batchMax: number;
   readonly #pauseMs: number;
@@ -134,6 +140,7 @@ export class Compactor {
 
   constructor(d: CompactorDependencies, options: CompactionOptions) {
     this.#d = d;
+    this.loans = new HistoryLoans(d.clock, this);
     this.#batchMax = options.compactionBatchMax ?? COMPACTION_BATCH_MAX;
     this.#pauseMs = options.compactionPauseMs ?? COMPACTION_PAUSE_MS;
     this.#onCompacted = options.onCompacted ?? ((): void => undefined);
@@ -245,6 +252,8 @@ export class Compactor {
     await backend.commitNow();
     // Reads below the compact revision are rejected by now, so no further holds can be added.
     for (const { at, released } of this.#holds) if (at < revision) await released;
+    for (let left = LOAN_CHECKS_MAX; left > 0 && !this.#closed && this.loans.needsBefore(revision); left--)
+      await this.#pause(LOAN_CHECK_MS);
     const keep = new RevisionSet();
     const indexBegan = clock.now();
     await this.#afterScans(() => this.#scanIndex((low) => this.#d.index.compactSlice(low, revision, keep)));

@@ -7,8 +7,9 @@ import {
   type Compare,
 } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
-import { allPairs, rangeInSteps } from "./requests.js";
+import { allPairs, spanOf } from "./requests.js";
 import type { ReadView, Store } from "./store.js";
+import { pairsIn } from "./deferred-pairs.js";
 
 /**
  * Whether a compare is true for every key of its span. For a span without keys it is evaluated on a pair of zeros; a compare of values is
@@ -34,8 +35,13 @@ export function evaluateCompare(store: Store, compare: Compare): boolean {
 
 /** The same in steps, on `view`. */
 export function* evaluateCompareInSteps(view: Pick<ReadView, "read">, compare: Compare): Steps<boolean> {
-  const { kvs } = yield* rangeInSteps(view, allPairs(compare, compare.target !== Compare_CompareTarget.VALUE));
-  if (kvs.length > 0) return kvs.every((kv) => isTrueFor(compare, kv));
+  const request = allPairs(compare, compare.target !== Compare_CompareTarget.VALUE);
+  const { pairs } = yield* view.read(spanOf(compare.key, compare.rangeEnd), request);
+  for (const part of pairs.parts()) {
+    for (const kv of pairsIn(part)) if (!isTrueFor(compare, kv)) return false;
+    yield;
+  }
+  if (pairs.length > 0) return true;
   return compare.target !== Compare_CompareTarget.VALUE && isTrueFor(compare, NO_PAIR);
 }
 

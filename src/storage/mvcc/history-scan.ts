@@ -37,6 +37,8 @@ export interface WatchLimits {
   readonly deliveriesPerTurnMax: number;
   /** Changes that one step of a scan reads. */
   readonly scanRowsMax: number;
+  /** Size of the events that a watcher may get at once, which are all in memory together; undefined for no limit. */
+  readonly batchBytesMax?: number | undefined;
 }
 
 /** Events up to this size are objects and are joined when they are sent; more of them are packed. */
@@ -60,6 +62,8 @@ export class WatcherBatch {
   events: WatchEvents = [];
   /** Size of the encoded events. */
   bytes = 0;
+  /** Set when the events were dropped: they fit into memory only in a later scan, or never because of this revision. */
+  dropped: "later" | { readonly revision: number } | undefined;
   #isUnreadable = false;
 
   constructor(first: Watcher, next = first.next) {
@@ -155,6 +159,8 @@ export class HistoryScan {
   #hasPaused = false;
   /** The first revision that was not read completely. */
   #reached = 0;
+  /** Size of the events of all batches. */
+  #heldBytes = 0;
 
   // Of the current step: changes read; events found, counted per batch; their bytes.
   #rows = 0;
@@ -266,7 +272,7 @@ export class HistoryScan {
     let bytes = 0;
     for (const group of groups) {
       for (const batch of group) {
-        if (batch.next > revision) continue;
+        if (batch.next > revision || batch.dropped !== undefined) continue;
         event ??= this.#eventOf(key, revision, deleted, value, start, end);
         if (!batch.watchers[0].wants(event)) continue;
         bytes = batch.add(event, objectsMax);
@@ -274,9 +280,21 @@ export class HistoryScan {
         this.#foundBytes += bytes;
         this.#deliveries += batch.watchers.length;
         this.#sentBytes += bytes * batch.watchers.length;
+        this.#heldBytes += bytes;
+        this.#dropIfTooLarge(batch, revision);
       }
     }
     this.#bytes += bytes;
+  }
+
+  /** The first batch is never left for later, so that every scan makes progress. */
+  #dropIfTooLarge(batch: WatcherBatch, revision: number): void {
+    const { batchBytesMax = Infinity } = this.#options.limits;
+    if (batch.bytes > batchBytesMax) batch.dropped = { revision };
+    else if (this.#heldBytes > batchBytesMax / 4 && batch !== this.#batches[0]) batch.dropped = "later";
+    else return;
+    this.#heldBytes -= batch.bytes;
+    batch.events = [];
   }
 
   #eventOf(key: string, revision: number, deleted: boolean, value: Uint8Array, start: number, end: number): WatchEvent {

@@ -15,13 +15,11 @@ const TAG_VALUE = 0x2a;
 const BLOCK_BYTES_MIN = 8 * 1024;
 /** Larger pairs have a block of their own. */
 const BLOCK_BYTES_MAX = 1024 * 1024;
-/** Size of a part that is assembled from pairs of several places. */
-const PART_BYTES = 64 * 1024;
 /** A place is the number of a block times this unit, plus the offset in the block. */
 const PLACE_UNIT = 2 ** 32;
 
 /** Blocks of this size are used again after they were sent: the system takes longer to provide new memory than a range needs to fill it. */
-const SPARE_BYTES = 128 * 1024;
+export const SPARE_BYTES = 128 * 1024;
 const SPARES_MAX = 16;
 const spares: Uint8Array[] = [];
 
@@ -34,6 +32,23 @@ export class PairBlocks {
   #hasViews = false;
   /** Bytes that `compareValues` has compared since the owner set this to 0. */
   comparedBytes = 0;
+  readonly #isPart: boolean;
+  #isDiscarded = false;
+
+  /** @param isPart whether the pairs are a part of a long response, which is likely to fill a spare block */
+  constructor(isPart = false) {
+    this.#isPart = isPart;
+  }
+
+  get isDiscarded(): boolean {
+    return this.#isDiscarded;
+  }
+
+  /** Frees the pairs. Further ones only count for `bytes`, and have no place. */
+  discard(): void {
+    this.#isDiscarded = true;
+    for (const block of this.#blocks.splice(0)) this.#keepSpare(block);
+  }
 
   /** Bytes of all pairs. */
   get bytes(): number {
@@ -43,6 +58,7 @@ export class PairBlocks {
   /** Adds an encoded `KeyValue` and returns its place. */
   add(pair: Uint8Array): number {
     const place = this.#begin(pair.length);
+    if (this.#isDiscarded) return place;
     const block = this.#blocks.at(-1)!;
     block.set(pair, this.#used.at(-1)! - pair.length);
     return place;
@@ -51,6 +67,7 @@ export class PairBlocks {
   addKeyValue(kv: KeyValue): number {
     const size = keyValueSize(kv);
     const place = this.#begin(size);
+    if (this.#isDiscarded) return place;
     encodeKeyValueInto(this.#blocks.at(-1)!, this.#used.at(-1)! - size, kv);
     return place;
   }
@@ -58,6 +75,10 @@ export class PairBlocks {
   /** Writes the field's tag and length; the space for the pair is at the end of the used part of the last block. */
   #begin(size: number): number {
     const whole = 1 + varintSize(size) + size;
+    if (this.#isDiscarded) {
+      this.#bytes += whole;
+      return 0;
+    }
     let last = this.#blocks.length - 1;
     if (last < 0 || this.#used[last]! + whole > this.#blocks[last]!.length) {
       this.#blocks.push(this.#blockFor(whole));
@@ -76,7 +97,9 @@ export class PairBlocks {
   /** Unused space counts towards the next garbage collection, too: so blocks grow slowly, and fit pairs of this size. */
   #blockFor(fieldBytes: number): Uint8Array {
     const isMedium = this.#bytes >= SPARE_BYTES / 4 && this.#bytes < SPARES_MAX * SPARE_BYTES;
-    if (isMedium && fieldBytes <= SPARE_BYTES / 4) return spares.pop() ?? new Uint8Array(SPARE_BYTES);
+    const isFirstOfPart = this.#isPart && this.#bytes === 0 && fieldBytes <= SPARE_BYTES;
+    if (isFirstOfPart || (isMedium && fieldBytes <= SPARE_BYTES / 4))
+      return spares.pop() ?? new Uint8Array(SPARE_BYTES);
     const room = Math.min(Math.max(this.#bytes / 4, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
     return new Uint8Array(Math.max(Math.floor(room / fieldBytes), 1) * fieldBytes);
   }
@@ -140,7 +163,8 @@ export class PairBlocks {
 
   /** The pairs `places[order[0]]`, `places[order[1]]` and so on. Can be read only once; a part is valid until the next one is requested. */
   *partsOf(order: Uint32Array, places: Float64Array): Generator<Uint8Array> {
-    const part = new Uint8Array(PART_BYTES);
+    const part =
+      this.#bytes < SPARE_BYTES / 4 ? new Uint8Array(this.#bytes) : (spares.pop() ?? new Uint8Array(SPARE_BYTES));
     let size = 0;
     for (const position of order) {
       const place = places[position]!;
@@ -149,18 +173,18 @@ export class PairBlocks {
       const start = place - number * PLACE_UNIT;
       const pairSize = varintAt(block, start + 1);
       const field = block.subarray(start, start + 1 + varintSize(pairSize) + pairSize);
-      if (size > 0 && size + field.length > PART_BYTES) {
+      if (size > 0 && size + field.length > part.length) {
         yield part.subarray(0, size);
         size = 0;
       }
-      if (field.length > PART_BYTES) yield field;
+      if (field.length > part.length) yield field;
       else {
         part.set(field, size);
         size += field.length;
       }
     }
     if (size > 0) yield part.subarray(0, size);
-    for (const block of this.#blocks.splice(0)) this.#keepSpare(block);
+    for (const block of [part, ...this.#blocks.splice(0)]) this.#keepSpare(block);
   }
 
   #keepSpare(block: Uint8Array): void {

@@ -10,13 +10,14 @@
  * - all steps see the same revision: later writes have a greater one, and the caller holds compactions back;
  * - the response is etcd's: equal elements are in the order of etcd's sort, and a limit is applied before or after the sort as in etcd;
  * - memory use follows the size of the response, plus some 50 bytes per key. Only a sort by values reads more pairs than it returns.
+ *   Pairs for which the query has no room are only measured, and read again when they are sent (`deferred-pairs.ts`).
  *
  * For `keysOnly` the index and the leases have all the data of the newest pairs, and `db` is not read.
  */
-import { EMPTY_BYTES, WireReader } from "../../base/bytes.js";
+import { compareBytes, EMPTY_BYTES, WireReader } from "../../base/bytes.js";
 import { goSortInSteps } from "../../base/go-sort.js";
 import { orderInSteps } from "../../base/number-order.js";
-import type { Steps } from "../../base/steps.js";
+import { runToCompletion, type Steps } from "../../base/steps.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";
 import { StoredPair } from "../../base/proto/fast/stored-pair.js";
@@ -34,6 +35,9 @@ import type { LeaseAttacher } from "./lease-attacher.js";
 import { PairBlocks } from "./pair-blocks.js";
 import type { RangeRead } from "./request-rules.js";
 import { REVISION_BYTES, revisionBytes, writeRevision } from "./revision.js";
+import type { Room } from "../../base/platform/byte-budget.js";
+import { DeferredPairs } from "./deferred-pairs.js";
+import type { HistoryLoan } from "./history-loans.js";
 
 /** Keys of the index that one step scans, and keys that are read between two checks of the clock. */
 const KEYS_PER_STEP = 512;
@@ -49,7 +53,26 @@ const READING_MS_MAX = 0.25;
 const READING_BYTES_MAX = 128 * 1024;
 /** On a cold file: keys whose pages are read together, and attempts after which they are read synchronously. */
 const FETCHED_KEYS = 64;
+const FIRST_FETCHED_KEYS = 8;
 const FETCH_ROUNDS_MAX = 6;
+/** Fewer keys are fetched if their pairs are likely to have more bytes. */
+const FETCHED_BYTES = 2 * 1024 * 1024;
+/** Pairs up to this size are kept without a room. */
+const FREE_BYTES = 32 * 1024;
+
+/** The memory that a range needs for each key that it scans, apart from the pairs. */
+export const BYTES_PER_SCANNED_KEY = 64;
+
+/** Decides whether the pairs of a range stay in memory. */
+export type PairRoom = Pick<Room, "tryKeep" | "giveBack">;
+
+/** How a range is read. */
+export interface ReadOptions {
+  /** Whether the range is a piece of a stream: it has a moderate limit, and needs `lastKey` instead of the count. */
+  readonly isPiece?: boolean;
+  /** Without one, all pairs stay in memory, unless the store saves memory. */
+  readonly room?: PairRoom | undefined;
+}
 
 const TAG_PAIR_KEY = 0x0a;
 
@@ -59,9 +82,10 @@ export interface RangeSource {
   readonly clock: Pick<Clock, "now">;
   /** Undefined when only `db` has the lease of each pair. */
   readonly leases: Pick<LeaseAttacher, "leaseOf"> | undefined;
+  lend(at: number): HistoryLoan;
 }
 
-export interface RangeQuery {
+export interface RangeQuery extends ReadOptions {
   readonly span: KeySpan;
   /** The revision to read at. */
   readonly at: number;
@@ -71,8 +95,6 @@ export interface RangeQuery {
   readonly current: number;
   /** Of this, sort, filters, limit, `countOnly`, `keysOnly` and `withoutLeases` are used. */
   readonly request: RangeRead;
-  /** Whether the response's count is not needed. */
-  readonly isUncounted: boolean;
 }
 
 /** The pairs of a response, encoded. Can be read only once, with either of the two methods. */
@@ -92,6 +114,8 @@ export interface EncodedRange {
   readonly count: number;
   /** The newest revision when the range began. */
   readonly revision: number;
+  /** The key of the last pair; only for a piece that more pairs follow. */
+  readonly lastKey?: Uint8Array;
 }
 
 /** Keys of a range, each with the revision that the range sees. */
@@ -114,6 +138,10 @@ class RangeReader {
   readonly #query: RangeQuery;
   readonly #key = new Uint8Array(REVISION_BYTES);
   readonly #stored = new StoredPair();
+  /** The bytes of the current blocks that the room has accepted. */
+  #keptBytes = 0;
+  /** Set when the pairs are read for the second time, in parts that cannot pause. */
+  #isSending = false;
 
   constructor(source: RangeSource, query: RangeQuery) {
     this.#source = source;
@@ -129,31 +157,36 @@ class RangeReader {
       request.sortTarget === Target.VALUE && isSorted(request)
         ? yield* this.#readByValue(found, length)
         : yield* this.#read(found, (yield* this.#sort(found)).subarray(0, length), request.keysOnly);
-    return { pairs, more, count, revision: current };
+    if (!more || this.#query.isPiece !== true) return { pairs, more, count, revision: current };
+    return { pairs, more, count, revision: current, lastKey: this.#source.index.keyOf(found.rows[length - 1]!) };
   }
 
   // ---- Scan the index
 
   *#scan(): Steps<{ readonly found: FoundKeys; readonly count: number }> {
     const { index } = this.#source;
-    const { span, at, isNewest, request, isUncounted } = this.#query;
+    const { span, at, isNewest, request, isPiece = false } = this.#query;
     // For the newest revision the index has the count; for an older one the scan counts.
-    const known = isNewest ? index.countAt(span, at, true) : undefined;
-    // A sort or a filter needs all pairs; otherwise one more than the limit shows whether there are more.
-    const isCut = request.limit > 0 && !isFiltered(request) && request.sortOrder === Order.NONE;
-    const wanted = request.countOnly ? 0 : isCut ? request.limit + 1 : Infinity;
-    const found = this.#allocate(Math.min(wanted, known ?? index.estimateCount(span)));
+    const known = isNewest && !isPiece ? index.countAt(span, at, true) : undefined;
+    const wanted = scannedKeysMax(request);
+    const found = this.#allocate(
+      isPiece && wanted < Infinity ? wanted : Math.min(wanted, known ?? index.estimateCount(span)),
+    );
+    const mustCount = known === undefined && !isPiece;
     const scan = { count: 0, goesOn: true };
     const visit = (row: number, main: number, sub: number): void => {
       if (!scan.goesOn) return;
       scan.count++;
       if (found.length < wanted && this.#isWanted(row, main, sub)) this.#addKey(found, row, main, sub);
-      scan.goesOn = found.length < wanted || (known === undefined && !isUncounted);
+      scan.goesOn = found.length < wanted || mustCount;
     };
     if (request.countOnly && known !== undefined) return { found, count: known };
     if (span.end === undefined) index.visitAt(span, at, (row, main, sub) => (visit(row, main, sub), false));
     for (let low = span.end === undefined ? undefined : span.key; low !== undefined && scan.goesOn;) {
-      low = index.visitSliceAt(low, span, at, KEYS_PER_STEP, visit);
+      const keys = mustCount
+        ? KEYS_PER_STEP
+        : Math.min(KEYS_PER_STEP, Math.max(KEYS_PER_CLOCK_CHECK, wanted - found.length));
+      low = index.visitSliceAt(low, span, at, keys, visit);
       yield;
     }
     return { found, count: known ?? scan.count };
@@ -227,6 +260,10 @@ class RangeReader {
     const order = yield* positions(found.length);
     const blocks = new PairBlocks();
     const places = yield* this.#readInto(blocks, found, order, false);
+    if (blocks.isDiscarded) {
+      yield* this.#sortByStoredValue(found, order);
+      return yield* this.#read(found, order.subarray(0, length), keysOnly);
+    }
     const values = new Float64Array(places.length);
     for (let at = 0; at < places.length; at++) {
       values[at] = blocks.valuePlaceOf(places[at]!);
@@ -241,16 +278,34 @@ class RangeReader {
       return isOver;
     };
     yield* goSortInSteps(order, sortOrder === Order.DESCEND ? (a, b) => isLess(b, a) : isLess, isStepOver);
-    if (keysOnly || length < found.length) return yield* this.#read(found, order.subarray(0, length), keysOnly);
-    return new PackedPairs(blocks, places, order);
+    if (!keysOnly && length === found.length) return new PackedPairs(blocks, places, order);
+    this.#discard(blocks);
+    return yield* this.#read(found, order.subarray(0, length), keysOnly);
+  }
+
+  /** Without room for the values, each comparison reads two of them. */
+  *#sortByStoredValue({ rows, mains, subs }: FoundKeys, order: Uint32Array): Steps<void> {
+    const valueAt = (at: number): Uint8Array => {
+      const stored = this.#source.backend.getNear(BUCKETS.key, revisionBytes(mains[at]!, subs[at]!));
+      return decodeKeyValue(this.#checked(stored, rows[at]!, mains[at]!, subs[at]!)).value;
+    };
+    const sign = this.#query.request.sortOrder === Order.DESCEND ? -1 : 1;
+    yield* goSortInSteps(
+      order,
+      (a, b) => sign * compareBytes(valueAt(a), valueAt(b)) < 0,
+      () => true,
+    );
   }
 
   // ---- Read the pairs
 
   /** @param order positions of the found keys, in the order of the response */
   *#read(found: FoundKeys, order: Uint32Array, keysOnly: boolean): Steps<EncodedPairs> {
-    const blocks = new PairBlocks();
-    const places = yield* this.#readInto(blocks, found, order, keysOnly);
+    const { room, isPiece = false } = this.#query;
+    const blocks = new PairBlocks(this.#isSending || isPiece);
+    const sizes = room === undefined || this.#isSending ? undefined : new Uint32Array(order.length);
+    const places = yield* this.#readInto(blocks, found, order, keysOnly, sizes);
+    if (blocks.isDiscarded) return this.#defer(found, order, sizes!, blocks.bytes);
     for (let at = 1; at < places.length; at++) {
       if (places[at]! < places[at - 1]!) return new PackedPairs(blocks, places, yield* positions(places.length));
       if (at % KEYS_PER_STEP === 0) yield;
@@ -258,21 +313,52 @@ class RangeReader {
     return new PackedPairs(blocks, places, undefined);
   }
 
-  /** Reads pairs and returns the place of each. @param keysOnly omits the values */
-  *#readInto(blocks: PairBlocks, found: FoundKeys, order: Uint32Array, keysOnly: boolean): Steps<Float64Array> {
+  #defer(found: FoundKeys, order: Uint32Array, sizes: Uint32Array, bytes: number): EncodedPairs {
+    const { request, at } = this.#query;
+    this.#isSending = true;
+    const read = (from: number, to: number): EncodedPairs =>
+      runToCompletion(this.#read(found, order.subarray(from, to), request.keysOnly));
+    return new DeferredPairs(sizes, bytes, read, this.#source.lend(at));
+  }
+
+  /** Asks the room for what the blocks have grown by, and discards them if it has no more. */
+  #keepOrDiscard(blocks: PairBlocks): void {
+    const { room } = this.#query;
+    if (room === undefined || this.#isSending || blocks.isDiscarded || blocks.bytes <= FREE_BYTES) return;
+    if (room.tryKeep(blocks.bytes - this.#keptBytes)) this.#keptBytes = blocks.bytes;
+    else this.#discard(blocks);
+  }
+
+  #discard(blocks: PairBlocks): void {
+    blocks.discard();
+    this.#query.room?.giveBack(this.#keptBytes);
+    this.#keptBytes = 0;
+  }
+
+  /** Reads pairs and returns the place of each. @param keysOnly omits the values @param sizes receives the size of each */
+  *#readInto(
+    blocks: PairBlocks,
+    found: FoundKeys,
+    order: Uint32Array,
+    keysOnly: boolean,
+    sizes?: Uint32Array,
+  ): Steps<Float64Array> {
     const { backend, clock } = this.#source;
     const { rows, mains, subs } = found;
     const omitted =
       this.#query.request.withoutLeases === true ? { value: EMPTY_BYTES, lease: 0n } : { value: EMPTY_BYTES };
     const places = new Float64Array(order.length);
-    const unread = yield* keysOnly ? this.#readFromIndex(blocks, found, order, places) : positions(order.length);
+    const unread = yield* keysOnly ? this.#readFromIndex(blocks, found, order, places, sizes) : positions(order.length);
     const revisions = yield* revisionsOf(found, order, unread);
     const turns = yield* orderInSteps(revisions, unread.length);
     const positionOf = (turn: number): number => order[unread[turns === undefined ? turn : turns[turn]!]!]!;
+    let storedBytes = 0;
     for (let next = 0; next < unread.length;) {
       const first = next;
-      const isCold = backend.isCold;
-      const end = isCold ? Math.min(next + FETCHED_KEYS, unread.length) : unread.length;
+      const isCold = !this.#isSending && backend.isCold;
+      const fetched =
+        next === 0 ? FIRST_FETCHED_KEYS : Math.min(FETCHED_KEYS, Math.ceil((FETCHED_BYTES * next) / storedBytes));
+      const end = isCold ? Math.min(next + fetched, unread.length) : unread.length;
       if (isCold)
         yield* this.#fetch(
           found,
@@ -282,7 +368,7 @@ class RangeReader {
       const bytesMax = blocks.bytes + READING_BYTES_MAX;
       const isStepOver = (): boolean =>
         blocks.bytes >= bytesMax ||
-        (!isCold && next > first && backend.isCold) ||
+        (!isCold && !this.#isSending && next > first && backend.isCold) ||
         (next > first && (next - first) % KEYS_PER_CLOCK_CHECK === 0 && clock.now() >= until);
       let at = 0;
       let position = 0;
@@ -297,10 +383,14 @@ class RangeReader {
         },
         (stored) => {
           const pair = this.#checked(stored, rows[position]!, mains[position]!, subs[position]!);
+          const before = blocks.bytes;
           places[at] = keysOnly ? blocks.addKeyValue({ ...decodeKeyValue(pair), ...omitted }) : blocks.add(pair);
+          if (sizes !== undefined) sizes[at] = blocks.bytes - before;
+          storedBytes += pair.length;
           next++;
         },
       );
+      this.#keepOrDiscard(blocks);
       yield;
     }
     return places;
@@ -322,6 +412,7 @@ class RangeReader {
     { rows, mains, subs }: FoundKeys,
     order: Uint32Array,
     places: Float64Array,
+    sizes: Uint32Array | undefined,
   ): Steps<Uint32Array> {
     const { index, leases } = this.#source;
     if (leases?.leaseOf === undefined) return yield* positions(order.length);
@@ -337,6 +428,7 @@ class RangeReader {
         continue;
       }
       const key = index.keyOf(row);
+      const before = blocks.bytes;
       places[at] = blocks.addKeyValue({
         key,
         createRevision: index.createdOf(row),
@@ -345,6 +437,8 @@ class RangeReader {
         value: EMPTY_BYTES,
         lease: withoutLeases ? 0n : leases.leaseOf(key),
       });
+      if (sizes !== undefined) sizes[at] = blocks.bytes - before;
+      this.#keepOrDiscard(blocks);
     }
     return Uint32Array.from(unread);
   }
@@ -413,6 +507,14 @@ export function isPairOf(index: KeyIndex, row: number, pair: Uint8Array): boolea
   const at = 1 + varintSize(size);
   const isOfSize = size < 0x80 ? pair[1] === size : new WireReader(pair, 1).varint() === size;
   return isOfSize && index.hasKey(row, pair, at, at + size);
+}
+
+/** The most keys that a range collects. A sort or a filter needs all of them; otherwise one more than the limit shows whether there are more. */
+export function scannedKeysMax(request: RangeRequest): number {
+  if (request.countOnly) return 0;
+  const isInOrder =
+    request.sortOrder === Order.NONE || (request.sortOrder === Order.ASCEND && request.sortTarget === Target.KEY);
+  return request.limit > 0 && !isFiltered(request) && isInOrder ? request.limit + 1 : Infinity;
 }
 
 function isFiltered(request: RangeRequest): boolean {

@@ -26,9 +26,10 @@ import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import { withPackedPairs } from "../../base/proto/fast/packed-pairs.js";
 import { MvccError } from "./errors.js";
 import type { KeySpan } from "./key-index.js";
-import type { EncodedRange } from "./range-reader.js";
+import { type EncodedRange, type ReadOptions, scannedKeysMax } from "./range-reader.js";
 import type { RangeRead } from "./request-rules.js";
 import type { ReadView, Store, WriteTxn } from "./store.js";
+import { DeferredPairs } from "./deferred-pairs.js";
 
 /** The span of a request's key and range end: the range end `\0` means "from the key on", an empty one means the single key. */
 export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
@@ -39,7 +40,12 @@ export function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
 
 /** @throws MvccError `MVCC_COMPACTED`, `MVCC_FUTURE_REVISION` */
 export function applyRange(view: ReadView, request: RangeRead): RangeResponse {
-  if (!isOneKey(request)) return runToCompletion(rangeInSteps(view, request));
+  if (!isOneKey(request)) {
+    const { pairs, more, count, revision } = runToCompletion(view.read(spanOf(request.key, request.rangeEnd), request));
+    const header = headerOf(revision);
+    if (pairs instanceof DeferredPairs) return withPackedPairs({ header, kvs: [], more, count }, "kvs", pairs);
+    return { header, kvs: runToCompletion(pairs.decode()), more, count };
+  }
   const { kvs, count, revision } = view.range(spanOf(request.key, request.rangeEnd), request);
   if (request.keysOnly) for (const kv of kvs) kv.value = EMPTY_BYTES;
   if (request.withoutLeases === true) for (const kv of kvs) kv.lease = 0n;
@@ -63,13 +69,9 @@ export function allPairs({ key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd
   return { ...RangeRequest.create(), key, rangeEnd, keysOnly };
 }
 
-export function* rangeInSteps(
-  view: Pick<ReadView, "read">,
-  request: RangeRequest,
-  isUncounted = false,
-): Steps<RangeResponse> {
+function* rangeInSteps(view: Pick<ReadView, "read">, request: RangeRequest): Steps<RangeResponse> {
   const span = spanOf(request.key, request.rangeEnd);
-  const { pairs, more, count, revision } = yield* view.read(span, request, isUncounted);
+  const { pairs, more, count, revision } = yield* view.read(span, request);
   return { header: headerOf(revision), kvs: yield* pairs.decode(), more, count };
 }
 
@@ -83,24 +85,27 @@ export function* packedRangeInSteps(view: Pick<ReadView, "read">, request: Range
  * The same response, as of the moment of the call, produced in slices between which the event loop runs: for ranges outside of
  * transactions, which may be large.
  *
- * @param options `uncounted`: the response's `count` is not needed
  * @throws MvccError as `applyRange`; as a rejection
  */
-export async function applyRangeInSlices(
-  store: Store,
-  request: RangeRequest,
-  pace: Pace,
-  { uncounted = false }: { readonly uncounted?: boolean } = {},
-): Promise<RangeResponse> {
-  return withCompactionsPaused(store, [request.revision], () =>
-    runAtPace(rangeInSteps(store, request, uncounted), pace),
-  );
+export async function applyRangeInSlices(store: Store, request: RangeRequest, pace: Pace): Promise<RangeResponse> {
+  return withCompactionsPaused(store, [request.revision], () => runAtPace(rangeInSteps(store, request), pace));
 }
 
 /** The same as encoded bytes, for callers that need no objects. */
-export async function readRangeInSlices(store: Store, request: RangeRequest, pace: Pace): Promise<EncodedRange> {
+export async function readRangeInSlices(
+  store: Store,
+  request: RangeRequest,
+  pace: Pace,
+  options?: ReadOptions,
+): Promise<EncodedRange> {
   const span = spanOf(request.key, request.rangeEnd);
-  return withCompactionsPaused(store, [request.revision], () => runAtPace(store.read(span, request), pace));
+  return withCompactionsPaused(store, [request.revision], () => runAtPace(store.read(span, request, options), pace));
+}
+
+/** An estimate of the keys that a range collects, which is never too low. */
+export function scannedKeysOf(store: Store, request: RangeRequest): number {
+  if (request.rangeEnd.length === 0) return 1;
+  return Math.min(scannedKeysMax(request), store.estimateCount(spanOf(request.key, request.rangeEnd)));
 }
 
 export async function withCompactionsPaused<Answer>(
@@ -202,9 +207,11 @@ export function put(txn: WriteTxn, request: PutRequest): PutResponse {
 
 export function deleteRange(txn: WriteTxn, request: DeleteRangeRequest): DeleteRangeResponse {
   const span = spanOf(request.key, request.rangeEnd);
-  const prevKvs = request.prevKv ? runToCompletion(rangeInSteps(txn, allPairs(request))).kvs : [];
+  const previous = request.prevKv ? runToCompletion(txn.read(span, allPairs(request))).pairs : undefined;
   const { deleted, revision } = txn.deleteRange(span);
-  return { header: headerOf(revision), deleted, prevKvs };
+  const header = headerOf(revision);
+  if (previous instanceof DeferredPairs) return withPackedPairs({ header, deleted, prevKvs: [] }, "prevKvs", previous);
+  return { header, deleted, prevKvs: previous === undefined ? [] : runToCompletion(previous.decode()) };
 }
 
 export function* deleteRangeInSteps(txn: WriteTxn, request: DeleteRangeRequest): Steps<DeleteRangeResponse> {

@@ -41,7 +41,14 @@ import { readStoredRevision } from "./stored-revision.js";
 import { KeyIndex, NO_ROW, type KeySpan } from "./key-index.js";
 import { noLeases, type LeaseAttacher } from "./lease-attacher.js";
 import { OperationCounts } from "./operation-counts.js";
-import { isPairOf, readRange, type EncodedRange, type RangeQuery } from "./range-reader.js";
+import {
+  isPairOf,
+  readRange,
+  type EncodedRange,
+  type PairRoom,
+  type RangeQuery,
+  type ReadOptions,
+} from "./range-reader.js";
 import {
   isTombstoneKey,
   mainOf,
@@ -51,6 +58,8 @@ import {
   tombstoneBytes,
   writeRevision,
 } from "./revision.js";
+import type { HistoryLoan } from "./history-loans.js";
+import { SPARE_BYTES } from "./pair-blocks.js";
 
 export interface StoreDependencies {
   readonly clock: Clock;
@@ -68,6 +77,8 @@ export interface StoreOptions extends CompactionOptions {
   readonly allocate?: Allocate;
   /** New keys that are sorted into the index together, which is faster but blocks the event loop; by default none. */
   readonly unsortedKeysMax?: number;
+  /** Whether reads without a room of their own, such as those of a write, leave large results in `db` until they are used. */
+  readonly savesMemory?: boolean;
 }
 
 export interface RestoreProgress {
@@ -147,10 +158,9 @@ export interface ReadView {
    * Reads the pairs of a request at the revision of the first step, as encoded bytes: for spans that may have many keys. Others may write
    * between the steps, but must not compact.
    *
-   * @param isUncounted the response's count is not needed
    * @throws MvccError as `range`, and `MVCC_CORRUPT`
    */
-  read(span: KeySpan, request: RangeRequest, isUncounted?: boolean): Steps<EncodedRange>;
+  read(span: KeySpan, request: RangeRequest, options?: ReadOptions): Steps<EncodedRange>;
 }
 
 /** Limits of `pairs`, in keys and bytes: so many take a few milliseconds to encode. */
@@ -166,6 +176,8 @@ const REVISIONS_PER_CLOCK_CHECK = 256;
 const DELETED_PER_STEP = 64;
 /** The revision of a new store, as in etcd. */
 const FIRST_REVISION = 1;
+
+const NO_ROOM: PairRoom = { tryKeep: () => false, giveBack: () => undefined };
 
 /** Which pair is read: a key's newest, one likely to be stored next to the last one read, or such a one that is hardly read again. */
 type PairAccess = "newest" | "in order" | "replaced";
@@ -183,7 +195,7 @@ export class Store implements ReadView {
   readonly #scratch = new Uint8Array(REVISION_BYTES);
   readonly #operations: StoreOperations = {
     rangeAt: (span, options, current) => this.#rangeAt(span, options, current),
-    readAt: (span, request, current) => this.#readAt(span, request, current, false),
+    readAt: (span, request, current) => this.#readAt(span, request, current),
     compactRevision: () => this.#compactor.revision,
     put: (key, value, lease, main, sub) => this.#put(key, value, lease, main, sub),
     deleteSpan: (span, at, main, sub) => this.#deleteSpan(span, at, main, sub),
@@ -195,12 +207,17 @@ export class Store implements ReadView {
   #transaction: WriteTxn | undefined;
   /** False when a pair names a lease that does not exist: only the pair itself has that lease ID then. */
   #areLeasesComplete = false;
+  #largestPairBytes = 0;
+  readonly #defaultRoom: PairRoom | undefined;
+  /** A write transaction may replace what it has read, so it needs the history from the revision before it. */
+  readonly #lend = (at: number): HistoryLoan => this.#compactor.loans.lend(Math.min(at, this.#revision));
 
   private constructor(d: StoreDependencies, backend: Backend, options: StoreOptions) {
     this.#d = d;
     this.#backend = backend;
     this.#leases = options.leases ?? noLeases;
     this.#observer = options.observer;
+    this.#defaultRoom = options.savesMemory === true ? NO_ROOM : undefined;
     this.counts = options.counts ?? new OperationCounts();
     this.#index = new KeyIndex(options.allocate, options.unsortedKeysMax);
     this.#compactor = new Compactor({ clock: d.clock, log: d.log, backend, index: this.#index }, options);
@@ -236,6 +253,11 @@ export class Store implements ReadView {
   /** An estimate that is never too low: the keys of a span, deleted ones that are not compacted included. */
   estimateCount(span: KeySpan): number {
     return this.#index.estimateCount(span);
+  }
+
+  /** The memory that a response needs while its pairs are read from `db` part by part. */
+  get sendingBytes(): number {
+    return 3 * SPARE_BYTES + this.#largestPairBytes; // a part, its copy in the order of the response, and the output
   }
 
   hasLease(lease: bigint): boolean {
@@ -349,8 +371,8 @@ export class Store implements ReadView {
     return { pairs, count };
   }
 
-  read(span: KeySpan, request: RangeRequest, isUncounted = false): Steps<EncodedRange> {
-    return this.#readAt(span, request, this.#revision, isUncounted);
+  read(span: KeySpan, request: RangeRequest, options?: ReadOptions): Steps<EncodedRange> {
+    return this.#readAt(span, request, this.#revision, options);
   }
 
   /**
@@ -360,23 +382,31 @@ export class Store implements ReadView {
   pinned(): Pick<ReadView, "read"> {
     const current = this.#revision;
     return {
-      read: (span, request) => {
+      read: (span, request, options) => {
         const at = request.revision > 0 ? request.revision : current;
         const isNewest = at === this.#revision && this.#transaction === undefined;
-        return this.#readFrom({ span, at, isNewest, current, request, isUncounted: false });
+        return this.#readFrom({ span, at, isNewest, current, request, room: options?.room ?? this.#defaultRoom });
       },
     };
   }
 
-  #readAt(span: KeySpan, request: RangeRequest, current: number, isUncounted: boolean): Steps<EncodedRange> {
+  #readAt(
+    span: KeySpan,
+    request: RangeRequest,
+    current: number,
+    { isPiece = false, room = this.#defaultRoom }: ReadOptions = {},
+  ): Steps<EncodedRange> {
     const at = this.#revisionFor(request, current);
-    return this.#readFrom({ span, at, isNewest: at === current, current, request, isUncounted });
+    return this.#readFrom({ span, at, isNewest: at === current, current, request, isPiece, room });
   }
 
   #readFrom(query: RangeQuery): Steps<EncodedRange> {
     this.counts.ranges++;
     const leases = this.#areLeasesComplete ? this.#leases : undefined;
-    return readRange({ index: this.#index, backend: this.#backend, clock: this.#d.clock, leases }, query);
+    return readRange(
+      { index: this.#index, backend: this.#backend, clock: this.#d.clock, leases, lend: this.#lend },
+      query,
+    );
   }
 
   /**
@@ -538,6 +568,7 @@ export class Store implements ReadView {
     const kv: KeyValue = { key, createRevision, modRevision: main, version, value, lease };
     writeRevision(this.#scratch, main, sub);
     this.#backend.putEncoded(BUCKETS.key, this.#scratch, kv, KEY_VALUE_CODEC);
+    this.#largestPairBytes = Math.max(this.#largestPairBytes, key.length + value.length);
     if (lease !== 0n) {
       const attached = this.#leases.attach(lease, key);
       invariant(attached, () => `a put was accepted with the missing lease ${lease}`);
@@ -637,6 +668,7 @@ export class Store implements ReadView {
     const sub = subOf(key, start);
     const { bytes, keyStart, keyEnd } = pair;
     this.#revision = main;
+    this.#largestPairBytes = Math.max(this.#largestPairBytes, valueEnd - valueStart);
     if (isTombstoneKey(key, start, end)) {
       this.#index.restoreTombstone(bytes, keyStart, keyEnd, main, sub);
     } else {

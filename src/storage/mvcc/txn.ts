@@ -20,8 +20,9 @@ import type {
 import { evaluateCompare, evaluateCompareInSteps } from "./compares.js";
 import { compactedError, futureError } from "./errors.js";
 import type { KeySpan } from "./key-index.js";
-import type { EncodedRange } from "./range-reader.js";
+import type { EncodedRange, PairRoom } from "./range-reader.js";
 import {
+  allPairs,
   applyPut,
   applyRange,
   checkLease,
@@ -34,6 +35,7 @@ import {
   keyNotFound,
   packedRangeInSteps,
   put,
+  scannedKeysOf,
   spanOf,
   withCompactionsPaused,
 } from "./requests.js";
@@ -57,6 +59,7 @@ export async function readTxnInSlices(
   request: TxnRequest,
   pace: Pace,
   rules = DEFAULT_RULES,
+  room?: PairRoom,
 ): Promise<EncodedTxn> {
   const { revision, compactRevision } = store;
   const view = store.pinned();
@@ -70,10 +73,17 @@ export async function readTxnInSlices(
     const ranges: EncodedRange[] = [];
     for (const { operation } of plan.steps) {
       const range = rangeReadOf(rangeOf(operation), rules);
-      ranges.push(await runAtPace(view.read(spanOf(range.key, range.rangeEnd), range), pace));
+      ranges.push(await runAtPace(view.read(spanOf(range.key, range.rangeEnd), range, { room }), pace));
     }
     return { succeeded: plan.succeeded, revision, ranges };
   });
+}
+
+/** An estimate of the keys that a read-only transaction collects, which is never too low. */
+export function scannedKeysOfTxn(store: Store, { compare, success, failure }: TxnRequest): number {
+  const sum = (ranges: RangeRequest[]): number => ranges.reduce((keys, range) => keys + scannedKeysOf(store, range), 0);
+  const spans = compare.filter(({ rangeEnd }) => rangeEnd.length > 0).map((span) => allPairs(span));
+  return Math.max(sum(spans), sum(success.map(rangeOf)), sum(failure.map(rangeOf)));
 }
 
 /** The range request of an operation of a read-only transaction. */

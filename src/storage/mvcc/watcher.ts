@@ -19,6 +19,8 @@ export interface WatchReceiver {
   onEvents(watcher: Watcher, events: WatchEvents, revision: number): void;
   /** Changes that the watcher has not received are compacted: all before this revision. It receives nothing after this call. */
   onCompacted(watcher: Watcher, compactRevision: number): void;
+  /** Called before `onCompacted` if the real cause is that the events of this revision do not fit into memory. */
+  onTooLarge?(revision: number): void;
 }
 
 /** The options of a watcher, except its keys. The last two are for its receiver. */

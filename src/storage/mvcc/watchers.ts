@@ -518,7 +518,7 @@ export class Watchers implements Observer {
   *#sendFound(store: WatchedStore, batches: readonly WatcherBatch[], reached: number, revision?: number): Steps<void> {
     let deliveriesLeft = this.#limits.deliveriesPerTurnMax;
     let bytesLeft = WATCH_SCAN_BYTES_MAX;
-    for (const { watchers, events, bytes } of batches) {
+    for (const { watchers, events, bytes, dropped } of batches) {
       for (const watcher of watchers) {
         if (deliveriesLeft <= 0 || bytesLeft <= 0) {
           yield;
@@ -527,6 +527,10 @@ export class Watchers implements Observer {
         }
         // Events of another watcher of the same receiver may have cancelled it, or filled the receiver.
         if (!isUnsynced(watcher) || watcher.next > reached) continue;
+        if (dropped !== undefined) {
+          this.#onDropped(watcher, dropped);
+          continue;
+        }
         if (events.length > 0 && !watcher.receiver.isReady) {
           this.#stall(watcher);
           continue;
@@ -539,6 +543,18 @@ export class Watchers implements Observer {
         watcher.receiver.onEvents(watcher, events, revision ?? store.revision);
       }
     }
+  }
+
+  /** A revision that does not fit into memory is reported as compacted: that is how a client learns that it must read the keys again. */
+  #onDropped(watcher: Watcher, dropped: NonNullable<WatcherBatch["dropped"]>): void {
+    if (dropped === "later") {
+      if (watcher.state === "delayed") this.#enqueue(watcher);
+      return;
+    }
+    this.#removeUnsynced(watcher);
+    watcher.state = "compacted";
+    watcher.receiver.onTooLarge?.(dropped.revision);
+    watcher.receiver.onCompacted(watcher, dropped.revision + 1);
   }
 
   /**

@@ -30,6 +30,7 @@ import {
   type RecordSink,
 } from "./reader.js";
 import { WalWriter, type WalDependencies, type WalOptions } from "./writer.js";
+import { FiledEntry } from "./filed-entry.js";
 
 /** The snapshot at which a log is opened; `{ index: 0, term: 0 }` for its beginning. */
 export interface SnapshotPoint {
@@ -83,6 +84,8 @@ export interface OpenOptions extends WalOptions {
   readonly onProgress?: OnProgress;
   /** See `ReadOptions`. */
   readonly zerosFrom?: LogPlace | undefined;
+  /** If the segments between the first and the last have more bytes, the data of entries is read on each access, until its segment is released. */
+  readonly keptBytesMax?: number | undefined;
   /** Called after the log was read and before anything is changed; when it fails, the log stays unchanged. */
   readonly beforeChange?: (contents: WalContents) => void | Promise<void>;
 }
@@ -218,11 +221,12 @@ async function readContents(
   folder: string,
   segments: readonly OpenSegment[],
   at: SnapshotPoint,
-  options: Pick<OpenOptions, "onProgress" | "segmentBytes" | "zerosFrom">,
+  options: Pick<OpenOptions, "onProgress" | "segmentBytes" | "zerosFrom" | "keptBytesMax">,
 ): Promise<{ contents: Omit<WalContents, "repaired">; end: LogEnd }> {
-  const { onProgress, segmentBytes, zerosFrom } = options;
+  const { onProgress, segmentBytes, zerosFrom, keptBytesMax = Infinity } = options;
+  const keepsBytes = segments.slice(1, -1).reduce((sum, { size }) => sum + size, 0) <= keptBytesMax;
   const reading = { openAt: at.index, onProgress, segmentBytes, zerosFrom, chunkBytesMax: START_CHUNK_BYTES };
-  const { sink, end } = await readLog(clock, segments, () => new ContentsSink(at), reading);
+  const { sink, end } = await readLog(clock, segments, () => new ContentsSink(at, keepsBytes), reading);
   sink.match.require(folder, segments[0]!.name);
   const { metadata, hardState, damagedTail } = end;
   return { contents: { metadata, hardState: hardState ?? EMPTY_HARD_STATE, entries: sink.entries, damagedTail }, end };
@@ -295,12 +299,13 @@ class ReadEntry implements Entry {
 
 /** Collects the entries after a snapshot. An entry replaces all those from its index on, even when its index is below the snapshot. */
 class ContentsSink implements RecordSink {
-  readonly keepsBytes = true;
+  readonly keepsBytes: boolean;
   readonly entries: Entry[] = [];
   readonly match: SnapshotMatch;
   readonly #base: number;
 
-  constructor(at: SnapshotPoint) {
+  constructor(at: SnapshotPoint, keepsBytes: boolean) {
+    this.keepsBytes = keepsBytes;
     this.match = new SnapshotMatch(at);
     this.#base = at.index + 1;
   }
@@ -312,6 +317,8 @@ class ContentsSink implements RecordSink {
     bytes: Uint8Array,
     dataStart: number,
     dataEnd: number,
+    segment: OpenSegment,
+    bytesOffset: number,
   ): string | undefined {
     const entries = this.entries;
     const position = index - this.#base;
@@ -323,7 +330,13 @@ class ContentsSink implements RecordSink {
     const entry =
       dataStart === dataEnd
         ? new ReadEntry(type, term, index, EMPTY_BYTES, 0, 0)
-        : new ReadEntry(type, term, index, bytes, dataStart, dataEnd - dataStart);
+        : this.keepsBytes
+          ? new ReadEntry(type, term, index, bytes, dataStart, dataEnd - dataStart)
+          : new FiledEntry(
+              { type, term, index, data: bytes.subarray(dataStart, dataEnd) },
+              segment,
+              bytesOffset + dataStart,
+            );
     entries.push(entry);
     return undefined;
   }

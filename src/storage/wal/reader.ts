@@ -32,7 +32,7 @@ export interface OpenSegment extends SegmentName {
 export interface RecordSink {
   /** Whether the sink keeps views of `bytes`; otherwise the buffer is reused after the call. */
   readonly keepsBytes: boolean;
-  /** Returns the reason when the entry cannot follow the previous ones, otherwise undefined. */
+  /** Returns the reason when the entry cannot follow the previous ones, otherwise undefined. @param bytesOffset of `bytes[0]` in the segment */
   entry(
     type: EntryType,
     term: number,
@@ -40,6 +40,8 @@ export interface RecordSink {
     bytes: Uint8Array,
     dataStart: number,
     dataEnd: number,
+    segment: OpenSegment,
+    bytesOffset: number,
   ): string | undefined;
   state(state: HardState): void;
   snapshot(snapshot: WalSnapshot, place: { readonly segment: string; readonly offset: number }): void;
@@ -167,6 +169,8 @@ class LogRun {
   #crc = 0;
   #aheadFrom: { readonly segment: OpenSegment; readonly offset: number } | undefined;
   #bytesBefore = 0;
+  /** Offset in the segment of the buffer that is being read. */
+  #chunkOffset = 0;
   /** Bytes of the log that had been read at the last pause. */
   #yieldedAt = 0;
   readonly #spares: Uint8Array[] = [];
@@ -261,6 +265,7 @@ class LogRun {
     const parser = this.#parser;
     const { bytes, end, size } = stream;
     const start = stream.offset - stream.at;
+    this.#chunkOffset = start;
     let at = stream.at;
     try {
       for (;;) {
@@ -299,7 +304,16 @@ class LogRun {
     if (violation !== undefined) throw this.#violation(violation, offset);
     if (!ahead && this.#rules.aheadOfState) this.#aheadFrom = { segment: this.#segment, offset };
     this.#counts.entries++;
-    const gap = this.sink.entry(fields.type, fields.term, fields.index, bytes, fields.dataStart, fields.dataEnd);
+    const gap = this.sink.entry(
+      fields.type,
+      fields.term,
+      fields.index,
+      bytes,
+      fields.dataStart,
+      fields.dataEnd,
+      this.#segment,
+      this.#chunkOffset,
+    );
     if (gap !== undefined) throw this.#violation({ code: "WAL_SLICE_OUT_OF_RANGE", why: gap }, offset);
   }
 

@@ -5,7 +5,7 @@
  */
 import { concatBytes } from "../../base/bytes.js";
 import { PROBE_METADATA } from "../../client/members/probe.js";
-import type { Call, Handler, MessagePieces, MessageStream, UnaryCall } from "../../net/grpc/handler.js";
+import type { Call, Handler, MessageInParts, MessagePieces, MessageStream, UnaryCall } from "../../net/grpc/handler.js";
 import { KEEP_ALIVE } from "../leases/lease-holders.js";
 import { overriding } from "../overriding.js";
 import type { Delays } from "../time/delays.js";
@@ -46,10 +46,14 @@ function serveUnary(
   if (effect === undefined) return handle(request, call);
   if (effect.kind === "refuse") throw effect.error;
   const fail = (): void => call.fail(connectionBroken());
+  const lose = ({ room }: MessageInParts): void => {
+    room?.release();
+    fail();
+  };
   if (effect.kind === "delay") {
     const kept = Uint8Array.from(request); // the bytes are reused after this turn
     faults.delays.add(effect.ms, () => answer(handle, kept, call), fail);
-  } else answer(handle, request, overriding(call, { answer: fail, answerInParts: fail }));
+  } else answer(handle, request, overriding(call, { answer: fail, answerInParts: lose }));
   return undefined;
 }
 
@@ -74,7 +78,7 @@ async function* serveAnswers(
   handle: Handle<"serverStreaming">,
   request: Uint8Array,
   call: Call,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array | MessageInParts> {
   const earlier = faults.effects;
   const atStart = faults.take(path);
   if (atStart?.kind !== "lose-answer") await suffer(faults.delays, atStart);

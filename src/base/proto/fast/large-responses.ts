@@ -23,6 +23,7 @@ const TAG_RESPONSE_RANGE = 0x0a;
 const TAG_RESPONSE_PUT = 0x12;
 const TAG_RESPONSE_DELETE_RANGE = 0x1a;
 const TAG_RESPONSE_TXN = 0x22;
+const TAG_STREAM_RANGE = 0x0a;
 const TAG_KVS = 0x12;
 const TAG_PREV_KVS = 0x1a;
 
@@ -71,6 +72,21 @@ export function rangeMessage({ header, pairs, more, count }: RangeFields): Messa
       yield end;
     },
   };
+}
+
+/** @returns a `RangeStreamResponse` */
+export function rangeStreamMessage(piece: RangeFields): MessageInParts {
+  const hasOnlyPairs = piece.header === undefined && !piece.more && piece.count === 0;
+  const range = hasOnlyPairs ? { size: piece.pairs.bytes, parts: () => piece.pairs.parts() } : rangeMessage(piece);
+  const prefix = new Uint8Array(1 + varintSize(range.size));
+  prefix[0] = TAG_STREAM_RANGE;
+  writeVarint(prefix, 1, range.size);
+  return { size: prefix.length + range.size, parts: () => prefixed(prefix, range) };
+}
+
+function* prefixed(prefix: Uint8Array, message: MessageInParts): Generator<Uint8Array> {
+  yield prefix;
+  yield* message.parts();
 }
 
 /** @returns a `TxnResponse` */

@@ -49,6 +49,7 @@ export class MemoryGuard {
       "db-cache": sizeText(member.cacheBytes),
       "kept-entries": sizeText(member.keptEntryBytes),
       "snapshot-after": sizeText(member.snapshotBytes),
+      "work-in-progress": sizeText(member.workBytes),
       "collect-garbage-above": sizeText(collectBytes),
     });
     if (this.#limit.bytes < LIMIT_BYTES_MIN)

@@ -7,10 +7,10 @@ const partsOf = (limit: number): number[] =>
   Object.values(sizesFor(mebibytes(limit)).member).map((bytes) => bytes / mebibytes(1));
 
 test("the parts grow with the limit from a minimum, and the cache only up to its default", () => {
-  assert.deepEqual(partsOf(64), [8, 8, 8]);
-  assert.deepEqual(partsOf(512), [80, 40, 40]);
-  assert.deepEqual(partsOf(1024), [208, 104, 104]);
-  assert.deepEqual(partsOf(4096), [256, 488, 488]);
+  assert.deepEqual(partsOf(64), [8, 8, 8, 8]);
+  assert.deepEqual(partsOf(512), [80, 40, 40, 40]);
+  assert.deepEqual(partsOf(1024), [208, 104, 104, 104]);
+  assert.deepEqual(partsOf(4096), [256, 488, 488, 488]);
 });
 
 test("a member has room under the limit that is suggested for it", () => {

@@ -10,10 +10,15 @@ const PROGRAM_BYTES = mebibytes(192);
 const PART_BYTES_MIN = mebibytes(8);
 const SUGGESTION_STEP_BYTES = mebibytes(256);
 
-/** Sizes in bytes, for one limit. What they leave is for the key index, for requests and for garbage. */
+/** Sizes in bytes, for one limit. What they leave is for the key index, for connections and for garbage. */
 export interface MemorySizes {
   /** Options of the member. */
-  readonly member: { readonly cacheBytes: number; readonly keptEntryBytes: number; readonly snapshotBytes: number };
+  readonly member: {
+    readonly cacheBytes: number;
+    readonly keptEntryBytes: number;
+    readonly snapshotBytes: number;
+    readonly workBytes: number;
+  };
   /** Resident memory from which garbage is collected, whatever V8 would do. */
   readonly collectBytes: number;
   /** Resident memory, after a collection, from which the log warns. */
@@ -27,6 +32,7 @@ export function sizesFor(limitBytes: number): MemorySizes {
       cacheBytes: Math.min(CACHE_BYTES_DEFAULT, part(1 / 4)),
       keptEntryBytes: part(1 / 8),
       snapshotBytes: part(1 / 8),
+      workBytes: part(1 / 8),
     },
     collectBytes: Math.floor(limitBytes * 0.75),
     warnBytes: Math.floor(limitBytes * 0.9),

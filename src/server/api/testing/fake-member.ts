@@ -51,6 +51,7 @@ import type {
   DatabaseStream,
   LeaseList,
   MembersResponse,
+  EncodedRangePiece,
   EncodedRangeResponse,
   EncodedTxnResponse,
   Receiver,
@@ -141,6 +142,14 @@ export class FakeMember implements MemberServices {
     const { header, kvs, more, count } = await this.range(request, context);
     for (const kv of kvs) yield { header: undefined, kvs: [kv], more: false, count: 0 };
     yield { header, kvs: [], more, count };
+  }
+
+  async *readRangeStream(request: RangeRequest, context?: CallContext): AsyncGenerator<EncodedRangePiece> {
+    for await (const piece of this.rangeStream(request, context)) yield { ...packed(piece), header: piece.header };
+  }
+
+  sendingBytes(): number {
+    return 0;
   }
 
   put(request: PutRequest, context?: CallContext): Promise<PutResponse> {

@@ -57,6 +57,7 @@ const SLOW_KEY_BYTES_MAX = 200;
 const USER_LENGTH_MAX = 128;
 
 const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
+const RANGE_STREAM = "/etcdserverpb.KV/RangeStream";
 const LOCK = "/v3lockpb.Lock/Lock";
 const CAMPAIGN = "/v3electionpb.Election/Campaign";
 
@@ -159,7 +160,7 @@ export class CallAccount implements CallMeter, ClientShare, Customer {
       this.#connection!.errors++;
       this.#prefix!.errors++;
     }
-    if (isUnary) this.#countTime(status, tookMs, weight);
+    if (isUnary || this.#call.path === RANGE_STREAM) this.#countTime(status, tookMs, weight);
     if (this.#usage.log !== undefined) this.#logEnd(status, tookMs);
   }
 

@@ -69,10 +69,10 @@ export class Steering {
     const { membership, storage } = this.#d;
     const members = new Map(membership.members().map((member) => [member.id, member]));
     let hasRemovedAny = membership.state().removed.length > 0;
-    for (const { type, data } of storage.entries(storage.firstIndex(), storage.lastIndex() + 1, Infinity)) {
-      if (type !== EntryType.confChange) continue;
+    for (const entry of storage.entries(storage.firstIndex(), storage.lastIndex() + 1, Infinity)) {
+      if (entry.type !== EntryType.confChange) continue;
       const before = members.size;
-      followConfChange(members, data);
+      followConfChange(members, entry.data);
       hasRemovedAny ||= members.size < before;
     }
     return { members: [...members.values()], hasRemovedAny };

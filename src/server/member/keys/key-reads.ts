@@ -8,34 +8,59 @@ import {
   type EncodedRange,
   readRangeInSlices,
   readTxnInSlices,
+  BYTES_PER_SCANNED_KEY,
+  scannedKeysOf,
+  scannedKeysOfTxn,
   type Store,
   type StoredPairs,
 } from "../../../storage/mvcc/index.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import type { GetRequest, SimpleRangeRequest } from "../../../base/proto/fast/get.js";
-import type {
+import {
   RangeRequest,
-  RangeResponse,
-  TxnRequest,
-  TxnResponse,
+  type RangeResponse,
+  type TxnRequest,
+  type TxnResponse,
 } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import type { Access } from "../access/access.js";
-import type { CallContext, EncodedRangeResponse, EncodedTxnResponse, Receiver } from "../contract.js";
+import type {
+  CallContext,
+  EncodedRangePiece,
+  EncodedRangeResponse,
+  EncodedTxnResponse,
+  Receiver,
+} from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { Lifecycle } from "../lifecycle.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
 import { rangePieces } from "./range-stream.js";
 import { decodeTxnResponse, rangeResponseInTxn } from "./encoded-responses.js";
-import { settleReceiver } from "./receivers.js";
 import type { LinearizableReads } from "./linearizable-reads.js";
 import type { RequestTimes } from "./request-times.js";
 import { SampledTimer } from "../sampled-timer.js";
-import type { SlowRequests } from "./slow-requests.js";
+import type { RangeOutcome, SlowRequests } from "./slow-requests.js";
 import type { DiskStall } from "../stalls/disk-stall.js";
 import type { Tables } from "../tables/tables.js";
 import type { OwnVersion } from "../cluster/own-version.js";
+import type { Room } from "../../../base/platform/byte-budget.js";
+import { runInSlices } from "../../../base/platform/slices.js";
+import { rangeMessage, rangeResponseSize } from "../../../base/proto/fast/large-responses.js";
+import { decodeKeyValue } from "../../../base/proto/fast/key-value.js";
 
 const ALL_KEYS = { key: "\0", end: "" };
+/** A read of up to so many keys, such as a page of Kubernetes, begins without waiting for room. */
+const FEW_KEYS = 512;
+
+/** How the API has a range read. */
+export interface RangeReading {
+  /** The call's part of the budget for responses; undefined without a memory limit. */
+  readonly room?: Room | undefined;
+  /** Whether the fast path has already waited for the read index. */
+  readonly isConfirmed?: boolean;
+}
+
+/** A request of the fast path. */
+type PlainRequest = GetRequest | SimpleRangeRequest;
 
 export interface KeyReadsDependencies {
   readonly clock: Clock;
@@ -81,7 +106,7 @@ export class KeyReads {
     const { slow, requests, clock } = this.#d;
     return slow.whileRanging(request, async () =>
       requests.withHeader(
-        await this.#range(request, context, (store, read) => {
+        await this.#range(request, context, {}, (store, read) => {
           const isOneKey = read.rangeEnd.length === 0;
           return isOneKey ? applyRange(store, read) : applyRangeInSlices(store, read, context?.share ?? clock);
         }),
@@ -90,30 +115,70 @@ export class KeyReads {
   }
 
   /** Like `range`, with the pairs in packed bytes, ready to be sent. */
-  readRange(request: RangeRequest, context?: CallContext): Promise<EncodedRangeResponse> {
+  readRange(request: RangeRequest, context?: CallContext, reading: RangeReading = {}): Promise<EncodedRangeResponse> {
     const { slow, clock } = this.#d;
     const pace = context?.share ?? clock;
-    return slow.whileRanging(request, async () =>
-      this.#answerOf(await this.#range(request, context, (store, read) => readRangeInSlices(store, read, pace))),
-    );
+    const range = async (): Promise<EncodedRangeResponse> =>
+      this.#answerOf(
+        await this.#range(request, context, reading, (store, read) => readRangeInSlices(store, read, pace, reading)),
+      );
+    return slow.whileRanging(request, range, context?.receivedAt);
+  }
+
+  /** The room that a response needs while its pairs are read part by part. */
+  sendingBytes(): number {
+    return this.#d.current.tables.store.sendingBytes;
   }
 
   async *rangeStream(request: RangeRequest, context?: CallContext): AsyncGenerator<RangeResponse> {
-    const { lifecycle, confirmations, current, clock, requests, times, own } = this.#d;
-    lifecycle.assertRunning();
-    if (!request.serializable) await confirmations.wait();
-    const caller = await this.#mustRead(context, (checks, caller) => checks.range(caller, request));
-    const pieces = rangePieces(rangeReadOf(request, own.answers), (piece) => {
+    for await (const { header, pairs, more, count } of this.readRangeStream(request, context))
+      yield { header, kvs: await runInSlices(pairs.decode(), this.#d.clock), more, count };
+  }
+
+  /** Like `rangeStream`, with the pairs in packed bytes. As for a range, the time to send them does not make the request a slow one. */
+  async *readRangeStream(request: RangeRequest, context?: CallContext, room?: Room): AsyncGenerator<EncodedRangePiece> {
+    const { lifecycle, confirmations, clock, requests, slow, own } = this.#d;
+    const sent = { length: 0, size: 0 };
+    let outcome: RangeOutcome = sent;
+    let tookMs = 0;
+    let since = context?.receivedAt ?? clock.now();
+    try {
       lifecycle.assertRunning();
-      const uncounted = !piece.countOnly;
-      return current.read(({ store }) =>
-        times.whileRanging(() => applyRangeInSlices(store, piece, context?.share ?? clock, { uncounted })),
-      );
-    });
-    for await (const piece of pieces) {
-      this.#assertCurrent(caller);
-      yield piece.header === undefined ? piece : requests.withHeader(piece);
+      if (!request.serializable) await confirmations.wait();
+      if (room !== undefined)
+        await this.#takeRoom(
+          room,
+          context,
+          Math.min(FEW_KEYS + 1, scannedKeysOf(this.#d.current.tables.store, request)),
+        );
+      const caller = await this.#mustRead(context, (checks, caller) => checks.range(caller, request));
+      for await (const found of rangePieces(rangeReadOf(request, own.answers), (piece) =>
+        this.#readPiece(piece, context, room),
+      )) {
+        this.#assertCurrent(caller);
+        const piece = found.header === undefined ? found : requests.withHeader(found);
+        sent.length += piece.pairs.length;
+        sent.size += piece.header === undefined ? piece.pairs.bytes : rangeMessage(piece).size;
+        tookMs += clock.now() - since;
+        yield piece;
+        since = clock.now();
+      }
+    } catch (error) {
+      tookMs += clock.now() - since;
+      outcome = { error };
+      throw error;
+    } finally {
+      slow.onRange(request, outcome, tookMs);
     }
+  }
+
+  #readPiece(piece: RangeRequest, context: CallContext | undefined, room: Room | undefined): Promise<EncodedRange> {
+    const { lifecycle, current, times, clock } = this.#d;
+    lifecycle.assertRunning();
+    const options = { isPiece: !piece.countOnly, room };
+    return current.read(({ store }) =>
+      times.whileRanging(() => readRangeInSlices(store, piece, context?.share ?? clock, options)),
+    );
   }
 
   /** Runs a read-only transaction. */
@@ -121,23 +186,25 @@ export class KeyReads {
     return decodeTxnResponse(await this.readTxn(request, context), this.#d.clock);
   }
 
-  readTxn(request: TxnRequest, context?: CallContext): Promise<EncodedTxnResponse> {
+  readTxn(request: TxnRequest, context?: CallContext, room?: Room): Promise<EncodedTxnResponse> {
     const { slow, clock, requests, times, own } = this.#d;
     const read = async (): Promise<EncodedTxnResponse> => {
       const { succeeded, revision, ranges } = await this.#readInTurns(
         isSerializableTxn(request),
+        room && ((store) => this.#takeRoom(room, context, scannedKeysOfTxn(store, request))),
         context,
         (checks, caller) => checks.txn(caller, request),
-        (store) => readTxnInSlices(store, request, context?.share ?? clock, own.answers),
+        (store) => readTxnInSlices(store, request, context?.share ?? clock, own.answers, room),
       );
       return { header: { ...requests.header(), revision }, succeeded, ranges: ranges.map(rangeResponseInTxn) };
     };
-    return slow.whileReadingTxn(request, () => times.whileReading("ReadonlyTxn", read));
+    return slow.whileReadingTxn(request, () => times.whileReading("ReadonlyTxn", read), context?.receivedAt);
   }
 
   #range<Answer>(
     request: RangeRequest,
     context: CallContext | undefined,
+    { room, isConfirmed = false }: RangeReading,
     read: (store: Store, request: RangeRequest) => Answer | Promise<Answer>,
   ): Promise<Answer> {
     const { times, own } = this.#d;
@@ -146,11 +213,21 @@ export class KeyReads {
     };
     const timed = (store: Store): Promise<Answer> =>
       times.whileRanging(() => read(store, rangeReadOf(request, own.answers)));
-    return times.whileReading("Range", () => this.#readInTurns(request.serializable, context, check, timed));
+    const takeRoom =
+      room &&
+      ((store: Store): Promise<void> | undefined => this.#takeRoom(room, context, scannedKeysOf(store, request)));
+    return times.whileReading("Range", () =>
+      this.#readInTurns(request.serializable || isConfirmed, takeRoom, context, check, timed),
+    );
+  }
+
+  #takeRoom(room: Room, context: CallContext | undefined, keys: number): Promise<void> | undefined {
+    return keys > FEW_KEYS ? room.take(keys * BYTES_PER_SCANNED_KEY + this.sendingBytes(), context) : undefined;
   }
 
   async #readInTurns<Answer>(
     serializable: boolean,
+    takeRoom: ((store: Store) => Promise<void> | undefined) | undefined,
     context: CallContext | undefined,
     check: (checks: RequestChecks, caller: Caller) => void,
     read: (store: Store) => Answer | Promise<Answer>,
@@ -158,6 +235,7 @@ export class KeyReads {
     const { lifecycle, confirmations, current } = this.#d;
     lifecycle.assertRunning();
     if (!serializable) await confirmations.wait();
+    if (takeRoom !== undefined) await takeRoom(current.tables.store); // before the check, since permissions may change meanwhile
     const caller = await this.#mustRead(context, check);
     const answer = await current.read(({ store }) => read(store));
     this.#assertCurrent(caller);
@@ -196,16 +274,16 @@ export class KeyReads {
   /** The newest pair of one key as an encoded `KeyValue`, or undefined. The callback may run before this returns. May also throw. */
   getWithCallback(request: GetRequest, receiver: Receiver<Uint8Array | undefined>, context?: CallContext): void {
     const { bytes, keyStart, keyEnd } = request;
-    const { confirmations, slow, times } = this.#d;
-    this.#readFor(request.serializable, receiver, context, ({ store, auth }, caller) => {
+    const { clock, slow, times } = this.#d;
+    const began = context?.receivedAt ?? clock.now();
+    this.#readFor(request, began, receiver, context, ({ store, auth }, caller) => {
       auth.assertKeyReadPermission(caller, bytes, keyStart, keyEnd);
       this.#timer.begin();
       const pair = store.find(bytes, keyStart, keyEnd);
-      times.onPlainRange(this.#timer.end(), confirmations.waitedMs);
-      if (confirmations.waitedMs > slow.thresholdMs) {
-        const shown = (): Partial<RangeRequest> => ({ key: bytes.slice(keyStart, keyEnd) });
-        slow.onPlainRange(shown, pair === undefined ? 0 : 1, confirmations.waitedMs);
-      }
+      const tookMs = clock.now() - began;
+      times.onPlainRange(this.#timer.end(), tookMs);
+      if (tookMs > slow.thresholdMs)
+        this.#onSlow(request, pair === undefined ? { pairs: [], count: 0 } : { pairs: [pair], count: 1 }, tookMs);
       return pair;
     });
   }
@@ -218,80 +296,73 @@ export class KeyReads {
   ): void {
     const { key, rangeEnd, limit } = request;
     const span = { key, end: rangeEnd === "\0" ? "" : rangeEnd };
-    const { clock, confirmations, slow, times } = this.#d;
-    this.#readFor(request.serializable, receiver, context, ({ store, auth }, caller) => {
+    const { clock, slow, times } = this.#d;
+    const began = context?.receivedAt ?? clock.now();
+    this.#readFor(request, began, receiver, context, ({ store, auth }, caller) => {
       auth.assertRangeReadPermission(caller, key, rangeEnd);
-      const began = clock.now();
+      const readBegan = clock.now();
       const found = store.pairs(span, limit);
       if (found === undefined) return found;
-      times.onPlainRange(clock.now() - began, confirmations.waitedMs);
-      if (confirmations.waitedMs > slow.thresholdMs) {
-        const shown = (): Partial<RangeRequest> => ({
-          key: bytesFromLatin1(key),
-          rangeEnd: bytesFromLatin1(rangeEnd),
-          limit,
-        });
-        slow.onPlainRange(shown, found.pairs.length, confirmations.waitedMs);
-      }
+      const now = clock.now();
+      times.onPlainRange(now - readBegan, now - began);
+      if (now - began > slow.thresholdMs) this.#onSlow(request, found, now - began);
       return found;
     });
   }
 
+  #onSlow(request: PlainRequest, { pairs, count }: StoredPairs, tookMs: number): void {
+    const kvs = pairs.map((pair) => decodeKeyValue(pair));
+    const size = rangeResponseSize({ header: this.#d.requests.header(), kvs, more: count > kvs.length, count });
+    this.#d.slow.onRange(rangeRequestOf(request), { length: kvs.length, size }, tookMs);
+  }
+
+  #fail(request: PlainRequest, began: number, receiver: Receiver<never>, error: unknown): void {
+    this.#d.slow.onRange(rangeRequestOf(request), { error }, this.#d.clock.now() - began);
+    receiver.reject(error);
+  }
+
   /** `read` checks the permissions of the caller. */
   #readFor<Result>(
-    serializable: boolean,
+    request: PlainRequest,
+    began: number,
     receiver: Receiver<Result>,
     context: CallContext | undefined,
     read: (tables: Tables, caller: Caller) => Result,
   ): void {
-    const { lifecycle, current, confirmations } = this.#d;
-    lifecycle.assertRunning();
-    if (current.readsAllowed !== undefined) settleReceiver(receiver, this.#readLater(serializable, context, read));
-    else if (serializable) this.#readNow(read, receiver, context);
-    else {
-      confirmations.waitWithCallback({
-        resolve: () => {
-          if (current.readsAllowed === undefined) this.#readNow(read, receiver, context);
-          else settleReceiver(receiver, this.#readLater(true, context, read));
-        },
-        reject: (error) => receiver.reject(error),
-      });
-    }
+    this.#d.lifecycle.assertRunning();
+    if (request.serializable) return this.#readConfirmed(request, began, receiver, context, read);
+    this.#d.confirmations.waitWithCallback({
+      resolve: () => this.#readConfirmed(request, began, receiver, context, read),
+      reject: (error) => this.#fail(request, began, receiver, error),
+    });
   }
 
-  #readNow<Result>(
-    read: (tables: Tables, caller: Caller) => Result,
+  #readConfirmed<Result>(
+    request: PlainRequest,
+    began: number,
     receiver: Receiver<Result>,
     context: CallContext | undefined,
+    read: (tables: Tables, caller: Caller) => Result,
   ): void {
     const { current, access } = this.#d;
     let result: Result;
     try {
       const caller = access.callerOf(context);
-      if (caller instanceof Promise) {
-        settleReceiver(
-          receiver,
-          caller.then((found) => current.read((tables) => read(tables, found))),
-        );
+      if (caller instanceof Promise || current.readsAllowed !== undefined) {
+        Promise.resolve(caller)
+          .then((found) => current.read((tables) => read(tables, found)))
+          .then(
+            (found) => receiver.resolve(found),
+            (error: unknown) => this.#fail(request, began, receiver, error),
+          );
         return;
       }
       result = read(current.tables, caller);
     } catch (error) {
-      receiver.reject(error);
+      this.#fail(request, began, receiver, error);
       return;
     }
     receiver.resolve(result);
-  }
-
-  async #readLater<Result>(
-    serializable: boolean,
-    context: CallContext | undefined,
-    read: (tables: Tables, caller: Caller) => Result,
-  ): Promise<Result> {
-    const { confirmations, access, current } = this.#d;
-    if (!serializable) await confirmations.wait();
-    const caller = await access.callerOf(context);
-    return current.read((tables) => read(tables, caller));
   }
 }
 
@@ -302,6 +373,14 @@ export function assertAuthRevision({ auth }: Tables, revision: number): void {
     "AUTH_OLD_REVISION",
     `users or roles changed during the read, from auth revision ${revision} to ${auth.revision}`,
   );
+}
+
+function rangeRequestOf(request: PlainRequest): RangeRequest {
+  const { serializable } = request;
+  if ("bytes" in request)
+    return RangeRequest.create({ key: request.bytes.slice(request.keyStart, request.keyEnd), serializable });
+  const { key, rangeEnd, limit } = request;
+  return RangeRequest.create({ key: bytesFromLatin1(key), rangeEnd: bytesFromLatin1(rangeEnd), limit, serializable });
 }
 
 function isSerializableTxn(request: TxnRequest): boolean {

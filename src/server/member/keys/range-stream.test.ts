@@ -17,6 +17,7 @@ import {
   timePassesUntil,
   machineOf,
 } from "../testing/fixture.js";
+import { runToCompletion, type Steps } from "../../../base/steps.js";
 
 const REVISION = 9;
 
@@ -32,6 +33,21 @@ function readerOf(keys: readonly string[], valueBytes = 10): (request: RangeRequ
     const header = { clusterId: 0n, memberId: 0n, revision: revision++, raftTerm: 0 };
     return Promise.resolve({ header, kvs, more: !countOnly && kvs.length < found.length, count: found.length });
   };
+}
+
+/** `rangePieces` with decoded pairs on both sides. */
+async function* streamOf(request: RangeRequest, read: ReturnType<typeof readerOf>): AsyncGenerator<RangeResponse> {
+  const pieces = rangePieces(request, async (piece) => {
+    const { header, kvs, more, count } = await read(piece);
+    const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    const decode = function* (): Steps<KeyValue[]> {
+      yield;
+      return kvs;
+    };
+    const pairs = { length: kvs.length, bytes, parts: () => assert.fail("the pairs are not sent"), decode };
+    return { revision: header!.revision, pairs, more, count, ...(more ? { lastKey: kvs.at(-1)!.key } : {}) };
+  });
+  for await (const { pairs, ...rest } of pieces) yield { ...rest, kvs: runToCompletion(pairs.decode()) };
 }
 
 function pairOf(key: string, valueBytes: number): KeyValue {
@@ -68,7 +84,7 @@ test("the pieces of a stream contain the same as the answer of a range", async (
       const stored = [...keys].sort();
       const request = RangeRequest.create({ key: bytesOf("a"), rangeEnd: bytesOf(rangeEnd), limit, countOnly });
       const whole = await readerOf(stored)(request);
-      assert.deepEqual(joined(await piecesOf(rangePieces(request, readerOf(stored)))), joined([whole]));
+      assert.deepEqual(joined(await piecesOf(streamOf(request, readerOf(stored)))), joined([whole]));
     }),
   );
 });
@@ -77,7 +93,7 @@ test("pieces grow while pairs are small, and shrink to a single pair if it excee
   const keys = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, "0")}`);
   const all = RangeRequest.create({ key: bytesOf("k"), rangeEnd: bytesOf("l") });
   const sizes = async (valueBytes: number): Promise<number[]> =>
-    (await piecesOf(rangePieces(all, readerOf(keys, valueBytes)))).map(({ kvs }) => kvs.length);
+    (await piecesOf(streamOf(all, readerOf(keys, valueBytes)))).map(({ kvs }) => kvs.length);
   assert.deepEqual(await sizes(10), [16, 32, 64, 128, 60]);
   const [first, ...rest] = await sizes(RANGE_STREAM_MESSAGE_BYTES);
   assert.equal(first, 16);
@@ -87,7 +103,7 @@ test("pieces grow while pairs are small, and shrink to a single pair if it excee
 test("pieces are read only when the client requests them", async () => {
   const read = readerOf(Array.from({ length: 100 }, (_, i) => `k${i}`));
   let reads = 0;
-  const stream = rangePieces(RangeRequest.create({ key: bytesOf("k"), rangeEnd: bytesOf("l") }), (piece) => {
+  const stream = streamOf(RangeRequest.create({ key: bytesOf("k"), rangeEnd: bytesOf("l") }), (piece) => {
     reads++;
     return read(piece);
   });

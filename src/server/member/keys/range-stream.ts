@@ -8,8 +8,13 @@
  * - together the pieces contain the answer of Range; header, `more` and `count` are in the last one.
  */
 import { RANGE_STREAM_FIRST_KEYS, RANGE_STREAM_MESSAGE_BYTES } from "../../../base/limits.js";
-import type { RangeRequest, RangeResponse } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
+import type { ResponseHeader } from "../../../base/proto/generated/etcdserverpb/header.js";
+import { type RangeRequest, RangeRequest_SortTarget as Target } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import type { EncodedRange } from "../../../storage/mvcc/index.js";
+import type { EncodedRangePiece } from "../contract.js";
+
+/** More keys of a piece would take more memory than their pairs. */
+const KEYS_MAX = 4_096;
 
 /**
  * @param read reads a range at the revision of the stream; its `count` is only used for requests with `countOnly`
@@ -17,44 +22,51 @@ import type { KeyValue } from "../../../base/proto/generated/mvccpb/kv.js";
  */
 export async function* rangePieces(
   request: RangeRequest,
-  read: (piece: RangeRequest) => Promise<RangeResponse>,
-): AsyncGenerator<RangeResponse> {
+  read: (piece: RangeRequest) => Promise<EncodedRange>,
+): AsyncGenerator<EncodedRangePiece> {
   if (request.countOnly) {
-    yield await read(request);
+    const { revision, pairs, more, count } = await read(request);
+    yield { header: headerAt(revision), pairs, more, count };
     return;
   }
   let { key, revision } = request;
-  let header: RangeResponse["header"];
+  let header: ResponseHeader | undefined;
   let left = request.limit > 0 ? request.limit : Infinity;
   let sent = 0;
   for (let keysMax = RANGE_STREAM_FIRST_KEYS; ;) {
-    const { header: now, kvs, more } = await read({ ...request, key, revision, limit: Math.min(keysMax, left) });
-    header ??= now;
-    if (revision <= 0) revision = header?.revision ?? 0;
-    sent += kvs.length;
-    left -= kvs.length;
+    const {
+      revision: now,
+      pairs,
+      more,
+      lastKey,
+    } = await read({ ...request, key, revision, sortTarget: Target.KEY, limit: Math.min(keysMax, left) });
+    header ??= headerAt(now);
+    if (revision <= 0) revision = now;
+    sent += pairs.length;
+    left -= pairs.length;
     if (!more) {
-      yield { header, kvs, more, count: sent };
+      yield { header, pairs, more, count: sent };
       return;
     }
-    key = keyAfter(kvs.at(-1)!.key);
+    key = keyAfter(lastKey!);
     if (left === 0) {
       const rest = await read({ ...request, key, revision, limit: 0, countOnly: true });
-      yield { header, kvs, more, count: sent + rest.count };
+      yield { header, pairs, more, count: sent + rest.count };
       return;
     }
-    yield { header: undefined, kvs, more: false, count: 0 };
-    keysMax = nextKeysMax(keysMax, sizeOf(kvs));
+    yield { header: undefined, pairs, more: false, count: 0 };
+    keysMax = nextKeysMax(keysMax, pairs.bytes);
   }
 }
 
+const headerAt = (revision: number): ResponseHeader => ({ clusterId: 0n, memberId: 0n, revision, raftTerm: 0 });
+
 /** The number of keys that fill a piece if they are as large as the last ones; at most twice the previous number, because they may be larger. */
 function nextKeysMax(keys: number, bytes: number): number {
-  return Math.max(1, Math.min(2 * keys, Math.floor((keys * RANGE_STREAM_MESSAGE_BYTES) / Math.max(1, bytes))));
-}
-
-function sizeOf(kvs: readonly KeyValue[]): number {
-  return kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  return Math.max(
+    1,
+    Math.min(2 * keys, KEYS_MAX, Math.floor((keys * RANGE_STREAM_MESSAGE_BYTES) / Math.max(1, bytes))),
+  );
 }
 
 /** The smallest key greater than `key`. */

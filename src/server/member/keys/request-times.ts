@@ -21,10 +21,10 @@ export class RequestTimes {
     this.#d = d;
   }
 
-  /** A range of the fast path was read. @param waitedMs time for the confirmation of a linearizable read */
-  onPlainRange(readMs: number, waitedMs: number): void {
+  /** A range of the fast path was read. @param tookMs including the time for which it has waited */
+  onPlainRange(readMs: number, tookMs: number): void {
     this.#onRange(true, readMs);
-    if (this.#d.own.answers.timesRequests) this.#onRequest("Range", true, waitedMs + readMs);
+    if (this.#d.own.answers.timesRequests) this.#onRequest("Range", true, tookMs);
   }
 
   /** Times the reading of a range from the store. */

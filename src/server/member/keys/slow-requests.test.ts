@@ -42,8 +42,8 @@ const entry = (key: string, valueBytes: number): Entry => ({
 test("requests within the threshold are not logged", () => {
   const { log, slow, counted } = fixture();
   slow.onApplied([entry("a", 1)], 0, 1, THRESHOLD_MS);
-  slow.onRange(RangeRequest.create(), undefined, THRESHOLD_MS);
-  slow.onPlainRange(() => assert.fail("the request must not be formatted"), 1, THRESHOLD_MS);
+  slow.onRange(RangeRequest.create(), { length: 1, size: 1 }, THRESHOLD_MS);
+  slow.onRange(RangeRequest.create(), { error: new Error("failed") }, THRESHOLD_MS);
   assert.equal(counted(), 0);
   assert.deepEqual(log.lines, []);
 });
@@ -100,11 +100,11 @@ test("membership changes and a leader's first entry do not count as requests", (
 
 test("all slow requests are counted, but only the first hundred per second and then one in a hundred are logged", () => {
   const { clock, log, slow, counted } = fixture();
-  for (let i = 0; i < 1_000; i++) slow.onPlainRange(() => ({ key: utf8FromText("a") }), 1, 200);
+  for (let i = 0; i < 1_000; i++) slow.onRange(RangeRequest.create(), { length: 1, size: 1 }, 200);
   assert.equal(counted(), 1_000);
   assert.equal(log.lines.length, 100 + 9);
   clock.advance(1_000);
-  slow.onPlainRange(() => ({ key: utf8FromText("a") }), 1, 200);
+  slow.onRange(RangeRequest.create(), { length: 1, size: 1 }, 200);
   assert.equal(log.lines.length, 100 + 9 + 1);
 });
 

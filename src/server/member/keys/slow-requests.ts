@@ -1,21 +1,30 @@
 /**
  * Logs warnings for slow requests, with etcd's texts and fields (`--experimental-warning-apply-duration`).
  *
- * etcd reads the clock around each request. Here it is read once per applied batch, and once per confirmation shared by several reads, which happens
- * anyway; so fast requests cost nothing. The consequence: for a slow batch, the largest request and the number of requests are logged, and the time
- * of a read is measured from the first read of its batch.
+ * The time of a read begins when its call arrives, so it includes all waits. For writes the clock is read once per applied batch: of a slow batch,
+ * the largest request and the number of requests are logged.
  *
  * Invariant: only the first hundred slow requests per second are logged, then one in a hundred (as in etcd).
  */
 import { formatDuration } from "../../../base/go-duration.js";
 import { LineSampler } from "../../../base/line-sampler.js";
 import { rangeMessage, rangeResponseSize, readTxnMessage } from "../../../base/proto/fast/large-responses.js";
-import { RangeRequest, type RangeResponse, type TxnRequest } from "../../../base/proto/generated/etcdserverpb/kv.js";
+import {
+  type RangeRequest,
+  type RangeResponse,
+  type TxnRequest,
+} from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { EntryType, type Entry } from "../../../base/proto/raft.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import type { EncodedRangeResponse, EncodedTxnResponse } from "../contract.js";
 import type { Metrics } from "../metrics.js";
 import { entryText, rangeText, txnText } from "./request-text.js";
+import { describeError } from "../../../base/errors.js";
+
+const RANGE = "read-only range ";
+
+/** The number of pairs in a response and its size in bytes, or the error that came instead. */
+export type RangeOutcome = { readonly length: number; readonly size: number } | { readonly error: unknown };
 
 export interface SlowRequestsDependencies {
   readonly clock: Pick<Clock, "now">;
@@ -45,53 +54,48 @@ export class SlowRequests {
     this.#warn(tookMs, "", () => entryText(largest.data), "", count);
   }
 
-  /** Runs a range request, and logs it if it was slow. */
-  async whileRanging<Answer extends EncodedRangeResponse | RangeResponse>(
+  /** Runs a range request, and logs it if it was slow. @param began when its call arrived */
+  whileRanging<Answer extends EncodedRangeResponse | RangeResponse>(
     request: RangeRequest,
     range: () => Promise<Answer>,
+    began?: number,
   ): Promise<Answer> {
-    const began = this.#d.clock.now();
-    let answer: Answer | undefined;
-    try {
-      return (answer = await range());
-    } finally {
-      this.onRange(request, answer, this.#d.clock.now() - began);
-    }
+    return this.#whileReading(RANGE, () => rangeText(request), range, rangeAnswerText, began);
   }
 
-  onRange(request: RangeRequest, answer: EncodedRangeResponse | RangeResponse | undefined, tookMs: number): void {
+  /** The same for a read-only transaction. */
+  whileReadingTxn(
+    request: TxnRequest,
+    read: () => Promise<EncodedTxnResponse>,
+    began?: number,
+  ): Promise<EncodedTxnResponse> {
+    return this.#whileReading("read-only txn ", () => txnText(request), read, txnAnswerText, began);
+  }
+
+  /** A range that its caller has timed: one of the fast path, or a stream. */
+  onRange(request: RangeRequest, outcome: RangeOutcome, tookMs: number): void {
     if (tookMs <= this.thresholdMs) return;
-    this.#warn(
-      tookMs,
-      "read-only range ",
-      () => rangeText(request),
-      answer === undefined ? "" : rangeAnswerText(answer),
-    );
+    if ("error" in outcome)
+      this.#warn(tookMs, RANGE, () => rangeText(request), "", { error: describeError(outcome.error) });
+    else this.#warn(tookMs, RANGE, () => rangeText(request), sizeText(outcome.length, outcome.size));
   }
 
-  /** A fast-path read, whose request and answer exist only as bytes. */
-  onPlainRange(request: () => Partial<RangeRequest>, count: number, tookMs: number): void {
-    if (tookMs <= this.thresholdMs) return;
-    this.#warn(
-      tookMs,
-      "read-only range ",
-      () => rangeText(RangeRequest.fromPartial(request())),
-      `range_response_count:${count}`,
-    );
-  }
-
-  /** Runs a read-only transaction, and logs it if it was slow. */
-  async whileReadingTxn(request: TxnRequest, read: () => Promise<EncodedTxnResponse>): Promise<EncodedTxnResponse> {
-    const began = this.#d.clock.now();
-    let answer: EncodedTxnResponse | undefined;
+  async #whileReading<Answer>(
+    prefix: string,
+    request: () => string,
+    read: () => Promise<Answer>,
+    textOf: (answer: Answer) => string,
+    began = this.#d.clock.now(),
+  ): Promise<Answer> {
     try {
-      return (answer = await read());
-    } finally {
+      const answer = await read();
       const tookMs = this.#d.clock.now() - began;
-      if (tookMs > this.thresholdMs) {
-        const text = answer === undefined ? "" : txnAnswerText(answer);
-        this.#warn(tookMs, "read-only txn ", () => txnText(request), text);
-      }
+      if (tookMs > this.thresholdMs) this.#warn(tookMs, prefix, request, textOf(answer));
+      return answer;
+    } catch (error) {
+      const tookMs = this.#d.clock.now() - began;
+      if (tookMs > this.thresholdMs) this.#warn(tookMs, prefix, request, "", { error: describeError(error) });
+      throw error;
     }
   }
 
@@ -119,8 +123,10 @@ export class SlowRequests {
 function rangeAnswerText(answer: EncodedRangeResponse | RangeResponse): string {
   const [length, size] =
     "kvs" in answer ? [answer.kvs.length, rangeResponseSize(answer)] : [answer.pairs.length, rangeMessage(answer).size];
-  return `range_response_count:${length} size:${size}`;
+  return sizeText(length, size);
 }
+
+const sizeText = (length: number, size: number): string => `range_response_count:${length} size:${size}`;
 
 function txnAnswerText(answer: EncodedTxnResponse): string {
   const parts = answer.ranges.map(({ pairs }) => `range_response_count:${pairs.length}`);

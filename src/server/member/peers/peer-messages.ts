@@ -23,8 +23,11 @@ import type { PeerReceiver, PeerVersions } from "../../../storage/membership/pee
 import type { SnapshotExchange } from "../snapshots/snapshot-exchange.js";
 import type { Handover } from "../stalls/handover.js";
 import type { ReadyLoop } from "../log/ready-loop.js";
+import type { MemberOptions } from "../options.js";
+import { ApplyBacklog, type ApplyBacklogDependencies } from "./apply-backlog.js";
 
-export interface PeerMessagesDependencies {
+export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
+  readonly options: Pick<MemberOptions, "workBytes">;
   readonly dataDir: string;
   readonly node: RawNode;
   readonly log: Log;
@@ -49,13 +52,22 @@ export interface PeerMessagesDependencies {
 
 export class PeerMessages implements PeerReceiver {
   readonly #d: PeerMessagesDependencies;
+  /** Undefined without a memory limit. */
+  readonly #backlog: ApplyBacklog | undefined;
   readonly #proposals = new RepeatedProposals();
 
   constructor(d: PeerMessagesDependencies) {
     this.#d = d;
+    const { workBytes } = d.options;
+    this.#backlog =
+      workBytes === undefined ? undefined : new ApplyBacklog(d, workBytes, (message) => this.#receive(message));
   }
 
   receive(message: Message): void {
+    if (this.#backlog?.holdsBack(message) !== true) this.#receive(message);
+  }
+
+  #receive(message: Message): void {
     const { membership, log, abstention, leadership, handover, node } = this.#d;
     if (membership.isRemoved(message.from)) {
       log.warn("rejected Raft message from removed member", { "removed-member-id": memberIdText(message.from) });

@@ -39,6 +39,8 @@ export class Snapshotter {
   readonly #dependencies: SnapshotterDependencies;
   readonly #options: MemberOptions;
   readonly #kept: KeptEntries;
+  /** The same for a member that is sent a snapshot; undefined without a memory limit, where all that it needs is kept. */
+  readonly #keptForReceivers: KeptEntries | undefined;
   /** Index of the newest snapshot, finished or in progress. */
   #index: number;
   /** `appliedBytes` of the kept entries at that snapshot. */
@@ -59,6 +61,11 @@ export class Snapshotter {
     this.#dependencies = dependencies;
     this.#options = options;
     this.#kept = new KeptEntries(options);
+    const { workBytes, keptEntryBytes = 0 } = options;
+    this.#keptForReceivers =
+      workBytes === undefined
+        ? undefined
+        : new KeptEntries({ ...options, keptEntryBytes: keptEntryBytes + 2 * workBytes });
     this.#index = start.snapshot?.metadata.index ?? 0;
     this.#isRequested = start.lacksSnapshotFile;
     this.#privateUpTo = start.forcedAt;
@@ -71,6 +78,7 @@ export class Snapshotter {
   }
 
   onApplied(entries: readonly Entry[]): void {
+    this.#keptForReceivers?.onApplied(entries);
     if (this.#kept.onApplied(entries)) this.#dropLargeEntries();
     this.maybeSnapshot();
   }
@@ -80,8 +88,9 @@ export class Snapshotter {
     const { membership, current, exchange, storage } = this.#dependencies;
     if (this.#running !== undefined) return; // it needs the term of its entry
     const wanted = this.#kept.droppableUpTo(membership.members().length > 1, current.tables.backend.sizeInUseBytes);
+    const forced = Math.min(wanted, this.#keptForReceivers?.droppableUpTo(true, 0) ?? 0);
     if (wanted < storage.firstIndex()) return;
-    const index = exchange.droppableUpTo(wanted);
+    const index = Math.max(forced, exchange.droppableUpTo(wanted));
     if (index < storage.firstIndex()) return;
     if (index > storage.snapshot().metadata.index) storage.createSnapshot(index, current.confState);
     storage.compact(index);

@@ -57,6 +57,7 @@ import { checkLearners, storedLearners, versionAtRestart } from "./start-version
 import { stateFromDatabase, type StartState } from "./state-from-database.js";
 import { raftLogger } from "./raft-logger.js";
 import type { StorageTimings } from "./storage-timings.js";
+import { storageFor } from "./filed-storage.js";
 
 /** Maximum number of unacknowledged messages to one peer (etcd's value). */
 const MESSAGES_IN_FLIGHT_MAX = 512;
@@ -395,6 +396,7 @@ async function restartMember(
   const { writer: wal, contents } = await openWal(platform, layout.walDir, from, {
     segmentBytes,
     zerosFrom,
+    keptBytesMax: options.workBytes,
     onSync: hooks.timings.onSync,
     onEncoded: hooks.timings.onEncoded,
     onProgress: ({ bytesRead, bytesTotal }) => hooks.onProgress?.({ phase: "log", done: bytesRead, total: bytesTotal }),
@@ -437,7 +439,7 @@ async function restartMember(
     "local-member-id": memberIdText(nodeId),
     "commit-index": state.hardState.commit,
   });
-  const storage = new MemoryStorage();
+  const storage = storageFor(state.entries, options.workBytes ?? Infinity);
   if (snapshot !== undefined) storage.applySnapshot(snapshot);
   storage.setHardState(state.hardState);
   storage.append(state.entries);
@@ -646,6 +648,8 @@ function makeNode(platform: Platform, options: MemberOptions, id: bigint, storag
     asyncStorageWrites: true,
     maxSizePerMessage: MESSAGE_ENTRY_BYTES_MAX,
     maxInflightMessages: MESSAGES_IN_FLIGHT_MAX,
+    // What is on its way to a follower takes memory on both members.
+    maxInflightBytes: Math.max(MESSAGE_ENTRY_BYTES_MAX, (options.workBytes ?? Infinity) / 4),
     checkQuorum: true,
     preVote: options.preVote,
     countsReader: true,

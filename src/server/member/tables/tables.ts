@@ -45,6 +45,7 @@ export type TableOptions = Pick<
   MemberOptions,
   "electionMs" | "leaseCheckpointPersist" | "compactionBatchMax" | "compactionPauseMs"
 > &
+  Partial<Pick<MemberOptions, "workBytes">> &
   Pick<StoreOptions, "allocate" | "unsortedKeysMax">;
 
 /** @throws MvccError and other errors for a damaged `db`; the backend stays open then */
@@ -72,7 +73,15 @@ export async function openTables(
   const { compactionBatchMax, compactionPauseMs, allocate, unsortedKeysMax = 0 } = options;
   const compaction = { compactionBatchMax, compactionPauseMs, onCompacted };
   const index = { unsortedKeysMax, ...(allocate === undefined ? {} : { allocate }) };
-  const store = await Store.open(platform, backend, { leases, onProgress, counts, ...compaction, ...index });
+  const savesMemory = options.workBytes !== undefined;
+  const store = await Store.open(platform, backend, {
+    leases,
+    onProgress,
+    counts,
+    savesMemory,
+    ...compaction,
+    ...index,
+  });
   const auth = new AuthTables(backend, tokens, platform.log);
   return { backend, store, leases, alarms: new Alarms(backend), auth };
 }

@@ -25,7 +25,7 @@ import {
   type WatchReceiver,
 } from "../../../storage/mvcc/index.js";
 import { equalOptions, type WatcherOptions } from "../../../storage/mvcc/watcher.js";
-import type { Clock, Random, Timer } from "../../../base/platform/index.js";
+import type { Clock, Log, Random, Timer } from "../../../base/platform/index.js";
 import { BackgroundPacer } from "../../../base/platform/background-pacer.js";
 import { AuthError, type AuthTables } from "../../auth/index.js";
 import type { CallContext } from "../contract.js";
@@ -66,6 +66,7 @@ export interface WatchStreamsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly metrics: Metrics;
+  readonly log?: Log;
   /** Interval between progress notifications. */
   readonly progressMs: number;
   /** Omit it for the default limits. */
@@ -91,6 +92,7 @@ export class WatchStreams {
     this.#watchers = new Watchers(() => this.#schedule(), d.limits);
     this.#callbacks = {
       access: d.access,
+      log: d.log,
       startTicking: (run) => {
         const intervalMs = Math.max(WATCH_PROGRESS_MS_MIN, d.progressMs);
         return d.clock.every(intervalMs + d.random.below(Math.ceil(intervalMs * JITTER)), () => {
@@ -197,6 +199,7 @@ export class WatchStreams {
 
 /** Shared by all streams. */
 interface StreamCallbacks {
+  readonly log: Log | undefined;
   readonly access: WatchPermissions;
   startTicking(run: () => void): Timer;
   onClosed(stream: Stream): void;
@@ -403,6 +406,13 @@ class Stream implements WatchStream, WatchReceiver {
 
   onScanned({ span }: Watcher, ms: number): void {
     this.#context.share?.charge(ms, span.key);
+  }
+
+  onTooLarge(revision: number): void {
+    this.#callbacks.log?.warn(
+      "canceled a watcher, because the events of one revision do not fit into the memory limit",
+      { revision, client: this.client },
+    );
   }
 
   onCompacted(watcher: Watcher, compactRevision: number): void {

@@ -1,0 +1,69 @@
+/**
+ * Responses that are read from `db` while they are sent ask compactions to wait. Unlike a hold, such a loan ends by itself when it is not used:
+ * a client may stop reading, and a follower sends the response of an entry to nobody.
+ */
+import { CLIENT_STALL_MS } from "../../base/platform/byte-budget.js";
+import type { Clock } from "../../base/platform/clock.js";
+import { compactedError, MvccError } from "./errors.js";
+
+/** The history at one revision, for one response. */
+export interface HistoryLoan {
+  /** Runs a read, and extends the loan. @throws MvccError `MVCC_COMPACTED` or `MVCC_CLOSED` if what it needs is gone */
+  read<Result>(read: () => Result): Result;
+  end(): void;
+}
+
+interface CompactionState {
+  readonly revision: number;
+  readonly isClosed: boolean;
+}
+
+export class HistoryLoans {
+  readonly #clock: Pick<Clock, "now">;
+  readonly #compactor: CompactionState;
+  /** In the order of their last use. */
+  readonly #loans = new Map<HistoryLoan, { readonly at: number; readonly usedAt: number }>();
+
+  constructor(clock: Pick<Clock, "now">, compactor: CompactionState) {
+    this.#clock = clock;
+    this.#compactor = compactor;
+  }
+
+  /** @param at a revision whose pairs no compaction has begun to delete */
+  lend(at: number): HistoryLoan {
+    const loan: HistoryLoan = {
+      read: (read) => {
+        const { isClosed, revision } = this.#compactor;
+        if (isClosed) throw new MvccError("MVCC_CLOSED", "the store was closed while a response was read from it");
+        this.#use(loan, at);
+        try {
+          return read();
+        } catch (error) {
+          throw at < revision ? compactedError(at, revision) : error;
+        }
+      },
+      end: () => void this.#loans.delete(loan),
+    };
+    this.#expire();
+    this.#use(loan, at);
+    return loan;
+  }
+
+  /** Whether a compaction up to this revision could delete what a response still needs. */
+  needsBefore(revision: number): boolean {
+    this.#expire();
+    return [...this.#loans.values()].some(({ at }) => at < revision);
+  }
+
+  #use(loan: HistoryLoan, at: number): void {
+    this.#loans.delete(loan);
+    this.#loans.set(loan, { at, usedAt: this.#clock.now() });
+  }
+
+  #expire(): void {
+    for (const [loan, { usedAt }] of this.#loans) {
+      if (this.#clock.now() - usedAt < CLIENT_STALL_MS) return;
+      this.#loans.delete(loan);
+    }
+  }
+}

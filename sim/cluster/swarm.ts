@@ -115,6 +115,7 @@ function drawAnyFaults(random: SeededRandom, options: SwarmOptions): SeedPlan {
       catchUpEntries: random.pick([1, 3, 10, 50]),
       keptEntryBytes: keys === 8 ? 1_000 : undefined,
       snapshotBytes: keys === 8 ? 5_000 : undefined,
+      workBytes: keys === 8 ? 5_000 : undefined,
       snapshotsKept: random.pick([1, 2, 5]),
       segmentsKept: random.pick([1, 2, 5]),
       batchIntervalMs: random.pick([5, 20, 100, 100]),

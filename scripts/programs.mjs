@@ -111,6 +111,11 @@ export const CAMPAIGNS = {
     "runs members under a limit of 512 MiB; needs root and cgroup v1",
     "5 min",
   ),
+  "memory-load": program(
+    "dist/test/campaigns/memory-load.js",
+    "sends gigabytes of calls at once to members with 512 MiB; needs root, cgroup v1 and etcd",
+    "4 min",
+  ),
   "raft-scripts": program("dist/src/raft/scripts/main.js", "runs scripts of etcd's raft library; takes their folder"),
   page: program(
     "node --test --test-concurrency=2 --test-timeout=480000 dist/test/page/page.js dist/test/page/live.js dist/test/page/timeline.js",

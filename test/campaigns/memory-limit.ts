@@ -4,64 +4,17 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
-import test, { type TestContext } from "node:test";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
 import { pathToFileURL } from "node:url";
-import { mebibytes } from "../../src/base/units.js";
-import { PROJECT, type ServerBinary } from "../support/binaries.js";
 import type { EtcdClient } from "../support/client.js";
 import { Cluster } from "../support/cluster.js";
-import { type Server, TestServers } from "../support/servers.js";
+import { BINARY, fixture, peakOf } from "./limited-members.js";
 
-const LIMIT_BYTES = mebibytes(512);
 const VALUE = randomBytes(100_000);
 const LARGE_KEYS = 8_000;
 const CALLS_IN_FLIGHT = 32;
-
-const [executable] = process.argv.slice(2);
-const BINARY: ServerBinary = {
-  name: "walnut",
-  family: "walnut",
-  command:
-    executable === undefined ? [process.execPath, join(PROJECT, "dist/package/walnut.cjs")] : [resolve(executable)],
-};
-
-/** Control groups with one limit each. */
-class Groups {
-  readonly #own = ownGroup();
-  readonly #made: string[] = [];
-
-  /** The words that run a command under the limit of this name. */
-  wrap(name: string): string[] {
-    const parent = join(this.#own, `walnut-${process.pid}-${name}`);
-    const group = join(parent, "member");
-    if (!this.#made.includes(group)) {
-      mkdirSync(group, { recursive: true });
-      this.#made.push(group, parent);
-      writeFileSync(join(parent, "memory.limit_in_bytes"), String(LIMIT_BYTES));
-      writeFileSync(join(group, "memory.swappiness"), "0");
-    }
-    return ["sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"', group];
-  }
-
-  remove(): void {
-    for (const folder of this.#made) rmdirSync(folder);
-  }
-}
-
-function ownGroup(): string {
-  const path = /^\d+:memory:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
-  const folder = `/sys/fs/cgroup/memory${path}`;
-  assert.ok(path !== undefined && existsSync(folder), "this test needs the memory controller of cgroup v1");
-  return folder;
-}
-
-function fixture(t: TestContext): { readonly servers: TestServers; readonly groups: Groups } {
-  const [servers, groups] = [new TestServers(), new Groups()];
-  t.after(async () => servers.clear().finally(() => groups.remove()));
-  return { servers, groups };
-}
 
 async function times(count: number, call: (i: number) => Promise<unknown>): Promise<void> {
   let next = 0;
@@ -78,11 +31,6 @@ const getLarge = (client: EtcdClient): Promise<void> =>
     const { kvs } = await client.call("Range", { key: `large/${i}` });
     assert.ok(VALUE.equals((kvs as { readonly value: Uint8Array }[])[0]!.value));
   });
-
-function peakOf({ pid, memberConfig }: Server): string {
-  const kibibytes = Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
-  return `${memberConfig.name}: at most ${Math.round(kibibytes / 1024)} MiB resident`;
-}
 
 test("without the sizing, the kernel kills a member that starts after 800 MB of writes", async (t) => {
   const { servers, groups } = fixture(t);

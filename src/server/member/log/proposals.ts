@@ -199,6 +199,7 @@ export class Proposals implements OutcomeReceiver {
   onTick(): void {
     const expired = this.#waiters.expire(this.#d.clock.now());
     if (expired > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", expired);
+    if (expired > 0) this.#pending = this.#pending.filter(({ wait }) => !wait.isSettled); // without a leader, they would pile up
     this.#sent = this.#sent.filter(({ wait }) => !wait.isSettled);
     this.retry();
   }

@@ -27,8 +27,6 @@ const READS_PER_CHECK = 4;
 
 interface Confirmation {
   readonly waiting: readonly Receiver<void>[];
-  /** Time at which the first of them arrived. */
-  readonly since: number;
   readonly deadline: number;
   /** The IDs of its attempts. */
   readonly contexts: Uint8Array[];
@@ -40,7 +38,6 @@ interface Confirmation {
 /** Confirmed reads, ready to run. */
 interface Batch {
   readonly waiting: readonly Receiver<void>[];
-  readonly since: number;
   /** Number of reads that have already run. */
   done: number;
 }
@@ -60,8 +57,6 @@ export class LinearizableReads {
   readonly #dependencies: ReadsDependencies;
   readonly #timeoutMs: number;
   #next: Receiver<void>[] = [];
-  #nextSince = 0;
-  #waitedMs = 0;
   #current: Confirmation | undefined;
   readonly #due: Batch[] = [];
   #isRunning = false;
@@ -77,11 +72,6 @@ export class LinearizableReads {
     return this.#current !== undefined || this.#next.length > 0 || this.#due.length > 0;
   }
 
-  /** During the callback of a read: how long the first read of its batch has waited, in milliseconds. 0 at other times. */
-  get waitedMs(): number {
-    return this.#waitedMs;
-  }
-
   /** Resolves when a local read sees everything that was acknowledged before this call. */
   wait(): Promise<void> {
     return new Promise((resolve, reject) => this.waitWithCallback({ resolve, reject }));
@@ -93,7 +83,6 @@ export class LinearizableReads {
       receiver.reject(this.#closed);
       return;
     }
-    if (this.#next.length === 0) this.#nextSince = this.#dependencies.clock.now();
     this.#next.push(receiver);
     this.#begin();
   }
@@ -104,7 +93,6 @@ export class LinearizableReads {
     const now = this.#dependencies.clock.now();
     this.#current = {
       waiting: this.#next,
-      since: this.#nextSince,
       deadline: now + this.#timeoutMs,
       contexts: [],
       retryAt: now,
@@ -139,7 +127,7 @@ export class LinearizableReads {
     const current = this.#current;
     if (current?.index === undefined || this.#dependencies.current.appliedIndex < current.index) return;
     this.#current = undefined;
-    this.#due.push({ waiting: current.waiting, since: current.since, done: 0 });
+    this.#due.push({ waiting: current.waiting, done: 0 });
     if (!this.#isRunning) this.#run();
     this.#begin();
   }
@@ -149,19 +137,16 @@ export class LinearizableReads {
     this.#isRunning = true;
     const began = this.#dependencies.clock.now();
     for (let batch = this.#due[0]; batch !== undefined; batch = this.#due[0]) {
-      this.#waitedMs = began - batch.since;
       // The callback of a read may start others, whose batch is added after this one.
       while (batch.done < batch.waiting.length) {
         batch.waiting[batch.done++]!.resolve();
         if (batch.done % READS_PER_CHECK === 0 && this.#dependencies.clock.now() - began >= SLICE_MS) {
-          this.#waitedMs = 0;
           this.#runLater();
           return;
         }
       }
       this.#due.shift();
     }
-    this.#waitedMs = 0;
     this.#isRunning = false;
   }
 

@@ -33,7 +33,7 @@ export const SLOW_APPLY_MS = 100;
 export const SLOW_CALL_MS = 300;
 
 /** Approximate bytes of pairs in one message of a streamed range, and keys in its first message, when the size of the pairs is not known yet. */
-export const RANGE_STREAM_MESSAGE_BYTES = 256 * 1024;
+export const RANGE_STREAM_MESSAGE_BYTES = 512 * 1024;
 export const RANGE_STREAM_FIRST_KEYS = 16;
 
 /** Frequent warnings are sampled, as in etcd's log: this many are logged in a second, and after that one in this many. */

@@ -7,6 +7,8 @@ const DIGIT_BITS = 11;
 const DIGITS = 1 << DIGIT_BITS;
 /** Numbers processed between two steps, less one. */
 const STEP_MASK = 0x3fff;
+/** For up to so many numbers, the tables of a radix sort take more time than the numbers do. A power of two. */
+const FEW = 1_024;
 
 /**
  * The positions of `numbers[0, count)` in ascending order of the numbers; equal numbers stay in the order of their positions. Undefined when the
@@ -27,6 +29,7 @@ export function* orderInSteps(numbers: Float64Array, count: number): Steps<Uint3
     if ((at & STEP_MASK) === STEP_MASK) yield;
   }
   if (ascends) return undefined;
+  if (count <= FEW && (greatest - least + 1) * FEW <= Number.MAX_SAFE_INTEGER) return orderOfFew(numbers, count, least);
   let order = new Uint32Array(count);
   let sorted = new Uint32Array(count);
   for (let at = 0; at < count; at++) {
@@ -48,6 +51,16 @@ export function* orderInSteps(numbers: Float64Array, count: number): Steps<Uint3
     }
     [order, sorted] = [sorted, order];
   }
+  return order;
+}
+
+/** Sorts each number together with its position, which is in the lowest bits. */
+function orderOfFew(numbers: Float64Array, count: number, least: number): Uint32Array {
+  const packed = new Float64Array(count);
+  for (let at = 0; at < count; at++) packed[at] = (numbers[at]! - least) * FEW + at;
+  packed.sort();
+  const order = new Uint32Array(count);
+  for (let at = 0; at < count; at++) order[at] = packed[at]! & (FEW - 1);
   return order;
 }
 

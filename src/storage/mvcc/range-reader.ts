@@ -352,12 +352,13 @@ class RangeReader {
     const revisions = yield* revisionsOf(found, order, unread);
     const turns = yield* orderInSteps(revisions, unread.length);
     const positionOf = (turn: number): number => order[unread[turns === undefined ? turn : turns[turn]!]!]!;
+    const firstFetched = this.#query.isPiece === true ? FETCHED_KEYS : FIRST_FETCHED_KEYS; // a piece is sized by the one before it
     let storedBytes = 0;
     for (let next = 0; next < unread.length;) {
       const first = next;
       const isCold = !this.#isSending && backend.isCold;
       const fetched =
-        next === 0 ? FIRST_FETCHED_KEYS : Math.min(FETCHED_KEYS, Math.ceil((FETCHED_BYTES * next) / storedBytes));
+        next === 0 ? firstFetched : Math.min(FETCHED_KEYS, Math.ceil((FETCHED_BYTES * next) / storedBytes));
       const end = isCold ? Math.min(next + fetched, unread.length) : unread.length;
       if (isCold)
         yield* this.#fetch(

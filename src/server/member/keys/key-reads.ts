@@ -349,12 +349,7 @@ export class KeyReads {
     try {
       const caller = access.callerOf(context);
       if (caller instanceof Promise || current.readsAllowed !== undefined) {
-        Promise.resolve(caller)
-          .then((found) => current.read((tables) => read(tables, found)))
-          .then(
-            (found) => receiver.resolve(found),
-            (error: unknown) => this.#fail(request, began, receiver, error),
-          );
+        void this.#readLater(request, began, receiver, caller, read);
         return;
       }
       result = read(current.tables, caller);
@@ -363,6 +358,22 @@ export class KeyReads {
       return;
     }
     receiver.resolve(result);
+  }
+
+  /** A method of its own, because the variables of its closures would be allocated for every read. */
+  #readLater<Result>(
+    request: PlainRequest,
+    began: number,
+    receiver: Receiver<Result>,
+    caller: Caller | Promise<Caller>,
+    read: (tables: Tables, caller: Caller) => Result,
+  ): Promise<void> {
+    return Promise.resolve(caller)
+      .then((found) => this.#d.current.read((tables) => read(tables, found)))
+      .then(
+        (result) => receiver.resolve(result),
+        (error: unknown) => this.#fail(request, began, receiver, error),
+      );
   }
 }
 

@@ -114,7 +114,7 @@ export const CAMPAIGNS = {
   "memory-load": program(
     "dist/test/campaigns/memory-load.js",
     "sends gigabytes of calls at once to members with 512 MiB; needs root, cgroup v1 and etcd",
-    "4 min",
+    "6 min",
   ),
   "raft-scripts": program("dist/src/raft/scripts/main.js", "runs scripts of etcd's raft library; takes their folder"),
   page: program(

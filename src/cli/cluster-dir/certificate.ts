@@ -102,10 +102,11 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
 function usageLines(name: string, flags: CertificateFlags, endpoints: readonly string[]): string[] {
   const path = (file: string): string => shellPath(`${flags.output || name}/${file}`);
   const files = `--cacert ${path("ca.pem")} --cert ${path("cert.pem")} --key ${path("key.pem")}`;
+  const dir = flags.clusterDir === undefined ? "" : ` --cluster-dir ${shellPath(flags.clusterDir)}`;
   const withdrawal =
     name === "root"
       ? "Only a new authority withdraws a certificate of root."
-      : `\`walnut user delete ${name}\` withdraws its access.`;
+      : `\`walnut user delete ${name}${dir}\` withdraws its access.`;
   if (flags.gateway === true) {
     const login = `'{"name":"${name}","password":"'"$(cat ${path("password")})"'"}'`;
     return [

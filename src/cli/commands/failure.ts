@@ -47,7 +47,7 @@ export function localPath(where: string, text: string): string {
 const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
   [
     /^(.*\()?context deadline exceeded\)?$/,
-    "no response in time. Check with `walnut endpoint health` that a member is running at --endpoints, and whether it needs TLS (https://, --cacert); --command-timeout allows more time",
+    "no response in time. Check with `walnut endpoint health` that a member is running at --endpoints, and whether it needs TLS (https://, --cacert) or rejects the certificate of --cert; --command-timeout allows more time",
   ],
   [/^unhealthy cluster$/, "the lines above show which endpoint is unhealthy, and why"],
   [

@@ -7,6 +7,7 @@ import { builtinModules, SourceMap } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 import { rolldown } from "rolldown";
 import { minifySync } from "rolldown/utils";
+import { withPlainMembers } from "./plain-members.mjs";
 import { withDirectCalls } from "./direct-calls.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
@@ -99,6 +100,18 @@ const sources = {
       ...UNUSED.map((name) => `unused:${name}`),
     ];
     rejectUnmatched(patterns, [...this.getModuleIds()].map(nameOf));
+  },
+};
+
+/** For the modules that requests pass through. Keys, tokens and what programs hold in their hands stay private, so that they are never printed. */
+const plainMembers = {
+  name: "plain-members",
+  transform: {
+    filter: {
+      id: /[/\\]dist[/\\]src[/\\](base|raft|storage|net[/\\](?!tls|channel)|server[/\\](?!auth|credentials|member.access))/,
+      code: "this.#",
+    },
+    handler: (code) => ({ code: withPlainMembers(code), map: null }),
   },
 };
 
@@ -222,7 +235,7 @@ const bundle = await rolldown({
     ...Object.fromEntries(entries.map(({ file, module }) => [file, module])),
   },
   platform: "node",
-  plugins: [awsSdk, sources],
+  plugins: [awsSdk, sources, plainMembers],
 });
 const { output } = await bundle.generate({
   dir: folder,
@@ -275,9 +288,7 @@ const PLACEHOLDERS = {
 };
 const filledIn = (code) => code.replace(/\bWALNUT_[A-Z_]+\b/g, (name) => PLACEHOLDERS[name] ?? name);
 const files = new Map([
-  ...codes
-    .filter(([name]) => !/^(member|backup)-thread\.cjs$/.test(name))
-    .map(([name, code]) => [name, filledIn(code)]),
+  ...codes.filter(([name]) => name !== "member-thread.cjs").map(([name, code]) => [name, filledIn(code)]),
   [BACKUP_FILES, `module.exports = ${JSON.stringify(backupFiles)};\n`],
   ...declarationsOf(entries.map(({ module }) => module.replace(/\.js$/, ".d.ts"))),
   ...(await pageFiles()),

@@ -20,7 +20,9 @@ function load(files, entry, ownPath) {
       modules.set(name, module);
       const filename = join(dirname(ownPath), name);
       const parameters = ["exports", "require", "module", "__filename", "codeOfThread"];
-      const run = require("node:vm").compileFunction(files[name], parameters, { filename });
+      // The single executable leaves the texts out, and its thread reads only the files that it needs.
+      const code = files[name] ?? globalThis[Symbol.for("walnut.embeddedFiles")].read(filename).toString();
+      const run = require("node:vm").compileFunction(code, parameters, { filename });
       run(module.exports, requireOwn, module, filename, codeOfThread);
     }
     return modules.get(name).exports;

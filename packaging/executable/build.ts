@@ -16,6 +16,8 @@ const FIXED_SEED = "--random-seed=1";
 
 /** The launcher of the npm package, and the large text of a worker thread, which only programs start. */
 const LEFT_OUT = ["walnut.cjs", "chunk-worker-member.cjs"];
+/** The files of the backup's thread as texts. Here the thread reads the files themselves (`scripts/thread-code.mjs`). */
+const THREAD_FILES = "backup-thread-files.cjs";
 
 /** Writes the target's executable. */
 export async function buildExecutable({ scratch }: Build, target: Target): Promise<void> {
@@ -25,6 +27,7 @@ export async function buildExecutable({ scratch }: Build, target: Target): Promi
   const code = readdirSync(BUNDLE).filter((file) => file.endsWith(".cjs") && !LEFT_OUT.includes(file));
   const page = readdirSync(join(BUNDLE, "page")).map((file) => `page/${file}`);
   for (const file of [...code, ...page, "positions.json"]) assets.copy(file, join(BUNDLE, file));
+  assets.write(THREAD_FILES, "module.exports = {};\n");
   const libraries = nativeLibraries(target);
   for (const { file, source } of libraries) assets.copy(file, source);
   assets.write(NATIVE_INDEX, JSON.stringify(Object.fromEntries(libraries.map(({ name, file }) => [name, file]))));

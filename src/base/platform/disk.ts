@@ -144,8 +144,10 @@ export interface DiskFile {
   /**
    * `write` and `datasync` in one, for the log's hot path. The bytes are durable when it resolves. Write only within the file's size if
    * the size must be durable, too.
+   *
+   * @param zerosEnd allows a faster write; give it only if the file has only zeros from `offset` to here, and no other write is in progress
    */
-  writeDurably(chunks: readonly Uint8Array[], offset: number): Promise<void>;
+  writeDurably(chunks: readonly Uint8Array[], offset: number, zerosEnd?: number): Promise<void>;
   /**
    * Synchronous `writeDurably`, for a caller that has nothing else to do until it has finished: it saves two thread switches, and blocks
    * this thread until the data is on the disk. Returns false when that is not possible now (other writes to the file may need a sync,

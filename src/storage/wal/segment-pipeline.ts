@@ -18,7 +18,7 @@ import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platfo
 import { WalError } from "./errors.js";
 
 /** Zeros are written in pieces of this size. */
-const RANGE_STREAM_MESSAGE_BYTES = kibibytes(256);
+const PIECE_BYTES = kibibytes(256);
 
 /** Preparing the next segment begins when this part of the current one is full, and ends when all of it is. */
 const BEGIN_AT_PART = 0.1;
@@ -26,7 +26,7 @@ const BEGIN_AT_PART = 0.1;
 /** Pause after each piece, as a multiple of the time that writing it took. */
 const PAUSE_FACTOR = 9;
 
-const ZEROS = new Uint8Array(RANGE_STREAM_MESSAGE_BYTES);
+const ZEROS = new Uint8Array(PIECE_BYTES);
 
 /** Limit of unsynced zeros while a whole segment is filled: a sync by anybody who shares the disk would wait for all of them. */
 const UNSYNCED_BYTES_MAX = mebibytes(4);
@@ -44,13 +44,13 @@ export async function writeZeros(file: DiskFile, from: number, to: number): Prom
   await file.truncate(Math.max(from, kept));
   if ((await file.allocate?.(to)) === true) return;
   let unsynced = 0;
-  for (let at = kept; at < to; at += RANGE_STREAM_MESSAGE_BYTES) {
+  for (let at = kept; at < to; at += PIECE_BYTES) {
     if (unsynced >= UNSYNCED_BYTES_MAX) {
       await file.datasync();
       unsynced = 0;
     }
-    await file.write([ZEROS.subarray(0, Math.min(RANGE_STREAM_MESSAGE_BYTES, to - at))], at);
-    unsynced += RANGE_STREAM_MESSAGE_BYTES;
+    await file.write([ZEROS.subarray(0, Math.min(PIECE_BYTES, to - at))], at);
+    unsynced += PIECE_BYTES;
   }
 }
 
@@ -163,14 +163,13 @@ export class SegmentPipeline {
   }
 
   async #fill(file: DiskFile): Promise<void> {
-    for (let at = 0; at < this.#segmentBytes; at += RANGE_STREAM_MESSAGE_BYTES) {
+    for (let at = 0; at < this.#segmentBytes; at += PIECE_BYTES) {
       if (this.#ahead) await this.#untilDue(at);
       if (this.#wanted) return;
       const started = this.#clock.now();
-      await file.write([ZEROS.subarray(0, Math.min(RANGE_STREAM_MESSAGE_BYTES, this.#segmentBytes - at))], at);
+      await file.write([ZEROS.subarray(0, Math.min(PIECE_BYTES, this.#segmentBytes - at))], at);
       await file.datasync();
-      if (this.#ahead && at + RANGE_STREAM_MESSAGE_BYTES < this.#segmentBytes)
-        await this.#pause(this.#clock.now() - started);
+      if (this.#ahead && at + PIECE_BYTES < this.#segmentBytes) await this.#pause(this.#clock.now() - started);
     }
   }
 

@@ -204,6 +204,7 @@ export class WalWriter {
     const given = hardState !== undefined && isEmpty(hardState) ? undefined : hardState;
     if (given === undefined && entries.length === 0 && this.#running === undefined) return Promise.resolve();
     const save: Save = { kind: "save", hardState: given, entries };
+    if (entries.length === 0 && this.#running === undefined && !this.#mustSync(save)) return this.#saveNow(save);
     return alone === true && this.#mayWriteNow(entries) ? this.#saveNow(save) : this.#push(save);
   }
 
@@ -415,12 +416,11 @@ export class WalWriter {
 
   // ---- one commit ----
 
-  async #commit(operations: readonly Operation[]): Promise<void> {
+  #commit(operations: readonly Operation[]): Promise<void> {
     this.#encodingSince = this.#clock.now();
     const first = operations[0]!;
-    if (first.kind === "save") await this.#commitSaves(operations as readonly Save[]);
-    else if (first.kind === "snapshot") await this.#commitSnapshot(first.snapshot);
-    else await this.#commitPending();
+    if (first.kind === "save") return this.#commitSaves(operations as readonly Save[]);
+    return first.kind === "snapshot" ? this.#commitSnapshot(first.snapshot) : this.#commitPending();
   }
 
   async #commitSaves(saves: readonly Save[]): Promise<void> {
@@ -461,9 +461,18 @@ export class WalWriter {
     this.#lastIndex = index;
   }
 
-  /** Records the state of a save; returns whether the save must be synced (etcd's rule: entries, or a new term or vote). */
-  #recordState({ hardState: state, entries }: Save): boolean {
+  /** etcd's rule: entries, or a new term or vote. */
+  #mustSync({ hardState: state, entries }: Save): boolean {
     if (state === undefined) return entries.length > 0;
+    const before = this.#state;
+    return entries.length > 0 || state.term !== (before?.term ?? 0) || state.vote !== (before?.vote ?? 0n);
+  }
+
+  /** Records the state of a save; returns whether the save must be synced. */
+  #recordState(save: Save): boolean {
+    const mustSync = this.#mustSync(save);
+    const { hardState: state } = save;
+    if (state === undefined) return mustSync;
     const before = this.#state;
     if (before !== undefined) {
       invariant(state.term >= before.term, () => `term falls from ${before.term} to ${state.term}`);
@@ -471,7 +480,7 @@ export class WalWriter {
     }
     this.#state = state;
     this.#statePending = true;
-    return entries.length > 0 || state.term !== (before?.term ?? 0) || state.vote !== (before?.vote ?? 0n);
+    return mustSync;
   }
 
   #encodePendingState(): void {
@@ -500,7 +509,11 @@ export class WalWriter {
     }
     const started = this.#clock.now();
     this.#noteEncoded(started);
-    await this.#try("FSYNC_FAILED", "write and sync", () => file.writeDurably([bytes], this.#offset));
+    try {
+      await file.writeDurably([bytes], this.#offset, this.#fileSize);
+    } catch (error) {
+      throw this.#failure("FSYNC_FAILED", "write and sync", error);
+    }
     this.#noteSync(started);
     this.#advance(bytes.length);
   }

@@ -4,7 +4,7 @@
  * The log's hot path is `writeDurably`. A write and an fdatasync need two thread pool tasks; a write to a second descriptor of the same
  * file, opened with O_DSYNC, needs one and has the same effect (docs/decisions/durable-writes.md has the figures). The second
  * descriptor makes only its own bytes durable, so it is used only when no other write to this file needs a sync; otherwise both
- * steps are done.
+ * steps are done. An append uses a third descriptor under the same condition (`direct-appends.ts`).
  */
 import * as fs from "node:fs";
 import { constants } from "node:fs";
@@ -22,6 +22,7 @@ import {
   type OpenMode,
 } from "../disk.js";
 import { allocateDescriptor } from "./allocate.js";
+import { AppendBlocks, maybeOpenDirect } from "./direct-appends.js";
 import { endOfData } from "./holes.js";
 import { lockDescriptor, unlockDescriptor } from "./locks.js";
 
@@ -31,6 +32,7 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
   create: constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
   replace: constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC,
 };
+const CLOSED = Object.assign(new Error("the file is closed"), { code: "EBADF" });
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
@@ -171,6 +173,9 @@ class NodeFile implements DiskFile {
 
   /** The second descriptor, with O_DSYNC; `undefined` before the first use, `none` when it is not available. */
   #durable: number | "none" | undefined;
+  /** The same for the third descriptor, with O_DIRECT. `#blocks` is undefined unless it is usable. */
+  #direct: number | "none" | undefined;
+  #blocks: AppendBlocks | undefined;
   /**
    * Whether bytes or a size may need a sync, which the second descriptor does not cover. Initially true: another process may have
    * written before the file was opened.
@@ -183,7 +188,7 @@ class NodeFile implements DiskFile {
   constructor(path: string, fd: number, writable: boolean) {
     this.path = path;
     this.#fd = fd;
-    if (!writable) this.#durable = "none"; // the first descriptor is read-only, so the second must not write
+    if (!writable) this.#durable = this.#direct = "none"; // the first descriptor is read-only, so the others must not write
   }
 
   async size(): Promise<number> {
@@ -226,7 +231,13 @@ class NodeFile implements DiskFile {
     await this.#change(() => this.#writeAll(this.#fd, chunks, offset));
   }
 
-  async writeDurably(chunks: readonly Uint8Array[], offset: number): Promise<void> {
+  writeDurably(chunks: readonly Uint8Array[], offset: number, zerosEnd = 0): Promise<void> {
+    const isSmallAppend = chunks.length === 1 && AppendBlocks.fits(chunks[0]!.length, offset, zerosEnd);
+    return isSmallAppend ? this.#appendDirectly(chunks[0]!, offset) : this.#writeThroughCache(chunks, offset);
+  }
+
+  async #writeThroughCache(chunks: readonly Uint8Array[], offset: number): Promise<void> {
+    this.#blocks?.restartAt(0);
     const durable = this.#dirty ? "none" : this.#durableDescriptor();
     if (durable !== "none") {
       await this.#writeAll(durable, chunks, offset);
@@ -236,8 +247,35 @@ class NodeFile implements DiskFile {
     await this.datasync();
   }
 
+  async #appendDirectly(bytes: Uint8Array, offset: number): Promise<void> {
+    if (this.#direct === undefined)
+      await this.#call<void>("open", (done) => void this.#openDirect().then(() => done(null), done));
+    const blocks = this.#blocks;
+    if (blocks === undefined || this.#dirty) return this.#writeThroughCache([bytes], offset);
+    try {
+      if (!blocks.endsAt(offset)) {
+        const head = blocks.restartAt(offset);
+        if ((await this.read(head.bytes, head.offset)) < head.bytes.length)
+          throw diskErrorOf("EIO", "read (the file is shorter than before)", this.path);
+      }
+      const whole = blocks.append(bytes);
+      await this.#writeAll(this.#direct as number, [whole.bytes], whole.offset);
+    } catch (error) {
+      this.#blocks = undefined;
+      // The kernel has rejected the alignment before it wrote anything. No other failure may be retried.
+      if (codeOf(error as DiskError) !== "EINVAL") throw error;
+      await this.#writeThroughCache([bytes], offset);
+    }
+  }
+
+  async #openDirect(): Promise<void> {
+    this.#direct = (await maybeOpenDirect(this.#fd)) ?? "none";
+    if (this.#direct !== "none") this.#blocks = new AppendBlocks();
+  }
+
   writeDurablyNow(chunks: readonly Uint8Array[], offset: number): boolean {
     this.#mustBeOpen("write");
+    this.#blocks?.restartAt(0);
     const durable = this.#dirty ? "none" : this.#durableDescriptor();
     if (durable === "none") return false;
     let rest = prepareChunks(chunks);
@@ -295,6 +333,7 @@ class NodeFile implements DiskFile {
   }
 
   async #change<Result>(run: () => Promise<Result>): Promise<Result> {
+    this.#blocks?.restartAt(0);
     this.#dirty = true;
     this.#changes++;
     this.#pendingChanges++;
@@ -335,10 +374,8 @@ class NodeFile implements DiskFile {
       });
     }
     try {
-      if (typeof this.#durable === "number") {
-        const durable = this.#durable;
-        await call<void>("close", this.path, (done) => fs.close(durable, done));
-      }
+      const others = [this.#durable, this.#direct].filter((fd) => typeof fd === "number");
+      await Promise.all(others.map((fd) => call<void>("close", this.path, (done) => fs.close(fd, done))));
     } finally {
       await call<void>("close", this.path, (done) => fs.close(this.#fd, done));
     }
@@ -379,17 +416,18 @@ class NodeFile implements DiskFile {
     return this.#durable;
   }
 
-  async #call<Value>(
+  #call<Value>(
     operation: string,
     start: (done: (error: NodeJS.ErrnoException | null, value?: Value) => void) => void,
   ): Promise<Value> {
-    this.#mustBeOpen(operation);
-    this.#pendingCalls++;
-    try {
-      return await call(operation, this.path, start);
-    } finally {
-      this.#callEnded();
-    }
+    return call(operation, this.path, (done) => {
+      if (!this.#open) return done(CLOSED);
+      start((error, value) => {
+        this.#callEnded();
+        done(error, value);
+      });
+      this.#pendingCalls++;
+    });
   }
 
   #callEnded(): void {

@@ -21,6 +21,7 @@ import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
+import { tuneAfterStart, tuneBeforeStart } from "./tuning.js";
 import { warningsOfVersion } from "./ignored-settings.js";
 
 /** Starts a member and returns when it serves clients. The process runs until a signal or a failure ends it. */
@@ -58,6 +59,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const { given, warnings } = await gatherFlags(commandLine.given, environment);
   const meant = settingsOf(given);
   const memoryLimit = memoryLimitOf(given);
+  tuneBeforeStart();
   const initialRootPassword = await readInitialRootPassword(given);
   const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
   const settings = { ...meant, member: { ...meant.member, ...directories } };
@@ -138,6 +140,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   reporter.ready(walnut.clientUrls, settings.member.dataDir, given.get("cluster-dir"));
   stopOnSignals(walnut, log);
   await serviceStart.ready();
+  tuneAfterStart();
 }
 
 /** @throws ArgumentError for a file that cannot be written */

@@ -6,19 +6,19 @@ export const ROLES = ["server", "commands"] as const;
 export type Role = (typeof ROLES)[number];
 
 /**
- * Flags that V8 reads only at its start (`restart.ts`). The young generation of a server's heap has 16 MB in each half, as on Node 20;
- * later versions would take more memory for it (`docs/performance.md`). Commands have 8 MB, which saves up to 100 MB of memory.
+ * Flags that V8 reads only at its start (`restart.ts`). The young generation of a server's heap has 4 MB in each half: requests
+ * are short, so more would only take memory (`docs/performance.md`). Commands have 8 MB, which saves up to 100 MB of memory.
  */
 export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
-  server: ["--max-semi-space-size=16"],
+  server: ["--max-semi-space-size=4"],
   commands: ["--max-semi-space-size=8"],
 };
 
 /**
- * A server's heap is small, and its buffers count towards the limit of the heap: under load V8 would collect all of it several times a second. This
- * is the largest growth that V8 chooses by itself. It is not on the command line, where a flag that a later Node lacks would prevent the start.
+ * Buffers count towards the limit of the heap, so this also bounds the dead buffers between two full collections.
+ * It is not on the command line, where a flag that a later Node lacks would prevent the start.
  */
-const HEAP_GROWTH = "--heap-growing-percent=300";
+const HEAP_GROWTH = "--heap-growing-percent=100";
 
 /**
  * Node's default of 4 is too few for a disk that hangs: a commit of `db` alone makes 4 writes at a time, and the log, which may be on another disk,

@@ -1,0 +1,35 @@
+/** Tunes the process of a server (docs/performance.md). A program that embeds a member keeps its own settings. */
+import { NodeClock } from "../../base/platform/node/clock.js";
+import { shrinkHeap } from "../../base/platform/node/garbage.js";
+import {
+  anonymousBytes,
+  dropProgramPages,
+  limitMalloc,
+  requestShortSlices,
+} from "../../base/platform/node/process-tuning.js";
+import { IS_NODE } from "../../base/platform/node/runtime.js";
+import { shrinkAtRest } from "./memory/rest.js";
+
+/** Call it before the thread pool is used, whose threads inherit the settings. */
+export function tuneBeforeStart(): void {
+  if (!IS_NODE) return;
+  limitMalloc();
+  requestShortSlices();
+}
+
+/** Call it when the member serves. */
+export function tuneAfterStart(): void {
+  if (!IS_NODE) return;
+  dropProgramPages();
+  shrinkAtRest({ clock: new NodeClock(), cpuMs, anonymousBytes, shrink });
+}
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
+function shrink(): void {
+  shrinkHeap();
+  dropProgramPages();
+}

@@ -14,7 +14,7 @@ export interface ResponseStreamListener {
 
 const CRLF = Buffer.from("\r\n");
 /** Up to this size, Node takes a buffer from its pool. */
-const COPIED_BYTES_MAX = 4_000;
+const COPIED_BYTES_MAX = Buffer.poolSize / 2 - 16;
 
 export class ResponseStream {
   readonly #socket: Duplex;

@@ -28,15 +28,17 @@ export interface SimpleRangeRequest {
   readonly serializable: boolean;
 }
 
-/** Undefined for any request other than the newest pair of one key, in any other form, or for a key of more than 127 bytes. */
+/** Undefined for any request other than the newest pair of one key, in any other form, or for a key of more than 16,383 bytes. */
 export function decodeGet(bytes: Uint8Array): GetRequest | undefined {
   const size = bytes.length;
-  const keyBytes = bytes[1];
-  if (bytes[0] !== TAG_KEY || keyBytes === undefined || keyBytes === 0 || keyBytes > 0x7f) return undefined;
-  const end = 2 + keyBytes;
+  const keyStart = 1 + shortVarintSize(bytes, 1);
+  if (bytes[0] !== TAG_KEY || keyStart === 1) return undefined;
+  const keyEnd = keyStart + shortVarint(bytes, 1);
+  // Kubernetes sends a limit of 1 with each get.
+  const end = bytes[keyEnd] === TAG_LIMIT && bytes[keyEnd + 1] === 1 ? keyEnd + 2 : keyEnd;
   const serializable = end + 2 === size && bytes[end] === TAG_SERIALIZABLE && bytes[end + 1] === 1;
-  if (!serializable && end !== size) return undefined;
-  return { bytes, keyStart: 2, keyEnd: end, serializable };
+  if (keyEnd === keyStart || (!serializable && end !== size)) return undefined;
+  return { bytes, keyStart, keyEnd, serializable };
 }
 
 /** Undefined for any request other than the newest pairs of a range, or for a limit over 16,383. */

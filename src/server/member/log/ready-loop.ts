@@ -21,13 +21,7 @@ import {
   type Message,
   type Snapshot,
 } from "../../../base/proto/raft.js";
-import {
-  LOCAL_APPEND_THREAD,
-  LOCAL_APPLY_THREAD,
-  RaftError,
-  type MemoryStorage,
-  type RawNode,
-} from "../../../raft/index.js";
+import { RaftError, type MemoryStorage, type RawNode } from "../../../raft/index.js";
 import type { SnapshotStore } from "../../../storage/snap/index.js";
 import type { WalWriter } from "../../../storage/wal/index.js";
 import { logReceivedSnapshot } from "./received-snapshot.js";
@@ -85,6 +79,8 @@ export class ReadyLoop implements ReadyScheduler {
   /** Set by `connect`. */
   #parts!: DrivenParts;
   readonly #applyQueue: Message[] = [];
+  /** For other members, and durable; `#afterWrite` sends them. */
+  readonly #responses: Message[] = [];
   /** Set while a received snapshot is being saved and installed. Later writes depend on it, so they wait. */
   #installing: Promise<void> | undefined;
   #applied: (() => void)[] = [];
@@ -112,14 +108,19 @@ export class ReadyLoop implements ReadyScheduler {
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#dependencies.clock.yield().then(
-      () => {
-        this.#scheduled = false;
-        this.#guard(() => this.#carryOut());
-      },
-      (error: unknown) => this.#fail(error),
-    );
+    this.#dependencies.clock.yield().then(this.#endTurn, this.#onFailure);
   }
+
+  readonly #endTurn = (): void => {
+    this.#scheduled = false;
+    this.#guard(() => {
+      this.#parts.ids.endTurn();
+      this.#parts.proposals.flush(); // the requests of this turn, as one proposal
+      this.#carryOut();
+    });
+  };
+
+  readonly #onFailure = (error: unknown): void => this.#fail(error);
 
   /** Stops all further work, and resolves when no write is in flight and no entry is half applied. */
   async stop(): Promise<void> {
@@ -131,23 +132,23 @@ export class ReadyLoop implements ReadyScheduler {
 
   #carryOut(): void {
     const { node, links } = this.#dependencies;
-    const { ids, proposals, leaderChanges, confirmations, exchange } = this.#parts;
-    ids.endTurn();
-    proposals.flush(); // the requests of this turn, as one proposal
+    const { leaderChanges, confirmations, exchange } = this.#parts;
     while (!this.#stopped && node.hasReady()) {
       const ready = node.ready();
       if (ready.softState !== undefined) leaderChanges.onLeader(ready.softState.leader);
       if (ready.readStates.length > 0) confirmations.onReadStates(ready.readStates);
-      const forOthers = ready.messages.filter(({ to }) => to !== LOCAL_APPEND_THREAD && to !== LOCAL_APPLY_THREAD);
-      const outgoing = forOthers.filter(({ type }) => type !== MessageType.snapshot);
-      if (outgoing.length > 0) links.send(outgoing); // first, so that all members write to disk in parallel
+      const outgoing: Message[] = [];
+      let write: Message | undefined;
       for (const message of ready.messages) {
-        if (message.to === LOCAL_APPEND_THREAD) this.#startPersisting(message, forOthers.length === 0);
-        else if (message.to === LOCAL_APPLY_THREAD) this.#applyQueue.push(message);
+        if (message.type === MessageType.storageAppend) write = message;
+        else if (message.type === MessageType.storageApply) this.#applyQueue.push(message);
         else if (message.type === MessageType.snapshot) void exchange.send(message);
+        else outgoing.push(message);
       }
+      if (outgoing.length > 0) links.send(outgoing); // first, so that all members write to disk in parallel
+      if (write !== undefined) this.#startPersisting(write, outgoing.length === 0);
     }
-    this.#applySlice();
+    if (this.#applyQueue.length > 0) this.#applySlice();
   }
 
   #startPersisting(message: Message, mayBeAlone: boolean): void {
@@ -164,13 +165,10 @@ export class ReadyLoop implements ReadyScheduler {
           : before.then(() => this.#persist(message, false));
     // Writes after a snapshot keep their order: each waits for the previous one until the queue is empty.
     if (snapshot !== undefined || before !== undefined) this.#waitFor(written);
-    written.then(
-      () => this.#writeEnded(),
-      (error: unknown) => {
-        this.#fail(error);
-        this.#writeEnded();
-      },
-    );
+    written.then(this.#afterWrite, (error: unknown) => {
+      this.#fail(error);
+      this.#writeEnded();
+    });
   }
 
   /** Whether the save of this many entries is all that pending requests wait for. Then it may block the event loop, which saves a thread switch. */
@@ -188,9 +186,21 @@ export class ReadyLoop implements ReadyScheduler {
     });
   }
 
+  /**
+   * Runs after all saves of one write have delivered their responses, so these leave together. What the write has committed is applied without
+   * waiting for the end of the turn. New proposals do wait for it, so that a disk in memory cannot keep the event loop from its other work.
+   */
+  readonly #afterWrite = (): void => {
+    this.#writeEnded();
+    this.#guard(() => {
+      if (this.#responses.length > 0) this.#dependencies.links.send(this.#responses.splice(0));
+      if (!this.#scheduled) this.#carryOut();
+    });
+  };
+
   #writeEnded(): void {
     this.#writes--;
-    if (this.#writes > 0) return;
+    if (this.#writes > 0 || this.#idle.length === 0) return;
     const idle = this.#idle;
     this.#idle = [];
     for (const resolve of idle) resolve();
@@ -252,14 +262,10 @@ export class ReadyLoop implements ReadyScheduler {
   }
 
   #deliver(responses: readonly Message[]): void {
-    const { memberId, links } = this.#dependencies;
-    const outgoing: Message[] = [];
     for (const response of responses) {
-      if (response.to === memberId) this.#stepOwn(response);
-      else outgoing.push(response);
+      if (response.to === this.#dependencies.memberId) this.#stepOwn(response);
+      else this.#responses.push(response);
     }
-    if (outgoing.length > 0) links.send(outgoing);
-    this.schedule();
   }
 
   /**
@@ -314,8 +320,10 @@ export class ReadyLoop implements ReadyScheduler {
       this.#applyFrom = 0;
       this.#applyQueue.shift();
       this.#deliver(message.responses);
+      if (this.#dependencies.node.hasReady()) this.schedule();
       this.#onApplied(message.entries);
     }
+    if (this.#applied.length === 0) return;
     const waiting = this.#applied;
     this.#applied = [];
     for (const resolve of waiting) resolve();

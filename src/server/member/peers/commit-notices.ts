@@ -3,6 +3,7 @@
  *
  * - While writes follow each other closely, the leader holds such a notice back, because the next append has the commit index, too. It does not
  *   for a follower whose own clients wait.
+ * - The leader does not repeat an empty append that it has just sent. raft would do that for each read, in case the last append was lost.
  * - A follower does not repeat the acknowledgement that it has just sent. If that was lost, the leader asks again after its next heartbeat.
  *
  * To raft, both are what any network may do.
@@ -10,19 +11,22 @@
 import type { Clock, Timer } from "../../../base/platform/clock.js";
 import { MessageType, type Message } from "../../../base/proto/raft.js";
 
-/** A notice is held for one to two times this, and only if the last entries were no further apart. */
+/** A notice is held for one to two times this, and only if the last entries followed their predecessors or a notice that soon. */
 const HOLD_MS = 5;
 /** A follower that has forwarded a request within this time has clients. */
 const ASKED_MS = 1_000;
 /** Half of etcd's heartbeat interval. */
 const REPEAT_AFTER_MS = 50;
+const LOOK_AHEAD = 16;
 
 /** What was last sent to a member. */
 interface Sent {
   term: number;
   lastIndex: number;
   commit: number;
-  entriesAt: number;
+  sentAt: number;
+  /** The time of the last entries or the last notice, and how long after that the next entries came. */
+  activeAt: number;
   gapMs: number;
   askedAt: number;
   held: Message | undefined;
@@ -73,11 +77,12 @@ export class CommitNotices {
     const { to, term, index, commit, entries } = message;
     const sent = this.#sent.get(to) ?? this.#add(to);
     const now = this.#clock.now();
-    const isNotice = entries.length === 0 && term === sent.term && index === sent.lastIndex && commit > sent.commit;
-    if (entries.length > 0) {
-      sent.gapMs = now - sent.entriesAt;
-      sent.entriesAt = now;
-    }
+    const isAtEnd = entries.length === 0 && term === sent.term && index === sent.lastIndex;
+    const isNotice = isAtEnd && commit > sent.commit;
+    if (isAtEnd && !isNotice && now - sent.sentAt < REPEAT_AFTER_MS) return true;
+    if (entries.length > 0) sent.gapMs = now - sent.activeAt;
+    if (entries.length > 0 || isNotice) sent.activeAt = now;
+    sent.sentAt = now;
     sent.term = term;
     sent.lastIndex = index + entries.length;
     sent.commit = commit;
@@ -89,7 +94,7 @@ export class CommitNotices {
   }
 
   #add(id: bigint): Sent {
-    const times = { entriesAt: -Infinity, gapMs: Infinity, askedAt: -Infinity };
+    const times = { sentAt: -Infinity, activeAt: -Infinity, gapMs: Infinity, askedAt: -Infinity };
     const sent = { term: 0, lastIndex: 0, commit: 0, ...times, held: undefined, isOld: false };
     this.#sent.set(id, sent);
     return sent;
@@ -101,7 +106,7 @@ export class CommitNotices {
     const due: Message[] = [];
     for (const sent of this.#sent.values()) {
       if (sent.held === undefined) continue;
-      if (sent.isOld || now - sent.entriesAt >= HOLD_MS) {
+      if (sent.isOld || now - sent.activeAt >= HOLD_MS) {
         due.push(sent.held);
         sent.held = undefined;
       } else {
@@ -121,4 +126,20 @@ export class CommitNotices {
     this.#acknowledgedAt = now;
     return false;
   }
+}
+
+/**
+ * Whether a later message of the same batch says all that this one does: an append at the same position, or a higher acknowledgement. Only the next
+ * few are looked at, because a batch can be long.
+ */
+export function isSuperseded(messages: readonly Message[], at: number): boolean {
+  const { type, to, term, index, entries, reject } = messages[at]!;
+  if (entries.length > 0 || reject || (type !== MessageType.append && type !== MessageType.appendResponse))
+    return false;
+  for (let next = at + 1; next < Math.min(messages.length, at + LOOK_AHEAD); next++) {
+    const later = messages[next]!;
+    if (later.type !== type || later.term !== term || later.reject || later.to !== to) continue;
+    if (type === MessageType.append ? later.index === index : later.index >= index) return true;
+  }
+  return false;
 }

@@ -4,7 +4,7 @@ import type { Membership } from "../../../storage/membership/membership.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { type ConfChange, type Message, MessageType } from "../../../base/proto/raft.js";
 import { CatchUpThrottle } from "./catch-up-throttle.js";
-import { CommitNotices } from "./commit-notices.js";
+import { CommitNotices, isSuperseded } from "./commit-notices.js";
 import type { DiskStall } from "../stalls/disk-stall.js";
 import { withDiskWait } from "../stalls/handover.js";
 import { RepeatedAppends } from "./repeated-appends.js";
@@ -69,9 +69,11 @@ export class PeerLinks {
   }
 
   send(all: readonly Message[]): void {
-    const messages = all
-      .map((message) => this.repeated.shorten(message))
-      .filter((message) => this.notices.maySend(message));
+    const messages: Message[] = [];
+    for (let at = 0; at < all.length; at++) {
+      const message = this.repeated.shorten(all[at]!);
+      if (!isSuperseded(all, at) && this.notices.maySend(message)) messages.push(message);
+    }
     if (messages.length === 0) return;
     const waitMs = this.#d.stall.recentWaitMs;
     this.catchUp.send(

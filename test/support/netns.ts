@@ -114,9 +114,20 @@ export class MemberNetwork {
     await ip("-n", this.#bridge, "link", "set", this.#cable(member), "up");
   }
 
-  /** Drops all packets from `from` to `to`, but not those in the other direction. */
-  async cutOneWay(from: string, to: string): Promise<void> {
-    await this.#filter(to, `ip saddr ${this.#hosts.get(from)!.address} counter drop`);
+  /** Drops the packets from `from` to `to` that have more than `bytesMax`, but not those in the other direction. */
+  async cutOneWay(from: string, to: string, bytesMax = 0): Promise<void> {
+    await this.#filter(to, `ip saddr ${this.#hosts.get(from)!.address} meta length > ${bytesMax} counter drop`);
+  }
+
+  /** Answers the packets from `from` to `to` with a reset, as if no process were there. */
+  async refuse(from: string, to: string): Promise<void> {
+    await this.#filter(to, `ip saddr ${this.#hosts.get(from)!.address} tcp flags & rst == 0 reject with tcp reset`);
+  }
+
+  /** Limits what a member receives, for good. @param rate as for `tc` */
+  async limit(member: string, rate: string): Promise<void> {
+    const queue = `qdisc add dev ${this.#cable(member)} root tbf rate ${rate} burst 32k latency 200ms`;
+    await tool("tc", "-n", this.#bridge, ...queue.split(" "));
   }
 
   /** Drops a random share of the packets between members, in percent. */
@@ -135,7 +146,7 @@ export class MemberNetwork {
     return packets;
   }
 
-  /** Ends the effects of `lose` and `cutOneWay`. */
+  /** Ends the effects of `lose`, `refuse` and `cutOneWay`. */
   async restore(): Promise<void> {
     for (const { namespace } of this.#hosts.values())
       await tool("ip", "netns", "exec", namespace, "nft", "flush", "ruleset");

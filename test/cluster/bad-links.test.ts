@@ -1,0 +1,80 @@
+/** Links between members that work only in part. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { skipReason, walnut } from "../support/binaries.js";
+import { asBytes } from "../support/client.js";
+import { Cluster, type ClusterMember, eventually } from "../support/cluster.js";
+import { MemberNetwork, networkAddresses, skipNamespaces } from "../support/netns.js";
+import { TestServers } from "../support/servers.js";
+import { run } from "../support/tools.js";
+
+const WITHIN_MS = 60_000;
+
+function withCluster(work: (cluster: Cluster, network: MemberNetwork) => Promise<void>): Promise<void> {
+  return TestServers.with(async (servers) => {
+    const network = await MemberNetwork.create(servers.folder);
+    try {
+      const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], {
+        placement: network.place,
+        peerTls: servers.peerTls(networkAddresses(3)),
+      });
+      await work(cluster, network).finally(() => Promise.all(cluster.running.map((member) => member.kill())));
+    } finally {
+      await network.close();
+    }
+  });
+}
+
+const put = ({ client }: ClusterMember, bytes: number) =>
+  client.call("Put", { key: asBytes("a"), value: new Uint8Array(bytes) }, WITHIN_MS);
+
+const logs = ({ server }: ClusterMember, text: string) =>
+  eventually(text, WITHIN_MS, () => Promise.resolve(server.log.join().includes(text) || "it is not logged"));
+
+async function refusedFollower(cluster: Cluster, network: MemberNetwork): Promise<void> {
+  const leader = await cluster.leader();
+  const { term } = await leader.status();
+  const [refused, other] = cluster.others(leader) as [ClusterMember, ClusterMember];
+  await cluster.settled(); // with a shorter log, it could not win anyway
+  await network.refuse(refused.name, leader.name);
+  await network.refuse(leader.name, refused.name);
+  await logs(refused, "not waiting for the election timeout");
+  await pause(2_000);
+  await put(other, 1);
+  for (const member of cluster.members) assert.equal((await member.status()).term, term);
+  await network.restore();
+  assert.equal(await cluster.leader(), leader);
+}
+
+async function lostEntries(cluster: Cluster, network: MemberNetwork): Promise<void> {
+  const leader = await cluster.leader();
+  const others = cluster.others(leader);
+  await put(leader, 3_000);
+  for (const { name } of others) await network.cutOneWay(leader.name, name, 1_200);
+  const stuck = assert.rejects(put(leader, 3_000), /timed out/);
+  await logs(leader, "heartbeats reach the other members but entries do not");
+  await stuck;
+  await eventually("a write", WITHIN_MS, () => put(others[0]!, 3_000));
+  const [node, ...args] = walnut().command;
+  const { stdout } = await run(node!, [...args, "doctor", "--endpoints", cluster.addresses.join(), "--json"]);
+  assert.match(stdout, /"entries-were-stuck"/);
+}
+
+async function slowLink(cluster: Cluster, network: MemberNetwork): Promise<void> {
+  const leader = await cluster.leader();
+  const slow = cluster.others(leader)[0]!;
+  await network.limit(slow.name, "1mbit");
+  await put(leader, 1_000_000);
+  await put(leader, 1_000_000);
+  await cluster.caughtUp(slow);
+  assert.doesNotMatch(leader.server.log.join(), /nothing written/);
+}
+
+test("three members on bad links", { skip: skipReason() || skipNamespaces(), concurrency: 2 }, async (t) => {
+  await Promise.all([
+    t.test("a follower behind 1 Mbit/s catches up on entries of 1 MB", () => withCluster(slowLink)),
+    t.test("a follower whose connections the leader refuses deposes nobody", () => withCluster(refusedFollower)),
+    t.test("a leader whose large packets are lost steps down, and doctor tells", () => withCluster(lostEntries)),
+  ]);
+});

@@ -72,6 +72,12 @@ export function listPages(objects: number, objectBytes: number, revision: number
   return kvRequest("Range", message, pages, { answerBytesMin: (PAGE_OBJECTS - 1) * objectBytes });
 }
 
+/** The same list in one call. */
+export function wholeList(method: "Range" | "RangeStream", answerBytesMin: number): ScenarioCall {
+  const range = kvRequest("Range", { key: keyOf(0), range_end: Buffer.from("bench0") }, { kind: "fixed" });
+  return { request: { ...range, path: `/etcdserverpb.KV/${method}`, answerBytesMin }, revisions: 0 };
+}
+
 /** The cheapest calls, on which a cost for each call shows most. */
 export const LOAD_SCENARIOS: readonly LoadScenario[] = [
   {

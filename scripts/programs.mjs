@@ -135,7 +135,10 @@ export const CAMPAIGNS = {
 
 /** Each gives a figure to the manual, or guards a decision. */
 export const BENCHMARKS = {
-  headline: program("dist/bench/headline/main.js", "the executable beside etcd: a control plane, puts, lists and rest"),
+  headline: program(
+    "dist/bench/headline/main.js",
+    "the executable beside etcd: failover, a control plane, puts, lists and rest",
+  ),
   backup: program("dist/bench/backup.js", "throughput with a backup, its requests, and a restore", "over 15 min"),
   client: program("dist/bench/client.js", "gets and puts by Walnut's client and by npm etcd3"),
   codec: program("dist/bench/backup-codec.js", "speed and memory of a backup's compression and encryption"),

@@ -1,25 +1,31 @@
-/** Puts, lists and rest, on members that are warm. */
+/** Puts, lists, failover and rest. */
+import { spawn } from "node:child_process";
+import { availableParallelism } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServerBinary } from "../../test/support/binaries.js";
 import { Cluster } from "../../test/support/cluster.js";
-import { TestServers } from "../../test/support/servers.js";
+import { failLeader } from "../../test/support/failover.js";
+import { type Server, TestServers } from "../../test/support/servers.js";
+import { median } from "../figures.js";
 import { BENCH_FLAGS, runCalls } from "../load-runner.js";
 import type { LoadGenerator } from "../load/generator.js";
 import type { LoadJob } from "../load/run.js";
 import { exactCpuSeconds, memoryOf } from "../process-stats.js";
-import { consecutivePut, listPages, PAGE_OBJECTS, randomPut } from "../scenarios.js";
+import { consecutivePut, listPages, PAGE_OBJECTS, randomPut, wholeList } from "../scenarios.js";
 import type { Figures, PutFigures } from "./rows.js";
 
 const OBJECT_BYTES = 2048;
 const SMALL_BYTES = 256;
 const OBJECTS = 10_000;
 /** By then a new process has freed what its start needed. */
-const BEFORE_REST_MS = 40_000;
+const BEFORE_REST_MS = 20_000;
+const STREAM_TURNS = 5;
+const BURNERS_PER_CORE = 3;
 
 export interface Setting {
   readonly binary: ServerBinary;
   readonly generator: LoadGenerator;
-  /** Length of each measurement. A warm-up takes twice as long. */
+  /** Length of each measurement. The warm-up for puts takes six times as long. */
   readonly seconds: number;
 }
 
@@ -45,9 +51,32 @@ export async function measurePuts({ binary, generator, seconds }: Setting, membe
       const result = await runCalls(generator, server, [put], { inFlight, seed: ++seed, until: lasting(length) });
       return { perSecond: result.perSecond, microseconds: (1e6 * (cpu() - before)) / result.answeredOf[0]! };
     };
-    await run(many, 2 * seconds);
-    await run(1, seconds);
+    await run(many, 4 * seconds);
+    await run(1, 2 * seconds);
     return { one: await run(1, seconds), many: await run(many, seconds) };
+  });
+}
+
+/** Puts per second on three new members, one in flight, beside processes that only burn CPU time. */
+export function measureBusyHost({ binary, generator, seconds }: Setting): Promise<number> {
+  return withCluster(binary, 3, async (cluster) => {
+    const { server } = await cluster.leader();
+    const burners = Array.from({ length: BURNERS_PER_CORE * availableParallelism() }, () =>
+      spawn("sh", ["-c", "while :; do :; done"]),
+    );
+    try {
+      const how = { inFlight: 1, seed: 1, until: lasting(3 * seconds) };
+      return (await runCalls(generator, server, [randomPut(OBJECT_BYTES)], how)).perSecond;
+    } finally {
+      for (const burner of burners) burner.kill();
+    }
+  });
+}
+
+export function measureFailover({ binary }: Setting, signal: "SIGKILL" | "SIGSTOP"): Promise<Figures["killed"]> {
+  return withCluster(binary, 3, async (cluster) => {
+    const { failures, longestMs } = await failLeader(cluster, signal);
+    return { failed: failures.length, longestMs };
   });
 }
 
@@ -63,8 +92,23 @@ export function measureList({ binary, generator, seconds }: Setting): Promise<Fi
     await run(seconds);
     const { perSecond, answered, serverCpuSeconds } = await run(seconds);
     const lists = (answered * PAGE_OBJECTS) / OBJECTS;
-    return { objectsPerSecond: perSecond * PAGE_OBJECTS, cpuMs: (1000 * serverCpuSeconds) / lists };
+    const figures = { objectsPerSecond: perSecond * PAGE_OBJECTS, cpuMs: (1000 * serverCpuSeconds) / lists };
+    if (binary.family === "etcd") return figures; // 3.5 has no RangeStream
+    return { ...figures, streamCost: await streamCost(generator, server, seconds) };
   });
+}
+
+/** The CPU time of RangeStream for all objects, divided by that of Range. The two take turns. */
+async function streamCost(generator: LoadGenerator, server: Server, seconds: number): Promise<number> {
+  const cpuOf = async (method: "Range" | "RangeStream"): Promise<number> => {
+    const call = wholeList(method, OBJECTS * OBJECT_BYTES);
+    const before = exactCpuSeconds(server.pid);
+    const result = await runCalls(generator, server, [call], { inFlight: 1, seed: 1, until: lasting(seconds / 4) });
+    return (exactCpuSeconds(server.pid) - before) / result.answeredOf[0]!;
+  };
+  const ratios: number[] = [];
+  while (ratios.length < STREAM_TURNS) ratios.push((await cpuOf("RangeStream")) / (await cpuOf("Range")));
+  return median(ratios);
 }
 
 export function measureRest({ binary, seconds }: Setting): Promise<Figures["rest"]> {
@@ -74,6 +118,7 @@ export function measureRest({ binary, seconds }: Setting): Promise<Figures["rest
     const before = exactCpuSeconds(pid);
     await pause(2000 * seconds);
     const cpuMsPerSecond = (1000 * (exactCpuSeconds(pid) - before)) / (2 * seconds);
-    return { cpuMsPerSecond, megabytes: memoryOf(pid).residentBytes / 1e6 };
+    const { residentBytes, anonymousBytes } = memoryOf(pid);
+    return { cpuMsPerSecond, megabytes: residentBytes / 1e6, anonymousMegabytes: anonymousBytes / 1e6 };
   });
 }

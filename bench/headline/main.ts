@@ -3,7 +3,8 @@
  *
  *     npm run bench -- headline [--rounds 3] [--seconds 3] [--pods 300] [--write]
  *
- * The servers take turns in every round. `--write` puts the table and the picture into the manual and the README.
+ * The servers take turns in every round. `--write` puts the table and the picture into the manual and the README; it fails
+ * if other programs use the machine before or after any load.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -17,9 +18,10 @@ import { describeMachine } from "../figures.js";
 import { LoadGenerator } from "../load/generator.js";
 import { placeReport } from "../report.js";
 import { drawBarChart } from "./bar-chart.js";
-import { measureList, measurePuts, measureRest, type Setting } from "./loads.js";
+import { isMachineIdle } from "./idle-machine.js";
+import { measureBusyHost, measureFailover, measureList, measurePuts, measureRest, type Setting } from "./loads.js";
 import { measurePlane, type PlaneSetting } from "./plane.js";
-import { rowsOf, tableOf, type Figures } from "./rows.js";
+import { remarksOf, rowsOf, tableOf, type Figures } from "./rows.js";
 
 const MARKS = {
   begin: "<!-- bench: what follows is written by `npm run bench -- --write` -->",
@@ -33,16 +35,26 @@ async function measure(setting: Setting & PlaneSetting, round: string): Promise<
     console.error(
       JSON.stringify(result, (_, value: unknown) => (typeof value === "number" ? +value.toPrecision(3) : value)),
     );
+    await requireIdleMachine();
     return result;
   };
   return {
     rest: await step("at rest", () => measureRest(setting)),
+    killed: await step("leader killed", () => measureFailover(setting, "SIGKILL")),
+    stopped: await step("leader silent", () => measureFailover(setting, "SIGSTOP")),
+    busyPerSecond: await step("puts on a busy host", () => measureBusyHost(setting)),
     alone: await step("puts on one member", () => measurePuts(setting, 1)),
     three: await step("puts on three members", () => measurePuts(setting, 3)),
     list: await step("lists", () => measureList(setting)),
     plane: await step("control plane on one member", () => measurePlane(setting, 1)),
     planeOfThree: await step("control plane on three members", () => measurePlane(setting, 3)),
   };
+}
+
+async function requireIdleMachine(): Promise<void> {
+  if (!values.write || (await isMachineIdle())) return;
+  console.error("Other programs use this machine, so no figures are written. Stop them, or run without --write.");
+  process.exit(1);
 }
 
 function kubernetesPrograms(): string {
@@ -72,6 +84,7 @@ const [rounds, seconds, pods] = (["rounds", "seconds", "pods"] as const).map((na
   throw new Error(`--${name} must be a positive integer, not ${values[name]}`);
 }) as [number, number, number];
 
+await requireIdleMachine();
 const programs = kubernetesPrograms();
 const machine = await TestServers.with(async ({ folder }) => {
   const description = describeMachine(folder);
@@ -94,10 +107,11 @@ try {
 
 const rows = rowsOf(sides[0]!.figures, sides[1]!.figures);
 const table = tableOf(rows, reference().name);
+const remarks = remarksOf(sides[0]!.figures, sides[1]!.figures);
 const method = `${machine}. ${rounds === 1 ? "One round" : `Medians of ${rounds} rounds`}, with ${seconds} s for each load and ${pods} pods.`;
-console.log(`${method}\n\n${table}`);
+console.log(`${method}\n\n${table}\n\n${remarks}`);
 if (values.write) {
   writeFileSync(join(PROJECT, "docs/bench.svg"), drawBarChart(rows, reference().name));
-  place("docs/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n`);
+  place("docs/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n\n${remarks}\n`);
   place("README.md", `${table}\n`);
 }

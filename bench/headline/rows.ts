@@ -16,14 +16,22 @@ export interface PlaneFigures {
   readonly updateMs: number;
 }
 
+export interface FailoverFigures {
+  readonly failed: number;
+  readonly longestMs: number;
+}
+
 /** One round of one server. */
 export interface Figures {
+  readonly killed: FailoverFigures;
+  readonly stopped: FailoverFigures;
+  readonly busyPerSecond: number;
   readonly plane: PlaneFigures;
   readonly planeOfThree: PlaneFigures;
   readonly three: { readonly one: PutFigures; readonly many: PutFigures };
   readonly alone: { readonly one: PutFigures; readonly many: PutFigures };
-  readonly list: { readonly objectsPerSecond: number; readonly cpuMs: number };
-  readonly rest: { readonly cpuMsPerSecond: number; readonly megabytes: number };
+  readonly list: { readonly objectsPerSecond: number; readonly cpuMs: number; readonly streamCost?: number };
+  readonly rest: { readonly cpuMsPerSecond: number; readonly megabytes: number; readonly anonymousMegabytes: number };
 }
 
 /** The medians of both servers. */
@@ -38,10 +46,13 @@ export interface Row {
 type Definition = readonly [title: string, unit: string, better: Row["better"], figure: (round: Figures) => number];
 
 const DEFINITIONS: readonly Definition[] = [
+  ["leader killed: the longest call", "ms", "less", ({ killed }) => killed.longestMs],
+  ["leader silent: the longest call", "ms", "less", ({ stopped }) => stopped.longestMs],
   ["control plane, one member: CPU", "s", "less", ({ plane }) => plane.cpuSeconds],
   ["control plane, one member: peak memory", "MB", "less", ({ plane }) => plane.peakMegabytes],
   ["control plane, three members, leader killed: CPU", "s", "less", ({ planeOfThree }) => planeOfThree.cpuSeconds],
   ["control plane, three members, leader killed: an update", "ms", "less", ({ planeOfThree }) => planeOfThree.updateMs],
+  ["three members on a busy host, one put in flight", "puts/s", "more", ({ busyPerSecond }) => busyPerSecond],
   ["three members, one put of 2 KB in flight", "puts/s", "more", ({ three }) => three.one.perSecond],
   ["three members, one put of 2 KB in flight: CPU a put", "µs", "less", ({ three }) => three.one.microseconds],
   ["three members, 16 puts of 2 KB in flight", "puts/s", "more", ({ three }) => three.many.perSecond],
@@ -51,6 +62,7 @@ const DEFINITIONS: readonly Definition[] = [
   ["list of 10,000 objects of 2 KB: CPU", "ms", "less", ({ list }) => list.cpuMs],
   ["at rest: CPU", "ms/s", "less", ({ rest }) => rest.cpuMsPerSecond],
   ["at rest: memory", "MB", "less", ({ rest }) => rest.megabytes],
+  ["at rest: memory without mapped files", "MB", "less", ({ rest }) => rest.anonymousMegabytes],
 ];
 
 export function rowsOf(etcd: readonly Figures[], walnut: readonly Figures[]): Row[] {
@@ -61,6 +73,17 @@ export function rowsOf(etcd: readonly Figures[], walnut: readonly Figures[]): Ro
     etcd: median(etcd.map(figure)),
     walnut: median(walnut.map(figure)),
   }));
+}
+
+/** The figures that are no ratio to etcd. */
+export function remarksOf(etcd: readonly Figures[], walnut: readonly Figures[]): string {
+  const failed = (rounds: readonly Figures[]): number =>
+    rounds.reduce((sum, { killed, stopped }) => sum + killed.failed + stopped.failed, 0);
+  const streamCost = median(walnut.map(({ list }) => list.streamCost!));
+  return (
+    `In all failovers, ${failed(etcd)} calls failed with etcd, and ${failed(walnut)} with Walnut. ` +
+    `For the whole list in one call, Walnut's \`RangeStream\` takes ${streamCost.toFixed(2)} times the CPU time of its \`Range\`.`
+  );
 }
 
 /** In Markdown. */

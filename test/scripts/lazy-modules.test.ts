@@ -75,6 +75,6 @@ console.log(process.moduleLoadList.filter((name) => !before.has(name)).join("\\n
 test("the built package has lazy packages, constant imports and inline invariants", () => {
   const files = readdirSync(BUNDLE).filter((name) => name.endsWith(".cjs"));
   const code = files.map((name) => readFileSync(join(BUNDLE, name), "utf8")).join("\n");
-  for (const text of ["import_prom_client$loaded ??=", "invariant: require_common$invariant", "invariant(false, "])
+  for (const text of ["import_prom_client$loaded ??=", "invariant: common$invariant", "invariant(false, "])
     assert.ok(code.includes(text), `no file contains ${text}`);
 });

@@ -55,9 +55,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   certificate: [
     "Add a user with its permissions, and write its certificate",
     "walnut certificate shop --cluster-dir prod --readwrite /shop/ -o shop",
-    "walnut certificate patroni --cluster-dir prod --readwrite /service/ --gateway",
     "walnut certificate kube-apiserver --cluster-dir prod --role root",
-    "walnut certificate m1 --cluster-dir prod --etcd-member -o /etc/etcd/m1",
   ],
   check: ["Check the cluster's performance or memory use, or check whether a data directory contains v2 data"],
   "check perf": [

@@ -184,9 +184,9 @@ test("a lost quorum: first the way without a loss, then a backup, a new cluster,
     "doctor @m1",
     "snapshot save survivor-a2-5000.db @m2",
     "member list @m2",
-    "member add m1 @m2 --learner --peer-urls=http://m1:2380",
+    "member add m1 @m2 --learner --peer-urls=https://m1:2380",
     "doctor @m2",
-    "member add m3 @m2 --learner --peer-urls=http://m3:2380",
+    "member add m3 @m2 --learner --peer-urls=https://m3:2380",
     "doctor @m2",
   ]);
   const losing = findingOf(lost, "quorum-lost").steps.filter(({ loses }) => loses !== null);
@@ -244,7 +244,7 @@ test("a leader that differs is replaced through the others; without a majority n
     "snapshot save before-replacing-a1.db @m2",
     "move-leader a2 @m1",
     "member remove a1 @m2,@m3",
-    "member add m1 @m2,@m3 --learner --peer-urls=http://m1:2380",
+    "member add m1 @m2,@m3 --learner --peer-urls=https://m1:2380",
     "doctor @m2,@m3",
   ]);
   assert.deepEqual(commandsOf(facts([hash(8), {}, "down"]), "members-differ"), ["diff @m1 @m2"]);

@@ -248,8 +248,7 @@ class NodeFile implements DiskFile {
   }
 
   async #appendDirectly(bytes: Uint8Array, offset: number): Promise<void> {
-    if (this.#direct === undefined)
-      await this.#call<void>("open", (done) => void this.#openDirect().then(() => done(null), done));
+    if (this.#direct === undefined) await this.#openDirect();
     const blocks = this.#blocks;
     if (blocks === undefined || this.#dirty) return this.#writeThroughCache([bytes], offset);
     try {
@@ -269,7 +268,10 @@ class NodeFile implements DiskFile {
   }
 
   async #openDirect(): Promise<void> {
+    this.#mustBeOpen("open");
+    this.#pendingCalls++;
     this.#direct = (await maybeOpenDirect(this.#fd)) ?? "none";
+    this.#callEnded();
     if (this.#direct !== "none") this.#blocks = new AppendBlocks();
   }
 

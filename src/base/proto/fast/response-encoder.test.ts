@@ -70,9 +70,9 @@ test("decodeGet decodes a get of one key, and nothing else", () => {
     fc.oneof({ weight: 8, arbitrary: fc.constant(none) }, { weight: 1, arbitrary: value });
   const request = fc.record(
     {
-      key: fc.uint8Array({ maxLength: 150 }),
+      key: fc.uint8Array({ maxLength: 150, size: "max" }),
       rangeEnd: field(fc.uint8Array({ maxLength: 3 }), new Uint8Array()),
-      limit: field(fc.nat(200), 0),
+      limit: field(fc.oneof(fc.nat(2), fc.nat(200)), 0),
       revision: field(fc.nat(200), 0),
       sortOrder: field(fc.constantFrom(1, 2), 0),
       serializable: fc.boolean(),
@@ -88,11 +88,11 @@ test("decodeGet decodes a get of one key, and nothing else", () => {
       const bytes = RangeRequest.encode(message).finish();
       const found = decodeGet(bytes);
       const { key, serializable } = message;
-      const isGet = key.length > 0 && key.length < 128;
-      const plainGet = RangeRequest.encode({ ...plain, key, serializable }).finish();
+      const keyStart = key.length < 128 ? 2 : 3;
+      const plainGet = RangeRequest.encode({ ...plain, key, serializable, limit: Math.min(1, fields.limit) }).finish();
       const isPlain = Buffer.compare(plainGet, bytes) === 0;
-      if (!isGet || !isPlain) assert.equal(found, undefined);
-      else assert.deepEqual(found, { bytes, keyStart: 2, keyEnd: 2 + key.length, serializable });
+      if (key.length === 0 || !isPlain) assert.equal(found, undefined);
+      else assert.deepEqual(found, { bytes, keyStart, keyEnd: keyStart + key.length, serializable });
       if (found !== undefined) known++;
     }),
     { numRuns: 2000 },

@@ -41,7 +41,7 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
   const listed = {
     id: `a${number}`,
     name,
-    peerUrls: [`http://${name}:2380`],
+    peerUrls: [`https://${name}:2380`],
     clientUrls: [endpoint],
     isLearner: false,
   };

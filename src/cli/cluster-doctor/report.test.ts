@@ -9,7 +9,7 @@ const CONNECTION = { flags: {}, variables: [] };
 test("sentences are wrapped, commands are not, and what was not checked is listed once", () => {
   const facts = sampleFacts([{}, {}, "down"]);
   const lines = reportText(facts, judgeCluster(facts, CONNECTION), { width: 72, hint: "A hint." });
-  const add = "walnut member add m3 --endpoints=http://m1:2379,http://m2:2379 --learner --peer-urls=http://m3:2380";
+  const add = "walnut member add m3 --endpoints=http://m1:2379,http://m2:2379 --learner --peer-urls=https://m3:2380";
   assert.deepEqual(
     lines.filter((line) => line.length > 72 && !line.includes("member remove")),
     [`       ${add}`],

@@ -61,7 +61,7 @@ function nearest(name: string, table: Table, prefix: string, root: Table): strin
     if (!paths.has(key)) paths.set(key, path);
   }
   const key = closestWord(simple(name), paths.keys());
-  return key === undefined ? undefined : paths.get(key);
+  return key === undefined ? own.find((path) => path === `${prefix}${name}File`) : paths.get(key);
 }
 
 function pathsOf(table: Table): string[] {

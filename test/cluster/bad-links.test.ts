@@ -11,13 +11,13 @@ import { run } from "../support/tools.js";
 
 const WITHIN_MS = 60_000;
 
-function withCluster(work: (cluster: Cluster, network: MemberNetwork) => Promise<void>): Promise<void> {
+function withCluster(work: (cluster: Cluster, network: MemberNetwork) => Promise<void>, hasTls = true): Promise<void> {
   return TestServers.with(async (servers) => {
     const network = await MemberNetwork.create(servers.folder);
     try {
       const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], {
         placement: network.place,
-        peerTls: servers.peerTls(networkAddresses(3)),
+        peerTls: hasTls && servers.peerTls(networkAddresses(3)),
       });
       await work(cluster, network).finally(() => Promise.all(cluster.running.map((member) => member.kill())));
     } finally {
@@ -30,15 +30,17 @@ const put = ({ client }: ClusterMember, bytes: number) =>
   client.call("Put", { key: asBytes("a"), value: new Uint8Array(bytes) }, WITHIN_MS);
 
 const logs = ({ server }: ClusterMember, text: string) =>
-  eventually(text, WITHIN_MS, () => Promise.resolve(server.log.join().includes(text) || "it is not logged"));
+  eventually(text, WITHIN_MS, () =>
+    Promise.resolve(server.log.join().includes(text) || server.log.slice(-15).join("\n")),
+  );
 
 async function refusedFollower(cluster: Cluster, network: MemberNetwork): Promise<void> {
   const leader = await cluster.leader();
   const { term } = await leader.status();
   const [refused, other] = cluster.others(leader) as [ClusterMember, ClusterMember];
-  await cluster.settled(); // with a shorter log, it could not win anyway
+  await put(refused, 1);
   await network.refuse(refused.name, leader.name);
-  await network.refuse(leader.name, refused.name);
+  await put(leader, 1); // an idle connection would not be reset
   await logs(refused, "not waiting for the election timeout");
   await pause(2_000);
   await put(other, 1);
@@ -53,12 +55,14 @@ async function lostEntries(cluster: Cluster, network: MemberNetwork): Promise<vo
   await put(leader, 3_000);
   for (const { name } of others) await network.cutOneWay(leader.name, name, 1_200);
   const stuck = assert.rejects(put(leader, 3_000), /timed out/);
-  await logs(leader, "heartbeats reach the other members but entries do not");
+  // With TLS, no new stream comes about. The entry then blocks the stream of the heartbeats, which causes an ordinary election.
+  const hasTls = leader.memberConfig.peerTls !== undefined;
+  if (!hasTls) await logs(leader, "heartbeats reach the other members but entries do not");
   await stuck;
   await eventually("a write", WITHIN_MS, () => put(others[0]!, 3_000));
   const [node, ...args] = walnut().command;
   const { stdout } = await run(node!, [...args, "doctor", "--endpoints", cluster.addresses.join(), "--json"]);
-  assert.match(stdout, /"entries-were-stuck"/);
+  assert.match(stdout, hasTls ? /"severity": ?"warning"/ : /"entries-were-stuck"/);
 }
 
 async function slowLink(cluster: Cluster, network: MemberNetwork): Promise<void> {
@@ -75,6 +79,7 @@ test("three members on bad links", { skip: skipReason() || skipNamespaces(), con
   await Promise.all([
     t.test("a follower behind 1 Mbit/s catches up on entries of 1 MB", () => withCluster(slowLink)),
     t.test("a follower whose connections the leader refuses deposes nobody", () => withCluster(refusedFollower)),
-    t.test("a leader whose large packets are lost steps down, and doctor tells", () => withCluster(lostEntries)),
+    t.test("a leader whose large packets are lost steps down, and doctor tells", () => withCluster(lostEntries, false)),
+    t.test("with TLS, such a leader is replaced too", () => withCluster(lostEntries)),
   ]);
 });

@@ -6,7 +6,7 @@ export class Metrics {
   readonly #lines: readonly string[];
 
   constructor(text: string) {
-    this.#lines = text.split("\n").filter((line) => line.startsWith("etcd_") || line.startsWith("walnut_build_info"));
+    this.#lines = text.split("\n").filter((line) => line.startsWith("etcd_") || line.startsWith("walnut_"));
   }
 
   /** Null for etcd. Walnut 0.1.0 has no metric for it, but names Node in place of Go. */

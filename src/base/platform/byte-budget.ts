@@ -14,6 +14,8 @@ import type { Clock, Timer } from "./clock.js";
 export const CLIENT_STALL_MS = 5_000;
 export const PROGRESS_BYTES = kibibytes(32);
 const SWEEP_MS = 1_000;
+const REPORT_MS = 60_000;
+const REPORTED_CLIENTS_MAX = 5;
 /** A larger call counts with this share, so that others can run beside it, but no second one of its size. */
 const GRANT_SHARE_MAX = 3 / 4;
 
@@ -61,8 +63,12 @@ export class ByteBudget {
   readonly #turns = new Turns();
   #usedBytes = 0;
   #sweeper: Timer | undefined;
+  #reportedAt = -Infinity;
+  readonly #onCrowded: ((clients: string[]) => void) | undefined;
 
-  constructor(bytesMax: number, clock: Pick<Clock, "now" | "after">) {
+  /** @param onCrowded called at most once a minute when calls have been waiting for a second, with some clients that hold rooms */
+  constructor(bytesMax: number, clock: Pick<Clock, "now" | "after">, onCrowded?: (clients: string[]) => void) {
+    this.#onCrowded = onCrowded;
     this.bytesMax = bytesMax;
     this.clock = clock;
   }
@@ -116,6 +122,10 @@ export class ByteBudget {
       this.#sweepLater();
       const now = this.clock.now();
       if (now - since > 2 * SWEEP_MS) return; // this process did not run, which is no fault of the clients
+      if (now - this.#reportedAt >= REPORT_MS) {
+        this.#reportedAt = now;
+        this.#onCrowded?.([...this.watched].slice(0, REPORTED_CLIENTS_MAX).map(({ peer }) => peer));
+      }
       for (const room of this.watched) if (this.#sweeper !== undefined) room.revokeIfStalled(now);
     });
   }

@@ -262,7 +262,7 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
   /** Continues when the budget has room for the request. Until its handler runs, a stalled client loses that room. */
   #withRoom(bytes: number, then: () => void): void {
     this.#releaseRoom();
-    const room = (this.#room = this.#connection.memory!.requests.roomFor(this.peer));
+    const room = (this.#room = this.#connection.memory!.requestRoom(this.peer, bytes));
     const proceed = (): void => {
       if (this.#room !== room) return;
       room.watchClient(() => {

@@ -152,7 +152,15 @@ function httpServer(
   const gateway = options.gateway
     ? new Gateway(
         { messageBytesMax: bytesMax, answers },
-        { clock, handlers, mapError, meterOf: usage?.meterOf, memory: member.memory, ...observed },
+        {
+          clock,
+          handlers,
+          mapError,
+          meterOf: usage?.meterOf,
+          memory: member.memory,
+          log: dependencies.log,
+          ...observed,
+        },
       )
     : undefined;
   if (gateway !== undefined) dependencies.showTraffic?.(gateway.traffic);

@@ -7,6 +7,8 @@
  * - The HTTP status is sent with the first message, or with the error that came instead.
  * - At most one message of a request is kept in memory, and none above the size limit of the handlers.
  */
+import { describeError } from "../../base/errors.js";
+import { LimitLog } from "../../net/grpc/limit-log.js";
 import type {
   CallObserver,
   ErrorMapper,
@@ -36,6 +38,7 @@ import { messageFromJson } from "./json-to-message.js";
 import { isLarge, jsonInPieces, jsonInSlices, jsonOf } from "./message-to-json.js";
 import { ResponseLines } from "./response-lines.js";
 import { GATEWAY_ROUTES, gatewayPath, type GatewayRoute } from "./routes.js";
+import type { Log } from "../../base/platform/log.js";
 import type { WorkMemory } from "../../base/platform/work-memory.js";
 import { joinParts } from "../../net/grpc/handler.js";
 import { OutgoingParts } from "../../net/grpc/outgoing-parts.js";
@@ -47,6 +50,7 @@ export interface GatewayDependencies {
   readonly mapError: ErrorMapper;
   readonly observer?: CallObserver;
   readonly meterOf?: MeterFactory | undefined;
+  readonly log?: Log | undefined;
   /** Undefined without a memory limit. */
   readonly memory?: WorkMemory | undefined;
 }
@@ -96,6 +100,7 @@ export class Gateway implements HttpTable {
   readonly #mapError: ErrorMapper;
   readonly #observer: CallObserver | undefined;
   readonly #meterOf: MeterFactory | undefined;
+  readonly #limits: LimitLog | undefined;
   readonly #memory: WorkMemory | undefined;
   readonly #messageBytesMax: number;
   readonly #answers: () => AnswerBehaviour;
@@ -103,13 +108,17 @@ export class Gateway implements HttpTable {
   readonly traffic: Traffic = { receivedBytes: 0, sentBytes: 0 };
   readonly #serve: HttpHandler = (request) => this.#answer(request);
 
-  constructor(options: GatewayOptions, { clock, handlers, mapError, observer, meterOf, memory }: GatewayDependencies) {
+  constructor(
+    options: GatewayOptions,
+    { clock, handlers, mapError, observer, meterOf, memory, log }: GatewayDependencies,
+  ) {
     this.#clock = clock;
     this.#handlers = handlers;
     this.#mapError = mapError;
     this.#observer = observer;
     this.#meterOf = meterOf;
     this.#memory = memory;
+    this.#limits = log && new LimitLog(log);
     this.#messageBytesMax = options.messageBytesMax;
     this.#answers = options.answers ?? (() => ANSWERS[OLDEST_VERSION]);
   }
@@ -185,7 +194,18 @@ export class Gateway implements HttpTable {
       onEnded(GrpcStatus.ok, size);
       return json;
     }
-    const parts = new OutgoingParts(message, { onStalled: () => request.disconnect?.(), onEnded });
+    const parts = new OutgoingParts(message, {
+      onStalled: () => {
+        this.#limits?.report("stalled", request.peer, this.#clock.now(), { method: call.path });
+        request.disconnect?.();
+      },
+      onFailed: (error) =>
+        this.#limits?.report("lost", request.peer, this.#clock.now(), {
+          method: call.path,
+          error: describeError(error),
+        }),
+      onEnded,
+    });
     // The body of a client that has gone may never be read.
     if (request.signal.aborted) parts.return();
     else request.signal.addEventListener("abort", () => parts.return(), { once: true });

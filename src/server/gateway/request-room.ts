@@ -52,11 +52,12 @@ export class RequestRoom {
 
   async #take(): Promise<boolean> {
     const [memory, request] = [this.#memory, this.#request];
-    const room = (this.#room = memory.requests.roomFor(request.peer));
-    if (!memory.mayWait(0)) return false;
     const length = Number(request.header("content-length"));
+    const bytes = length > 0 ? Math.min(length, this.#bytesMax) : this.#bytesMax;
+    const room = (this.#room = memory.requestRoom(request.peer, bytes));
+    if (!memory.mayWait(0)) return false;
     memory.waitingBytes += READ_AHEAD_BYTES;
-    await room.take(length > 0 ? Math.min(length, this.#bytesMax) : this.#bytesMax, request);
+    await room.take(bytes, request);
     memory.waitingBytes -= READ_AHEAD_BYTES;
     room.watchClient(() => request.disconnect?.());
     return true;

@@ -198,7 +198,10 @@ export class Member implements MemberServices, FailureHandler {
     this.memberId = booted.memberId;
     this.clusterId = booted.clusterId;
     this.name = options.name;
-    this.memory = options.workBytes === undefined ? undefined : new WorkMemory(options.workBytes, this.#parts.clock);
+    this.memory =
+      options.workBytes === undefined
+        ? undefined
+        : new WorkMemory(options.workBytes, this.#parts.clock, this.#parts.log);
     this.limits = { requestBytesMax: options.requestBytesMax, txnOperationsMax: options.txnOperationsMax };
     this.reads = parts.reads;
     this.writes = parts.writes;

@@ -82,6 +82,12 @@ const VERDICTS: readonly (readonly [string, ClusterFacts, ClusterVerdict, ...fin
     "endpoint-foreign f",
   ],
   ["a member is cut off", third(LEADERLESS), "warning", "member-cut-off a3"],
+  [
+    "entries are stuck",
+    facts([{ replication: { stuckSeconds: 3, steppedDownAt: 0 } }, {}, {}]),
+    "critical",
+    "entries-stuck a1",
+  ],
   ["two members lead", third({ isLeader: true }), "critical", "several-leaders a1 a3"],
   ["a member is 1,000 entries behind", third({ appliedIndex: 4000, revision: 390 }), "healthy"],
   ["a member is 1,001 entries behind", third({ appliedIndex: 3999, revision: 390 }), "warning", "member-lags a3"],

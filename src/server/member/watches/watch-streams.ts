@@ -411,7 +411,7 @@ class Stream implements WatchStream, WatchReceiver {
   onTooLarge(revision: number): void {
     this.#callbacks.log?.warn(
       "canceled a watcher, because the events of one revision do not fit into the memory limit",
-      { revision, client: this.client },
+      { revision, client: this.client?.trim() },
     );
   }
 

@@ -10,7 +10,7 @@ import { PATIENTLY, type SecureSite } from "./secure-site.js";
 const filesOf = (name: string): string => `--cacert shop/ca.pem --cert ${name}/cert.pem --key ${name}/key.pem`;
 const DENIED = /permission denied/;
 /** curl's exit codes for a connection that ends in or after the handshake. */
-const NO_RESPONSE = /^curl: \((16|35|52|55|56)\)/;
+const NO_RESPONSE = /^curl: (\((16|35|52|55|56)\)|\((18|92)\) HTTP\/2 stream 1 was not closed)/;
 
 export async function checkClients(t: TestContext, site: SecureSite): Promise<void> {
   const url = site.urls[0]!;

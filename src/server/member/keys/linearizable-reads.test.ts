@@ -94,6 +94,19 @@ test("long reads run in slices and in order, followed by reads that are confirme
   assert.equal(reads.hasPending, false);
 });
 
+test("a health check does not wait behind long reads, but does wait for its confirmation", async () => {
+  const { reads, results, confirm, read, setReadMs } = fixture();
+  for (let i = 0; i < 20; i++) read(`long ${i}`);
+  confirm();
+  setReadMs(1);
+  void reads.wait().then(() => results.push("health"));
+  for (const isAnswered of [false, true]) {
+    confirm();
+    await settle();
+    assert.deepEqual([results.includes("health"), results.includes("long 19")], [isAnswered, false]);
+  }
+});
+
 test("pending reads are rejected when the member stops", async () => {
   const { reads, results, confirm, read, turns, setReadMs } = fixture();
   read("before");

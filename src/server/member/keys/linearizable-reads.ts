@@ -25,8 +25,13 @@ const READ_RETRY_MS = 500;
 const SLICE_MS = 2;
 const READS_PER_CHECK = 4;
 
+interface Waiter extends Receiver<void> {
+  /** Resolving it takes no time, and may be repeated. So health checks and leases need not wait for the slices of other reads. */
+  readonly isPromise?: true;
+}
+
 interface Confirmation {
-  readonly waiting: readonly Receiver<void>[];
+  readonly waiting: readonly Waiter[];
   readonly deadline: number;
   /** The IDs of its attempts. */
   readonly contexts: Uint8Array[];
@@ -56,7 +61,7 @@ export interface ReadsDependencies {
 export class LinearizableReads {
   readonly #dependencies: ReadsDependencies;
   readonly #timeoutMs: number;
-  #next: Receiver<void>[] = [];
+  #next: Waiter[] = [];
   #current: Confirmation | undefined;
   readonly #due: Batch[] = [];
   #isRunning = false;
@@ -74,11 +79,11 @@ export class LinearizableReads {
 
   /** Resolves when a local read sees everything that was acknowledged before this call. */
   wait(): Promise<void> {
-    return new Promise((resolve, reject) => this.waitWithCallback({ resolve, reject }));
+    return new Promise((resolve, reject) => this.waitWithCallback({ resolve, reject, isPromise: true }));
   }
 
   /** `wait` with a callback. */
-  waitWithCallback(receiver: Receiver<void>): void {
+  waitWithCallback(receiver: Waiter): void {
     if (this.#closed !== undefined) {
       receiver.reject(this.#closed);
       return;
@@ -129,6 +134,7 @@ export class LinearizableReads {
     this.#current = undefined;
     this.#due.push({ waiting: current.waiting, done: 0 });
     if (!this.#isRunning) this.#run();
+    if (this.#isRunning) for (const waiter of current.waiting) if (waiter.isPromise) waiter.resolve();
     this.#begin();
   }
 

@@ -116,6 +116,11 @@ export const CAMPAIGNS = {
     "sends gigabytes of calls at once to members with 512 MiB; needs root, cgroup v1 and etcd",
     "6 min",
   ),
+  "power-cut": program(
+    "dist/test/campaigns/power-cut.js",
+    "shuts real file systems down under writes; needs root and xfsprogs",
+    "2 min",
+  ),
   "raft-scripts": program("dist/src/raft/scripts/main.js", "runs scripts of etcd's raft library; takes their folder"),
   page: program(
     "node --test --test-concurrency=2 --test-timeout=480000 dist/test/page/page.js dist/test/page/live.js dist/test/page/timeline.js",

@@ -218,7 +218,6 @@ export class PutLoad {
   readonly #waiters = new Set<Waiter>();
   readonly #endings = new Map<string, number>();
   readonly #lanes: Promise<void>[];
-  #number = 0;
   #acknowledged = 0;
   #unknown = 0;
   #stopped = false;
@@ -307,7 +306,7 @@ export class PutLoad {
       connection = (this.#options.putter ?? http2Putter)(address, this.#options.callTimeoutMs);
       connections.set(address, connection);
     }
-    const key = `${this.#ledger.prefix}${client}/${this.#number++}`;
+    const key = `${this.#ledger.prefix}${client}/${this.#ledger.attempted}`;
     this.#ledger.attempt(key);
     const begunAt = performance.now();
     const outcome = await connection.put(asBytes(key), asBytes(valueOf(key)));

@@ -6,7 +6,7 @@ const flagsOf = (line: string, more: Partial<Start> = {}): string =>
   missingFlags({ args: line.split(" ").filter(Boolean), execArgv: [], nodeOptions: "", ...more }).join(" ");
 
 test("a server and the commands that read much get their sizes of the heap", () => {
-  for (const line of ["", "--name get"]) assert.equal(flagsOf(line), "--max-semi-space-size=4");
+  for (const line of ["", "--name get"]) assert.equal(flagsOf(line), "--max-semi-space-size=8");
   for (const line of ["wal verify x", "snapshot status x", "watch a", "get a --prefix -w json"])
     assert.equal(flagsOf(line), "--max-semi-space-size=8");
 });

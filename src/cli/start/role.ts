@@ -6,11 +6,11 @@ export const ROLES = ["server", "commands"] as const;
 export type Role = (typeof ROLES)[number];
 
 /**
- * Flags that V8 reads only at its start (`restart.ts`). The young generation of a server's heap has 4 MB in each half: requests
- * are short, so more would only take memory (`docs/performance.md`). Commands have 8 MB, which saves up to 100 MB of memory.
+ * Flags that V8 reads only at its start (`restart.ts`). The young generation of the heap has 8 MB in each half.
+ * A server gains no speed from more, and a command would take up to 100 MB more memory.
  */
 export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
-  server: ["--max-semi-space-size=4"],
+  server: ["--max-semi-space-size=8"],
   commands: ["--max-semi-space-size=8"],
 };
 
@@ -18,7 +18,7 @@ export const NODE_FLAGS: Readonly<Record<Role, readonly string[]>> = {
  * Buffers count towards the limit of the heap, so this also bounds the dead buffers between two full collections.
  * It is not on the command line, where a flag that a later Node lacks would prevent the start.
  */
-const HEAP_GROWTH = "--heap-growing-percent=100";
+const HEAP_GROWTH = "--heap-growing-percent=200";
 
 /**
  * Node's default of 4 is too few for a disk that hangs: a commit of `db` alone makes 4 writes at a time, and the log, which may be on another disk,

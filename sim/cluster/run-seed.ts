@@ -496,6 +496,8 @@ class SeedRun {
 
   /** Called after an event of this process, when its promises have settled. */
   #onRest(process: MemberProcess): void {
+    // A member that stops is not checked, but it serves while it hands its leadership over.
+    if (process.stopping && process.member?.observe().role !== "leader") this.#witness.onProcessEnded(process);
     const seen = this.#oracle.onRest(process);
     if (seen === undefined) return;
     this.#witness.onRest(process, seen);

@@ -614,13 +614,7 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "checkpoint-shortens-renewal",
     what: "a renewal restarts a lease only with the remaining time of the last checkpoint",
-    changes: [
-      change(
-        "src/server/member/leases/lease-keeper.js",
-        "else if (this.#options.checkpoints && leases.isReducedByCheckpoint(id))",
-        "else if (false)",
-      ),
-    ],
+    changes: [change("src/server/member/leases/lease-keeper.js", "else if (this.#isShortened(id))", "else if (false)")],
   },
   {
     name: "stall-goes-unnoticed",

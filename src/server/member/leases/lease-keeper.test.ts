@@ -20,6 +20,8 @@ class Fixture {
   /** The majority's answer when leadership is confirmed. */
   confirm: () => Promise<void> = () => Promise.resolve();
   confirmations = 0;
+  /** Checkpoints are applied when it has resolved. */
+  written = Promise.resolve();
 
   constructor(options: Partial<LeaseKeeperOptions> = {}) {
     const table = { get: () => undefined, put: () => undefined, delete: () => undefined, keys: () => [] };
@@ -44,7 +46,7 @@ class Fixture {
               this.proposed.push({ id, settle: (error) => (error === undefined ? resolve() : reject(error)) });
             }),
           checkpoint: async (checkpoints) => {
-            await Promise.resolve();
+            await this.written;
             this.checkpoints.push(...checkpoints);
             for (const { ID, remainingTTL } of checkpoints) this.leases.checkpoint(ID, remainingTTL);
           },
@@ -231,5 +233,17 @@ test("checkpoints replicate the remaining TTL of long leases, and a renewal firs
   assert.deepEqual(results, [1_000]);
   assert.deepEqual(p.checkpoints.at(-1), { ID: 1n, remainingTTL: 0 });
   assert.equal(p.leases.timeToLive(1n)!.leftMs, 1_000_000);
+  p.end();
+});
+
+test("a checkpoint that is being written does not undo a renewal", async () => {
+  const p = new Fixture({ checkpoints: true });
+  p.keeper.onLeadership(true);
+  p.leases.grant(1n, 1_000);
+  p.written = new Promise((resolve) => p.clock.after(301_000, resolve));
+  await p.clock.run(300_500);
+  const { results } = p.renewed(1n);
+  await p.clock.run(1_000);
+  assert.deepEqual([results, p.leases.isReducedByCheckpoint(1n), p.keeper.renewsAtOnce(1n)], [[1_000], false, true]);
   p.end();
 });

@@ -15,6 +15,7 @@ import { leaseText } from "../../../base/lease-text.js";
 import { LEASE_CHECKPOINTS_PER_ENTRY, REVOCATIONS_IN_FLIGHT_MAX, SLICE_MS_MAX } from "../../../base/limits.js";
 import { LeaseError, type Leases } from "../../lease/leases.js";
 import type { Clock, Log, Timer } from "../../../base/platform/index.js";
+import type { LeaseCheckpoint } from "../../../base/proto/generated/etcdserverpb/lease.js";
 import type { Receiver } from "../contract.js";
 import { RequestError } from "../errors.js";
 import type { Metrics } from "../metrics.js";
@@ -75,6 +76,8 @@ export class LeaseKeeper {
   readonly #waiting = new Map<bigint, Receiver<number>[]>();
   /** Leases with renewals that cannot be answered yet, and the number of these. */
   readonly #held = new Map<bigint, number>();
+  /** Checkpoints that were proposed and may not be applied yet. They would undo a renewal that does not follow them in the log. */
+  readonly #proposed = new Map<bigint, LeaseCheckpoint>();
   #checkpointAt = 0;
   /** Start time of the last successful confirmation of leadership. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
@@ -97,6 +100,7 @@ export class LeaseKeeper {
     const leases = this.#leases;
     if (!isLeader) {
       this.#stopTimer();
+      this.#proposed.clear();
       leases.demote();
       this.#refuseWaiting("this member is no longer the leader");
       return;
@@ -135,7 +139,11 @@ export class LeaseKeeper {
   renewsAtOnce(id: bigint): boolean {
     const leases = this.#leases;
     const hasExpired = (leases.timeToLive(id)?.leftMs ?? Infinity) <= 0;
-    return this.#isPrimary && !hasExpired && !(this.#options.checkpoints && leases.isReducedByCheckpoint(id));
+    return this.#isPrimary && !hasExpired && !this.#isShortened(id);
+  }
+
+  #isShortened(id: bigint): boolean {
+    return this.#options.checkpoints && (this.#proposed.has(id) || this.#leases.isReducedByCheckpoint(id));
   }
 
   /** Called by the applier. */
@@ -156,7 +164,7 @@ export class LeaseKeeper {
     if (!this.#isPrimary) receiver.reject(notPrimary());
     else if (time === undefined) receiver.reject(new LeaseError("LEASE_NOT_FOUND", `no lease ${id}`));
     else if (time.leftMs <= 0) this.#wait(id, receiver);
-    else if (this.#options.checkpoints && leases.isReducedByCheckpoint(id)) this.#renewShortened(id, receiver);
+    else if (this.#isShortened(id)) this.#renewShortened(id, receiver);
     else {
       leases.renew(id);
       this.#d.metrics.count("etcd_debugging_lease_renewed_total");
@@ -196,10 +204,19 @@ export class LeaseKeeper {
 
   /** Resets the remaining TTL that a checkpoint has stored, through the log. That costs at most two entries per checkpoint. */
   #renewShortened(id: bigint, receiver: Receiver<number>): void {
-    this.#d.consensus.checkpoint([{ ID: id, remainingTTL: 0 }]).then(
+    this.#propose([{ ID: id, remainingTTL: 0 }]).then(
       () => this.renewWithCallback(id, receiver),
       (error: unknown) => receiver.reject(error),
     );
+  }
+
+  async #propose(checkpoints: readonly LeaseCheckpoint[]): Promise<void> {
+    for (const checkpoint of checkpoints)
+      if (checkpoint.remainingTTL > 0) this.#proposed.set(checkpoint.ID, checkpoint);
+    const settled = checkpoints.flatMap(({ ID }) => this.#proposed.get(ID) ?? []);
+    await this.#d.consensus.checkpoint(checkpoints); // after a timeout, they may still be applied
+    for (const checkpoint of settled)
+      if (this.#proposed.get(checkpoint.ID) === checkpoint) this.#proposed.delete(checkpoint.ID);
   }
 
   /** Sets the expiry time of each lease, in slices. */
@@ -248,7 +265,7 @@ export class LeaseKeeper {
     const leases = this.#leases;
     for (let from: number | undefined = 0; from !== undefined && this.#isPrimary;) {
       const slice = leases.nextCheckpoints(from, LEASE_CHECKPOINTS_PER_ENTRY, this.#options.checkpointMs / 1000);
-      if (slice.checkpoints.length > 0) await this.#d.consensus.checkpoint(slice.checkpoints);
+      if (slice.checkpoints.length > 0) await this.#propose(slice.checkpoints);
       else await clock.yield();
       from = slice.next;
     }

@@ -37,18 +37,20 @@ function cutPower(type: string, mountOptions: string, flags: readonly string[] =
     for (let cut = 0; cut <= CUTS; cut++) {
       tool("mount", "-o", mountOptions, image, folder);
       let server: Server | undefined;
+      let load: PutLoad | undefined;
       try {
         server = await servers.start(walnut(), config, { flags: cut === 0 ? [] : flags });
         await ledger.checkAll(server.client, `after cut ${cut}`);
         if (cut === CUTS) break;
         const { address } = server;
         const inFlight = 2 ** random.below(7);
-        const load = new PutLoad(ledger, { addresses: () => [address], clients: 1, inFlight });
+        load = new PutLoad(ledger, { addresses: () => [address], clients: 1, inFlight });
         await load.reach(random.between(1, 1_500));
         const isDirect = writesDirectly(server);
-        await promisify(execFile)("xfs_io", ["-x", "-c", "shutdown", folder]).finally(() => load.stop());
+        await promisify(execFile)("xfs_io", ["-x", "-c", "shutdown", folder]);
         assert.ok(isDirect || flags.length > 0, "the log is not opened with O_DIRECT");
       } finally {
+        await load?.stop();
         await server?.kill();
         tool("umount", folder);
       }

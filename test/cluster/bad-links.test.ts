@@ -19,7 +19,11 @@ function withCluster(work: (cluster: Cluster, network: MemberNetwork) => Promise
         placement: network.place,
         peerTls: hasTls && servers.peerTls(networkAddresses(3)),
       });
-      await work(cluster, network).finally(() => Promise.all(cluster.running.map((member) => member.kill())));
+      try {
+        await work(cluster, network);
+      } finally {
+        for (const member of cluster.running) await member.kill();
+      }
     } finally {
       await network.close();
     }

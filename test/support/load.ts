@@ -218,6 +218,7 @@ export class PutLoad {
   readonly #waiters = new Set<Waiter>();
   readonly #endings = new Map<string, number>();
   readonly #lanes: Promise<void>[];
+  #number: number;
   #acknowledged = 0;
   #unknown = 0;
   #stopped = false;
@@ -227,6 +228,7 @@ export class PutLoad {
   /** Starts immediately. */
   constructor(ledger: PutLedger, options: LoadOptions) {
     this.#ledger = ledger;
+    this.#number = ledger.attempted; // after the keys of an earlier load
     this.#options = options;
     this.#lanes = Array.from({ length: options.clients }, (_, client) => this.#client(client));
   }
@@ -306,7 +308,7 @@ export class PutLoad {
       connection = (this.#options.putter ?? http2Putter)(address, this.#options.callTimeoutMs);
       connections.set(address, connection);
     }
-    const key = `${this.#ledger.prefix}${client}/${this.#ledger.attempted}`;
+    const key = `${this.#ledger.prefix}${client}/${this.#number++}`;
     this.#ledger.attempt(key);
     const begunAt = performance.now();
     const outcome = await connection.put(asBytes(key), asBytes(valueOf(key)));

@@ -11,6 +11,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { NODE_FLAGS } from "../../src/cli/start/role.js";
 import { Walnut } from "../../src/embedding/index.js";
@@ -102,37 +103,54 @@ async function measureCommand(args: readonly string[]): Promise<Measured> {
   };
 }
 
+/** Lets a process run a tenth of the time until `isDone`, and returns the milliseconds for which it was paused. */
+async function slowDown(pid: number, isDone: () => boolean): Promise<number> {
+  let pausedMs = 0;
+  for (; !isDone(); pausedMs += 180) {
+    process.kill(pid, "SIGSTOP");
+    await sleep(180);
+    process.kill(pid, "SIGCONT");
+    await sleep(20);
+  }
+  return pausedMs;
+}
+
 /** Starts a member on its own terminal (`script`) and waits until it is ready. */
 async function measureMember(dataDir: string): Promise<Measured> {
   const begin = performance.now();
   const url = `http://127.0.0.1:${await freePort()}`;
   const flags = ["--data-dir", dataDir, "--listen-client-urls", url, "--advertise-client-urls", url];
   const pidFile = join(dataDir, "..", "pid");
-  const command = `echo $$ > '${pidFile}'; exec ${[...walnut().command, ...flags].map((word) => `'${word}'`).join(" ")}`;
+  const words = [...walnut().command, ...flags].map((word) => `'${word}'`);
+  // A shell stays in between, because `script` stops when its own child is paused.
+  const command = `${words.join(" ")} & echo $! > '${pidFile}'; wait`;
   const child = spawn("script", ["-qefc", command, "/dev/null"], { stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(child, "close");
   let shown = "";
-  await new Promise<void>((resolve, reject) => {
-    child.stdout.on("data", (chunk: Buffer) => {
-      shown += chunk.toString();
-      if (shown.includes("ready to serve client requests")) resolve();
-    });
-    child.once("error", reject);
-    child.once("close", () => reject(new Error(`the member exited before it was ready:\n${shown.slice(-2_000)}`)));
-  });
-  const elapsed = (performance.now() - begin) / 1000;
+  child.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));
+  const percentages = (): string[] => [...new Set(shown.match(/\d+%/g))];
+  const logged = async (text: string): Promise<void> => {
+    while (!shown.includes(text)) {
+      if (child.exitCode !== null) throw new Error(`the member exited before it was ready:\n${shown.slice(-2_000)}`);
+      await sleep(10);
+    }
+  };
+  await logged("recovered v3 backend");
   const pid = Number(readFileSync(pidFile, "utf8"));
+  // A fast machine reads this log before a progress bar is due.
+  const pausedMs = await slowDown(pid, () => percentages().length >= 2 || shown.includes("restarting local member"));
+  await logged("ready to serve client requests");
+  const elapsed = (performance.now() - begin - pausedMs) / 1000;
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   process.kill(pid, "SIGTERM");
   await closed;
-  const percentages = new Set(shown.match(/\d+%/g));
-  if (!shown.includes("Reading the log") || percentages.size < 2) {
+  if (!shown.includes("Reading the log") || percentages().length < 2) {
     throw new Error(`the start showed no progress on the terminal:\n${shown.slice(0, 2_000)}`);
   }
   return {
     rssBytes: Number(/VmHWM:\s+(\d+) kB/.exec(status)![1]) * 1024,
     seconds: elapsed,
-    note: `progress on the terminal: ${[...percentages].slice(0, 4).join(" ")} …`,
+    note: `progress on the terminal: ${percentages().slice(0, 4).join(" ")} …`,
   };
 }
 

@@ -1,7 +1,7 @@
 /** `migrate` and `check v2store`, which prepare the data directory of a stopped member for another version. Loaded only for them. */
 import { resolve } from "node:path";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { hasV2Content, migrateStorage } from "../../recovery/restore/index.js";
+import { migrateStorage, readV2Content } from "../../recovery/restore/index.js";
 import { isOlderVersion, minorVersion, OLDEST_VERSION } from "../../base/versions/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
@@ -9,6 +9,8 @@ import { quoteText } from "../commands/go-text.js";
 import { parseInteger64 } from "../commands/kv-requests.js";
 import { findDataDir, whenUnlocked, withPlainErrors } from "./file-access.js";
 import { type MigrateFlags, requiredFlags, type V2StoreFlags } from "./file-flags.js";
+
+const V2_PATHS_SHOWN = 5;
 
 /** `migrate` */
 export const migrate: Run<MigrateFlags> = async ({ io, globals }, _args, flags) => {
@@ -50,7 +52,17 @@ export const checkV2Store: Run<V2StoreFlags> = async ({ io }, _args, { dataDir, 
   const platform = nodePlatform({ log: { level: "warn" } });
   const separate = walDir ? resolve(localPath("--wal-dir", walDir)) : undefined;
   const directory = await withPlainErrors(findDataDir(platform.disk, given["data-dir"]));
-  const found = hasV2Content(platform, directory, separate);
-  if (await withPlainErrors(found)) throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
-  io.out("No custom content found in v2store.\n");
+  const { paths, pathsInSnapshot } = await withPlainErrors(readV2Content(platform, directory, separate));
+  if (paths.length + pathsInSnapshot.length === 0) {
+    io.out("No custom content found in v2store.\n");
+    return;
+  }
+  const more = paths.length > V2_PATHS_SHOWN ? ` and ${paths.length - V2_PATHS_SHOWN} more` : "";
+  const shown = paths.slice(0, V2_PATHS_SHOWN).map((path) => quoteText(path.replace(/^\/1\//, "/")));
+  io.err(
+    paths.length === 0
+      ? "walnut: the keys of the v2 API were deleted, but the newest snapshot still has them\n"
+      : `walnut: keys of the v2 API: ${shown.join(", ")}${more}\n`,
+  );
+  throw new CommandFailure(ExitCode.error, "detected custom content in v2store");
 };

@@ -13,4 +13,4 @@ export {
 } from "./restore.js";
 export type { Digest } from "./snapshot-file.js";
 export { snapshotHashKv, snapshotStatus, type SnapshotStatus } from "./status.js";
-export { hasV2Content } from "./v2-content.js";
+export { readV2Content, type V2Content } from "./v2-content.js";

@@ -4,7 +4,7 @@ import { recordingLog, SimClock, SimDisk } from "../../../sim/index.js";
 import { textFromUtf8, utf8FromText } from "../../base/text.js";
 import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
 import { createWal } from "../../storage/wal/index.js";
-import { hasV2Content } from "./index.js";
+import { readV2Content } from "./index.js";
 
 /** Whether a directory has v2 data, if its snapshot has a member and this chain of folders. */
 async function withFolders(...names: readonly string[]): Promise<boolean> {
@@ -27,7 +27,7 @@ async function withFolders(...names: readonly string[]): Promise<boolean> {
   await wal.saveSnapshot(metadata);
   await wal.save({ term: 1, vote: 1n, commit: 1 }, []);
   await wal.close();
-  return hasV2Content(d, "/data");
+  return (await readV2Content(d, "/data")).paths.length > 0;
 }
 
 test("keys and users of the v2 API are found; members and empty folders do not count", async () => {

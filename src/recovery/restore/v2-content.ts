@@ -1,21 +1,58 @@
-/** Whether a data directory has data of the v2 API, with which etcd 3.6 does not start: `etcdutl check v2store` of 3.5. */
+/** The data of the v2 API in a data directory. It is in the newest snapshot and in the log after that, never in `db`. */
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
+import type { Entry, Snapshot } from "../../base/proto/raft.js";
+import { mayChangeV2Store, V2Replay } from "../../server/member/snapshots/v2-replay.js";
 import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
-import { validSnapshotEntries } from "../../storage/wal/index.js";
+import { scanWal, validSnapshotEntries, type ScannedRecord } from "../../storage/wal/index.js";
+
+/** Paths in the v2 store, in order: `/1/a` is the key `/a`, and users and roles are below `/2`. An empty folder counts as a key. */
+export interface V2Content {
+  /** At the end of the log. */
+  readonly paths: readonly string[];
+  /** In the newest snapshot. etcd 3.6 does not start with these, even if later entries delete them. */
+  readonly pathsInSnapshot: readonly string[];
+}
 
 /**
- * Examines the newest `.snap` file, as etcdutl does: v2 requests after it are not seen. Changes nothing.
+ * Changes nothing and takes no locks, so the member may be running.
  *
  * @throws WalError, SnapshotError
  */
-export async function hasV2Content(
+export async function readV2Content(
   d: { readonly disk: Disk; readonly clock: Clock; readonly log: Log },
   dataDir: string,
   separateWalDir?: string,
-): Promise<boolean> {
+): Promise<V2Content> {
   const { walDir, snapDir } = layoutOf(dataDir, separateWalDir);
   const snapshots = new SnapshotStore(d, snapDir, { readOnly: true });
   const snapshot = await snapshots.loadNewest(await validSnapshotEntries(d, walDir));
-  return snapshot !== undefined && V2Store.decode(snapshot.data).hasCustomContent();
+  // All entries count, because the record of a commit may reach the disk after the response.
+  const data = await v2StoreAt(snapshot, scanWal(d, walDir, { fromIndex: snapshot?.metadata.index ?? 0 }), Infinity);
+  return { paths: pathsIn(data), pathsInSnapshot: pathsIn(snapshot?.data) };
+}
+
+/** The data of a snapshot, with the keys of the v2 API as they were at entry `last`, or before the first entry that the log lacks. */
+export async function v2StoreAt(
+  snapshot: Snapshot | undefined,
+  records: AsyncIterable<ScannedRecord>,
+  last: number,
+): Promise<Uint8Array | undefined> {
+  const first = (snapshot?.metadata.index ?? 0) + 1;
+  const entries: Entry[] = [];
+  let next = first;
+  for await (const record of records) {
+    if (record.kind !== "entry" || record.entry.index > Math.min(next, last)) continue;
+    const { type, term, index, data } = record.entry;
+    while (entries.length > 0 && entries.at(-1)!.index >= index) entries.pop(); // a new leader has overwritten them
+    next = Math.max(first, index + 1);
+    if (index >= first && mayChangeV2Store(record.entry)) entries.push({ type, term, index, data: data.slice() });
+  }
+  const replay = new V2Replay(snapshot?.data);
+  for (const entry of entries) replay.apply(entry);
+  return replay.data();
+}
+
+function pathsIn(data: Uint8Array | undefined): string[] {
+  return data === undefined ? [] : V2Store.decode(data).customPaths();
 }

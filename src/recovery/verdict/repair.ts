@@ -6,6 +6,7 @@
  * its previous transaction are rewritten in place); the new log is complete and durable before the old
  * one is renamed; an interrupted repair is completed by the next one.
  */
+import { v2StoreAt } from "../restore/v2-content.js";
 import { equalBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
 import { computeClusterId, parseMemberId } from "../../storage/membership/member.js";
@@ -16,7 +17,15 @@ import { encodeWalMetadata } from "../../base/proto/wal.js";
 import { snapshotName } from "../../storage/snap/format.js";
 import { SnapshotStore } from "../../storage/snap/index.js";
 import { openBolt } from "../../storage/bolt/index.js";
-import { createWal, listSegments, repairWal, scanWal, walExists, type WalWriter } from "../../storage/wal/index.js";
+import {
+  createWal,
+  listSegments,
+  repairWal,
+  scanWal,
+  type ScannedRecord,
+  walExists,
+  type WalWriter,
+} from "../../storage/wal/index.js";
 import { MemberError } from "../../server/member/errors.js";
 import { SnapshotData } from "../../server/member/snapshots/snapshot-data.js";
 import { writeDamagedEnd } from "../../server/member/start/damaged-end.js";
@@ -285,7 +294,23 @@ function termOf(facts: DirectoryFacts, index: number, content: DatabaseContent |
   return content?.facts.term || inLog || hardStateOf(facts, content).term;
 }
 
-/** In the order of the log, so that an entry that was overwritten is overwritten again. Ignores misplaced segments, and those of another member or cluster. */
+/** Ignores misplaced segments, and those of another member or cluster. */
+async function* ownRecords(
+  platform: RepairPlatform,
+  facts: DirectoryFacts,
+  fromIndex: number,
+): AsyncGenerator<ScannedRecord> {
+  const read = new Set(historyOf(facts)?.segments.map(({ name }) => name));
+  if (read.size === 0) return;
+  const own = metadataOf(facts);
+  let isOwn = true;
+  for await (const record of scanWal(platform, facts.layout.walDir, { fromIndex })) {
+    if (record.kind === "metadata") isOwn = equalBytes(record.metadata, own);
+    if (isOwn && read.has(record.segment)) yield record;
+  }
+}
+
+/** In the order of the log, so that an entry that was overwritten is overwritten again. */
 async function copyEntries(
   platform: RepairPlatform,
   facts: DirectoryFacts,
@@ -295,12 +320,7 @@ async function copyEntries(
 ): Promise<void> {
   let batch: Entry[] = [];
   let bytes = 0;
-  const own = metadataOf(facts);
-  const read = new Set(historyOf(facts)?.segments.map(({ name }) => name));
-  let isOwn = true;
-  for await (const record of scanWal(platform, facts.layout.walDir, { fromIndex: after })) {
-    if (record.kind === "metadata") isOwn = equalBytes(record.metadata, own);
-    if (!isOwn || !read.has(record.segment)) continue;
+  for await (const record of ownRecords(platform, facts, after)) {
     if (record.kind !== "entry" || record.entry.index <= after || record.entry.index > last) continue;
     const { type, term, index, data } = record.entry;
     batch.push({ type, term, index, data: data.slice() });
@@ -323,11 +343,13 @@ async function makeSnapshot(
 ): Promise<Snapshot> {
   const { members, clusterVersion } = content;
   const removed = content.facts.removedMembers.map(parseMemberId);
-  // The store may have keys of the v2 API, which are kept.
+  // The older snapshot and the entries after it may have keys of the v2 API, which are kept.
   const usable = facts.snapshots.findLast((each) => each.state === "usable" && each.index <= index);
   const store = new SnapshotStore(platform, facts.layout.snapDir, { readOnly: true });
   const before = usable === undefined ? undefined : await store.read(usable.name);
-  const data = new SnapshotData(before?.data).encode({ members, removed, clusterVersion });
+  const records = ownRecords(platform, facts, before?.metadata.index ?? 0);
+  const v2 = await v2StoreAt(before, records, Math.min(index, historyOf(facts)?.hardState.commit ?? 0));
+  const data = new SnapshotData(v2).encode({ members, removed, clusterVersion });
   return { metadata: { index, term: termOf(facts, index, content), confState: confStateOf(content) }, data };
 }
 

@@ -7,6 +7,8 @@ import { decodeAttributes, decodeChangeContext, parseMemberId, type Member, type
 
 /** The path of the v2 request with which etcd up to 3.5 publishes a member's attributes. It contains the member's ID. */
 export const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
+/** The path of the v2 request with which it sets the cluster version. */
+export const CLUSTER_VERSION_PATH = "/0/version";
 
 /** The attributes that the request in `bytes[from, to)` publishes. Undefined for any other request, and for a malformed one. */
 export function publishedAttributes(

@@ -55,6 +55,15 @@ export interface MembershipState {
   readonly clusterVersion: string | undefined;
 }
 
+/** Receives each change that an entry makes, even one that sets the same values again. */
+export interface MembershipCopy {
+  /** The member was added, updated or promoted. */
+  onConfigured(member: Member): void;
+  onPublished(member: Member): void;
+  onRemoved(id: bigint): void;
+  onClusterVersion(version: string): void;
+}
+
 export class Membership {
   readonly clusterId: bigint;
   readonly localId: bigint;
@@ -65,6 +74,7 @@ export class Membership {
   #clusterVersion: string | undefined;
   #downgrade: Downgrade = NO_DOWNGRADE;
   #pastAdditions: ReadonlyMap<number, PastAddition> = new Map();
+  #copy: MembershipCopy | undefined;
 
   constructor(ids: { readonly clusterId: bigint; readonly localId: bigint }, log: Log, learnersMax = LEARNERS_MAX) {
     this.#learnersMax = learnersMax;
@@ -92,6 +102,11 @@ export class Membership {
     if (state.clusterVersion !== undefined) {
       this.#log.info("set cluster version from store", { "cluster-version": minorVersion(state.clusterVersion) });
     }
+  }
+
+  /** Keeps the v2 store up to date from now on. */
+  copyChangesTo(copy: MembershipCopy): void {
+    this.#copy = copy;
   }
 
   /** The state for the next snapshot. */
@@ -198,10 +213,12 @@ export class Membership {
         if (this.#removed.delete(member.id)) table?.delete(MEMBERS_REMOVED_BUCKET, memberKey(member.id)); // only if forced
         if (isPromote) this.#promote(member.id, table);
         else this.#add(member, table);
+        this.#copy?.onConfigured(this.#mustMember(member.id));
         return;
       }
       case ConfChangeType.removeNode:
         this.#remove(change.nodeId, table);
+        this.#copy?.onRemoved(change.nodeId);
         return;
       case ConfChangeType.updateNode: {
         const update = decodeMember(change.context);
@@ -211,6 +228,7 @@ export class Membership {
         const { isLearner } = clusterBehaviour(this.#clusterVersion).updateKeepsLearner ? before : update;
         const member = { ...before, peerUrls: update.peerUrls, isLearner };
         this.#save(member, table);
+        this.#copy?.onConfigured(member);
         this.#log.info("updated member", this.#peerFields("updated-remote-peer", member));
         return;
       }
@@ -249,12 +267,14 @@ export class Membership {
       return;
     }
     this.#save({ ...member, name: attributes.name, clientUrls: attributes.clientUrls }, table);
+    this.#copy?.onPublished(this.#mustMember(id));
   }
 
   /** @param version as `3.5.0` */
   setClusterVersion(version: string, table: BucketTable | undefined): void {
     const before = this.#clusterVersion;
     this.#clusterVersion = version;
+    this.#copy?.onClusterVersion(version);
     if (table !== undefined) {
       table.put(CLUSTER_BUCKET, CLUSTER_VERSION_KEY, utf8FromText(version));
       if (isDecidedVersion(version)) alignStorageVersion(table, version);

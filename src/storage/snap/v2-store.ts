@@ -15,7 +15,18 @@ import { compareBytes } from "../../base/bytes.js";
 import { describeError, invariant } from "../../base/errors.js";
 import { goJsonString } from "../../base/go-quote.js";
 import { hexText, textFromUtf8, utf8FromText } from "../../base/text.js";
+import { makeV2Request, type V2Request } from "../../base/proto/v2-request.js";
 import { SnapshotError } from "./errors.js";
+import {
+  namesOf,
+  nodesOf,
+  parseExpireTime,
+  V2Tree,
+  type Change,
+  type Event,
+  type EventNode,
+  type Node,
+} from "./v2-tree.js";
 
 /** A member in the store. */
 export interface V2Member {
@@ -35,35 +46,6 @@ export interface V2Membership {
   readonly removed: readonly bigint[];
   /** For example `3.5.0`; `undefined` until the cluster has determined it. */
   readonly clusterVersion: string | undefined;
-}
-
-interface Node {
-  readonly path: string;
-  createdIndex: number;
-  modifiedIndex: number;
-  /** In Go's format; the zero time means "never". */
-  readonly expireTime: string;
-  value: string;
-  /** Set for a folder. */
-  readonly children: Map<string, Node> | undefined;
-}
-
-/** A node in an event. */
-interface EventNode {
-  readonly key?: string;
-  readonly value?: string;
-  readonly dir?: boolean;
-  readonly expiration?: string;
-  readonly ttl?: number;
-  readonly modifiedIndex?: number;
-  readonly createdIndex?: number;
-}
-
-interface Event {
-  readonly action: string;
-  readonly node?: EventNode;
-  readonly prevNode?: EventNode;
-  readonly refresh?: boolean;
 }
 
 /** Counters, in the order of Go's output. */
@@ -87,7 +69,8 @@ const STATISTICS = [
 ] as const;
 type Statistic = (typeof STATISTICS)[number];
 
-const NEVER = "0001-01-01T00:00:00Z";
+/** The tree is encoded by recursion, so a deeper path could make every later snapshot fail. */
+const DEPTH_MAX = 1000;
 /** Number of events in the history; readers of the JSON index into an array of this length, so it is always written in full. */
 const EVENTS_KEPT = 1000;
 const VERSION = 2;
@@ -97,8 +80,7 @@ const REMOVED = "/0/removed_members";
 const CLUSTER_VERSION = "/0/version";
 
 export class V2Store {
-  #root: Node;
-  #index = 0;
+  #tree = new V2Tree();
   /** Ring buffer: the oldest event is at `front`, the next one is written to `back`. */
   #events: (Event | null)[] = Array.from({ length: EVENTS_KEPT }, () => null);
   #front = 0;
@@ -110,8 +92,6 @@ export class V2Store {
 
   /** Creates the store of a new member. */
   constructor() {
-    this.#root = folder("/", 0);
-    for (const name of ["0", "1"]) this.#root.children!.set(name, folder(`/${name}`, 0));
     this.#statistics = Object.fromEntries(STATISTICS.map((name) => [name, 0])) as Record<Statistic, number>;
   }
 
@@ -137,9 +117,9 @@ export class V2Store {
       throw malformed("CurrentVersion", `found version ${version}, only ${VERSION} is supported`);
 
     const store = new V2Store();
-    store.#root = nodeFromJson(top["Root"], "Root");
-    if (store.#root.children === undefined) throw malformed("Root", "not a folder");
-    store.#index = asNumber(top["CurrentIndex"], "CurrentIndex");
+    const root = nodeFromJson(top["Root"], "Root");
+    if (root.children === undefined) throw malformed("Root", "not a folder");
+    store.#tree = new V2Tree(root, asNumber(top["CurrentIndex"], "CurrentIndex"));
     store.#events = asArray(queue["Events"], "Events").map((event, i) => eventFromJson(event, `Events[${i}]`));
     store.#front = asNumber(queue["Front"], "Front");
     store.#back = asNumber(queue["Back"], "Back");
@@ -175,7 +155,7 @@ export class V2Store {
     const history = `{"Queue":${queue},"StartIndex":${this.#startIndex},"LastIndex":${this.#lastIndex}}`;
     const statistics = STATISTICS.map((name) => `"${name}":${this.#statistics[name]}`).join(",");
     return utf8FromText(
-      `{"Root":${nodeText(this.#root)},"WatcherHub":{"EventHistory":${history}},"CurrentIndex":${this.#index},` +
+      `{"Root":${nodeText(this.#tree.root)},"WatcherHub":{"EventHistory":${history}},"CurrentIndex":${this.#tree.index},` +
         `"Stats":{${statistics}},"CurrentVersion":${VERSION}}`,
     );
   }
@@ -191,7 +171,7 @@ export class V2Store {
     return {
       members: members.sort((a, b) => compareIds(a.id, b.id)),
       removed: removed.sort(compareIds),
-      clusterVersion: this.#find(CLUSTER_VERSION)?.value,
+      clusterVersion: this.#tree.find(CLUSTER_VERSION)?.value,
     };
   }
 
@@ -210,6 +190,11 @@ export class V2Store {
     this.#set(`${memberPath(id)}/attributes`, attributesText(member));
   }
 
+  /** @internal Stores the name of a founder that has not published itself yet. etcd forgets that name, so this takes no index. */
+  setFounderName(id: bigint, name: string): void {
+    this.#tree.putAside(`${memberPath(id)}/attributes`, attributesText({ name, clientUrls: [] }));
+  }
+
   /** Removes a member after a configuration change; its ID may not be used again. An unknown member is only listed as removed. */
   removeMember(id: bigint): void {
     if (this.hasMember(id)) this.#delete(memberPath(id));
@@ -226,63 +211,64 @@ export class V2Store {
   }
 
   hasMember(id: bigint): boolean {
-    return this.#find(memberPath(id)) !== undefined;
+    return this.#tree.find(memberPath(id)) !== undefined;
   }
 
   /** Whether there are keys, users or roles of the v2 API. Their folders stay when they are empty. */
   hasCustomContent(): boolean {
+    return this.customPaths().length > 0;
+  }
+
+  /** @internal The paths of those keys, users and roles, and of the empty folders among the keys, in order. */
+  customPaths(): string[] {
     const below = (node: Node): Node[] => [...(node.children?.values() ?? [])];
-    const folders = below(this.#root).flatMap((node) => (node.path === "/2" ? below(node) : [node]));
-    return folders.some((node) => node.path !== "/0" && below(node).length > 0);
+    const folders = below(this.#tree.root).flatMap((node) => (node.path === "/2" ? below(node) : [node]));
+    const nodes = folders.filter(({ path }) => path !== "/0").flatMap((node) => [...nodesOf(node)].slice(1));
+    return nodes.flatMap((node) => (below(node).length === 0 ? [node.path] : [])).sort();
   }
 
-  // ---- the four operations of the v2 API that are still in use ----
-
-  #create(path: string, value: string): void {
-    const [parent, name] = this.#makeParent(path);
-    invariant(!parent.children!.has(name), () => `${path} is already in the v2 store`);
-    const index = ++this.#index;
-    const node: Node = { ...leaf(path, index), value };
-    parent.children!.set(name, node);
-    this.#statistics.createSuccess++;
-    this.#remember({ action: "create", node: shown(node) }, index);
+  /**
+   * @internal Applies a request of a client of the v2 API, or the expiry of its keys.
+   * @returns false if the request is ignored, because its path belongs to the membership or is too deep
+   */
+  applyRequest(request: V2Request): boolean {
+    const names = namesOf(request.path);
+    if (names[0] === "0" || names.length > DEPTH_MAX) return false;
+    const isBefore35 = /^3\.[0-4]\./.test(this.#tree.find(CLUSTER_VERSION)?.value ?? "");
+    for (const change of this.#tree.apply(request, isBefore35)) this.#remember(change);
+    return true;
   }
 
-  #set(path: string, value: string): void {
-    const [parent, name] = this.#makeParent(path);
-    const before = parent.children!.get(name);
-    const index = ++this.#index;
-    const node: Node = { ...leaf(path, index), value }; // replaces an existing node and its created index
-    parent.children!.set(name, node);
-    this.#statistics.setsSuccess++;
-    const prevNode = before === undefined ? {} : { prevNode: shown(before) };
-    this.#remember({ action: "set", node: shown(node), ...prevNode }, index);
+  // ---- changes of the membership, which must succeed ----
+
+  #create(path: string, val: string): void {
+    this.#mustApply({ method: "PUT", path, val, prevExist: false }, "is already in");
   }
 
-  #update(path: string, value: string): void {
-    const node = this.#find(path);
-    invariant(node !== undefined, () => `${path} is not in the v2 store`);
-    const index = ++this.#index;
-    const prevNode = shown(node);
-    node.value = value;
-    node.modifiedIndex = index;
-    this.#statistics.updateSuccess++;
-    this.#remember({ action: "update", node: shown(node), prevNode }, index);
+  #set(path: string, val: string): void {
+    this.#mustApply({ method: "PUT", path, val }, "cannot be a key of");
+  }
+
+  #update(path: string, val: string): void {
+    this.#mustApply({ method: "PUT", path, val, prevExist: true }, "is not in");
   }
 
   #delete(path: string): void {
-    const node = this.#find(path);
-    invariant(node !== undefined, () => `${path} is not in the v2 store`);
-    const [parent, name] = this.#makeParent(path);
-    const index = ++this.#index;
-    parent.children!.delete(name);
-    this.#statistics.deleteSuccess++;
-    const prevNode = shown(node);
-    const { value: _, ...gone } = prevNode;
-    this.#remember({ action: "delete", node: { ...gone, modifiedIndex: index }, prevNode }, index);
+    this.#mustApply({ method: "DELETE", path, recursive: true }, "is not in");
   }
 
-  #remember(event: Event, index: number): void {
+  #mustApply(fields: Partial<V2Request> & Pick<V2Request, "method" | "path">, fault: string): void {
+    const [change] = this.#tree.apply(makeV2Request({ id: 0n, ...fields }));
+    invariant(change !== undefined, () => `${fields.path} ${fault} the v2 store`);
+    this.#remember(change);
+  }
+
+  #remember(event: Change): void {
+    const { action, node } = event;
+    const index = node.modifiedIndex;
+    this.#statistics[
+      action === "expire" ? "expireCount" : action === "set" ? "setsSuccess" : (`${action}Success` as const)
+    ]++;
     const capacity = this.#events.length;
     this.#events[this.#back] = event;
     this.#back = (this.#back + 1) % capacity;
@@ -292,33 +278,8 @@ export class V2Store {
     this.#startIndex = this.#events[this.#front]?.node?.modifiedIndex ?? index;
   }
 
-  #find(path: string): Node | undefined {
-    let node: Node | undefined = this.#root;
-    for (const part of path.split("/").slice(1)) node = node?.children?.get(part);
-    return node;
-  }
-
   #childrenOf(path: string): Map<string, Node> {
-    return this.#find(path)?.children ?? new Map();
-  }
-
-  /** Returns the folder of a node. Missing folders are created, with the index of the node. */
-  #makeParent(path: string): [parent: Node, name: string] {
-    const parts = path.split("/").slice(1);
-    const name = parts.pop()!;
-    let node = this.#root;
-    let at = "";
-    for (const part of parts) {
-      at += `/${part}`;
-      let child = node.children!.get(part);
-      if (child === undefined) {
-        child = folder(at, this.#index + 1);
-        node.children!.set(part, child);
-      }
-      invariant(child.children !== undefined, () => `${at} in the v2 store is not a folder`);
-      node = child;
-    }
-    return [node, name];
+    return this.#tree.find(path)?.children ?? new Map();
   }
 }
 
@@ -347,21 +308,6 @@ export function attributesText(member: Pick<V2Member, "name" | "clientUrls">): s
 
 function memberPath(id: bigint): string {
   return `${MEMBERS}/${hexText(id)}`;
-}
-
-function folder(path: string, index: number): Node {
-  return { ...leaf(path, index), children: new Map() };
-}
-
-function leaf(path: string, index: number): Node {
-  return { path, createdIndex: index, modifiedIndex: index, expireTime: NEVER, value: "", children: undefined };
-}
-
-function shown(node: Node): EventNode {
-  const { path: key, value, modifiedIndex, createdIndex } = node;
-  return node.children === undefined
-    ? { key, value, modifiedIndex, createdIndex }
-    : { key, dir: true, modifiedIndex, createdIndex };
 }
 
 function compareIds(a: bigint, b: bigint): number {
@@ -454,11 +400,13 @@ function nodeFromJson(value: unknown, place: string): Node {
   const json = asObject(value, place);
   const path = asText(json["Path"], `${place}.Path`);
   const children = json["Children"];
+  const expireTime = asText(json["ExpireTime"], `${path}.ExpireTime`);
+  if (parseExpireTime(expireTime) === undefined) throw malformed(`${path}.ExpireTime`, "expected a time");
   return {
     path,
     createdIndex: asNumber(json["CreatedIndex"], `${path}.CreatedIndex`),
     modifiedIndex: asNumber(json["ModifiedIndex"], `${path}.ModifiedIndex`),
-    expireTime: asText(json["ExpireTime"], `${path}.ExpireTime`),
+    expireTime,
     value: asText(json["Value"], `${path}.Value`),
     children:
       children === null || children === undefined

@@ -1,10 +1,12 @@
 /**
- * The data of a snapshot file: the v2 store, from which etcd 3.5 recovers its membership. Keys that clients of the v2 API left in it are kept.
+ * The data of a snapshot file: the v2 store, from which etcd 3.5 recovers its membership. It is the only place of the keys of the v2 API.
+ * It follows the log entry by entry, so that its indexes are those of etcd.
  */
-import type { MembershipState } from "../../../storage/membership/membership.js";
+import type { V2Request } from "../../../base/proto/v2-request.js";
+import type { MembershipCopy, MembershipState } from "../../../storage/membership/membership.js";
 import { V2Store, type V2Member } from "../../../storage/snap/index.js";
 
-export class SnapshotData {
+export class SnapshotData implements MembershipCopy {
   #store: V2Store;
 
   /** @param data data of the snapshot before the first entry of the log; undefined if there is none */
@@ -22,7 +24,35 @@ export class SnapshotData {
     return this.#store.membership();
   }
 
-  /** Updates the membership in the store and encodes the store. */
+  /** The paths of the keys, users and roles of the v2 API. */
+  v2Paths(): string[] {
+    return this.#store.customPaths();
+  }
+
+  /** Applies a request that etcd has accepted from a client of the v2 API. @returns false if it is ignored */
+  applyV2(request: V2Request): boolean {
+    return this.#store.applyRequest(request);
+  }
+
+  onConfigured(member: V2Member): void {
+    if (this.state().removed.includes(member.id)) this.#store.forgetRemoval(member.id);
+    if (this.#store.hasMember(member.id)) this.#store.updateMember(member.id, member);
+    else this.#store.addMember(member.id, member);
+  }
+
+  onPublished(member: V2Member): void {
+    this.#store.setMemberAttributes(member.id, member);
+  }
+
+  onRemoved(id: bigint): void {
+    this.#store.removeMember(id);
+  }
+
+  onClusterVersion(version: string): void {
+    this.#store.setClusterVersion(version);
+  }
+
+  /** Encodes the store, after adding what `state` has from other sources than the log, such as `db`. */
   encode(state: MembershipState): Uint8Array {
     const before = this.#store.membership();
     const known = new Map(before.members.map((member) => [member.id, member]));
@@ -42,7 +72,8 @@ export class SnapshotData {
       this.#store.updateMember(member.id, member);
     }
     if (before?.name === member.name && equalTexts(before.clientUrls, member.clientUrls)) return;
-    if (member.name !== "" || member.clientUrls.length > 0) this.#store.setMemberAttributes(member.id, member);
+    if (member.clientUrls.length > 0) this.#store.setMemberAttributes(member.id, member);
+    else if (member.name !== "") this.#store.setFounderName(member.id, member.name);
   }
 }
 

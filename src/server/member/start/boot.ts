@@ -11,6 +11,7 @@
  * Invariant: all reasons to reject a directory are checked before anything in it is changed. `db` is opened first, because its lock keeps out a
  * second server; then the snapshot; then the log, the only one that is changed by opening it (a torn end is repaired).
  */
+import { V2Replay } from "../snapshots/v2-replay.js";
 import {
   databaseFacts,
   layoutOf,
@@ -242,6 +243,9 @@ async function startMember(
   const storage = new MemoryStorage();
   const node = makeNode(platform, options, memberId, storage);
   if (founders.length > 0) bootstrap(node, founders);
+  const snapshotData = new SnapshotData(undefined);
+  const membership = new Membership({ clusterId, localId: memberId }, log, options.learnersMax);
+  membership.copyChangesTo(snapshotData);
   return {
     kind: "new",
     memberId,
@@ -252,8 +256,8 @@ async function startMember(
     wal,
     snapshots,
     backend,
-    membership: new Membership({ clusterId, localId: memberId }, log, options.learnersMax),
-    snapshotData: new SnapshotData(undefined),
+    membership,
+    snapshotData,
     progress,
     snapshot: undefined,
     joined,
@@ -383,7 +387,7 @@ async function restartMember(
   const isFirstStart = (found: WalContents): boolean => isUnused(at, found) && options.initialClusterState === "new";
   const isDbAhead = options.forceNewCluster && isAheadOfLog(progress, history);
   const stateOf = (found: WalContents): StartState => {
-    if (isDbAhead) return stateAheadOfLog(layout, plan, progress, file, found.hardState);
+    if (isDbAhead) return stateAheadOfLog(layout, plan, progress, file, found);
     if (plan.record !== undefined) return stateFromDatabase(plan.db!.membership!, progress, found);
     return { snapshot: file, entries: found.entries, hardState: found.hardState };
   };
@@ -428,6 +432,7 @@ async function restartMember(
   const snapshot = forcedAt > 0 && state.snapshot ? withSimpleConfiguration(state.snapshot) : state.snapshot;
   const snapshotData = new SnapshotData(snapshot?.data);
   const membership = membershipOf(snapshotData, log);
+  membership.copyChangesTo(snapshotData);
   membership.recoverDowngrade(backend);
 
   if (forced !== undefined) {
@@ -526,7 +531,7 @@ function stateAheadOfLog(
   { db }: StartPlan,
   progress: Progress,
   file: Snapshot | undefined,
-  logged: HardState,
+  { hardState: logged, entries }: WalContents,
 ): StartState {
   const membership = db?.membership;
   if (membership === undefined || membership.members.every(({ isLearner }) => isLearner)) {
@@ -538,7 +543,9 @@ function stateAheadOfLog(
   const term = Math.max(1, logged.term, progress.term);
   const hardState = { ...logged, term, vote: term === logged.term ? logged.vote : 0n };
   const last = { ...progress, term: progress.term || term }; // etcd 3.4 stores no term
-  return stateFromDatabase(membership, last, { entries: [], hardState }, file?.data);
+  const v2 = new V2Replay(file?.data);
+  for (const entry of entries) if (entry.index <= logged.commit) v2.apply(entry);
+  return stateFromDatabase(membership, last, { entries: [], hardState }, v2.data());
 }
 
 /** @param isSnapshotNew whether the snapshot is not in the log yet */

@@ -66,14 +66,13 @@ import {
 import type { V2Request } from "../../../base/proto/v2-request.js";
 import { type AppliedRequests, operationOf } from "./applied-requests.js";
 import type { Outcome, OutcomeReceiver } from "./outcome.js";
-import { ATTRIBUTES_PATH } from "../../../storage/membership/logged-members.js";
+import { ATTRIBUTES_PATH, CLUSTER_VERSION_PATH } from "../../../storage/membership/logged-members.js";
 import { META_BUCKET, META_KEYS, type Progress } from "../../../storage/data-directory/index.js";
 import { type AuthApplier, callerOf } from "./auth-applier.js";
 import { MemberError, RequestError } from "../errors.js";
 import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota } from "./quota.js";
 import type { OwnVersion } from "../cluster/own-version.js";
-
-const CLUSTER_VERSION_PATH = "/0/version";
+import type { SnapshotData } from "../snapshots/snapshot-data.js";
 
 export interface ApplierDependencies {
   readonly store: Store;
@@ -82,6 +81,8 @@ export interface ApplierDependencies {
   readonly auth: AuthApplier;
   readonly applied: AppliedRequests;
   readonly membership: Membership;
+  /** Keeps the keys of the v2 API; undefined where only `db` is wanted. */
+  readonly snapshotData?: SnapshotData;
   /** The buckets of `db`, in the open transaction. */
   readonly table: BucketTable & { readonly sizeBytes: number };
   readonly outcomes: OutcomeReceiver;
@@ -134,6 +135,7 @@ export class Applier {
   #savedIndex: number;
   #confState: ConfState;
   #confStateDirty = false;
+  #hasWarnedOfV2 = false;
 
   /** @param start the snapshot before the first entry of the log, and the progress stored in `db` */
   constructor(
@@ -346,9 +348,9 @@ export class Applier {
   // ---- requests applied at once -------------------------------------------------------------------------------------
 
   #applyV2(request: V2Request, fresh: boolean, entry: Entry): void {
-    const { membership, log } = this.#dependencies;
+    const { membership, snapshotData, log } = this.#dependencies;
     const table = fresh ? this.#dependencies.table : undefined;
-    if (request.method === "SYNC" || request.method === "QGET") return; // the v2 store has no expiring keys and no readers
+    if (request.method === "QGET") return;
     const attributes = ATTRIBUTES_PATH.exec(request.path);
     if (request.method === "PUT" && attributes !== null) {
       const id = parseMemberId(attributes[1]!);
@@ -357,12 +359,14 @@ export class Applier {
       this.#events.onClusterVersion(request.val, fresh);
       membership.setClusterVersion(request.val, table);
     } else {
-      // etcd 3.6 removed the v2 API, and 3.5 disables it by default.
-      log.warn("ignored a v2 request: the v2 API is not supported", {
-        method: request.method,
-        path: request.path,
-        index: entry.index,
-      });
+      // Also if the entry is not fresh: the v2 store is as old as the snapshot, not as `db`.
+      const isKept = snapshotData?.applyV2(request) === true;
+      const fields = { method: request.method, path: request.path, index: entry.index };
+      if (!isKept) log.warn("ignored a v2 request: the v2 API is not supported", fields);
+      else if (request.method !== "SYNC" && !this.#hasWarnedOfV2) {
+        this.#hasWarnedOfV2 = true;
+        log.warn("a client has written with the v2 API: this member keeps those keys, but does not serve them", fields);
+      }
     }
   }
 

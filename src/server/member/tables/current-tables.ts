@@ -244,6 +244,7 @@ export class CurrentTables {
         auth: new AuthApplier(auth, credentials.tokens, leases),
         applied: appliedRequests,
         membership: booted.membership,
+        snapshotData: booted.snapshotData,
         table: backend,
         outcomes: this.#observers.outcomes,
         own,

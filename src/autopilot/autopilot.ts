@@ -211,7 +211,7 @@ export class Autopilot {
     const { platform, settings, options, orders } = run.context;
     const managesMembers = settings.parts.includes("members");
     const forceNewCluster = this.#forced === run;
-    if (run.context.backup !== undefined)
+    if (run.context.backup !== undefined || options.initialClusterState === "existing")
       await installRestored(platform.disk, layoutOf(options.dataDir, options.walDir));
     await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
     await this.#repairs?.completeInterrupted();

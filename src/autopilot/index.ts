@@ -7,3 +7,4 @@ export { AUTOPILOT_PARTS, LEADER_PRIORITY_DEFAULT, type AutopilotPart, type Auto
 export type { Order, OrderKind } from "./orders/order.js";
 export { giveOrder } from "./orders/order-files.js";
 export { planOrder } from "./orders/plan-order.js";
+export { awaitDataDir, awaitVacancy, fillVacancy, PREPARING, vacancyPath } from "./restore/vacancy.js";

@@ -7,16 +7,26 @@ import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
 import { MemberError, type Identity } from "../../server/member/index.js";
 import type { Question } from "../report.js";
 import { Restorer } from "../restore/restorer.js";
+import { Vacancy } from "../restore/vacancy.js";
 import type { Run } from "../run.js";
 import { foldersAside } from "../set-aside.js";
 import { readRootPassword } from "../setting-files.js";
 import { runningOf, type Answer, type Place } from "../survey.js";
-import { decideArrival } from "./decide-arrival.js";
+import { decideArrival, STATE_EXISTING } from "./decide-arrival.js";
 
 const NO_BACKUP = { kind: "no-backup" } as const;
 
 /** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read; as `Restorer.restore` */
 export async function arrive(run: Run): Promise<Identity> {
+  const vacancy = new Vacancy(run);
+  try {
+    return await askUntilIdentified(run, vacancy);
+  } finally {
+    await vacancy.withdraw();
+  }
+}
+
+async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Identity> {
   const { platform, options, journal, lists, timing, settings, backup: service } = run.context;
   const restorer = service && new Restorer(run, service);
   let agreed: RemoteCluster | undefined;
@@ -47,6 +57,10 @@ export async function arrive(run: Run): Promise<Identity> {
       keptFolder: await maybeKeptFolder(run),
       backup,
     });
+    // Only the first member takes a restore, so that two commands cannot make two clusters.
+    const isVacant =
+      arrival.kind === "wait" && arrival.cause === STATE_EXISTING && list.places[0]!.name === options.name;
+    await (isVacant ? vacancy.offer() : vacancy.withdraw());
     switch (arrival.kind) {
       case "agree":
         agreed = arrival.cluster;

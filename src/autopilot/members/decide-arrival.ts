@@ -53,6 +53,9 @@ export type Arrival =
   | { readonly kind: "restore" }
   | Wait;
 
+/** The cause of the wait that `walnut autopilot restore` ends. */
+export const STATE_EXISTING = "state-existing";
+
 export function decideArrival(facts: ArrivalFacts): Arrival {
   const { self, list, answers, agreed } = facts;
   const duplicate = duplicateWait(self, answers);
@@ -131,9 +134,10 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
 function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }: ArrivalFacts): Wait | undefined {
   if (!mayFound) {
     return askFor(
-      "state-existing",
+      STATE_EXISTING,
       `--initial-cluster-state is existing, but no member of the list ${list.text} has data. To join a cluster, put all its members on ` +
-        "the list. If the data should be here, check --data-dir and its volume. To begin a new, empty cluster, remove that flag",
+        "the list. If the data should be here, check --data-dir and its volume. To start from a snapshot or a backup, run " +
+        `\`walnut autopilot restore\` on ${list.places[0]!.name}. To begin a new, empty cluster, remove that flag`,
     );
   }
   if (keptFolder !== undefined) {

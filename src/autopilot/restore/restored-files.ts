@@ -15,7 +15,8 @@ import { foldersAside, nextSuffix, setAside } from "../set-aside.js";
 const RESTORING = ".restoring";
 const RESTORED = ".restored";
 
-const hasSeparateLog = ({ dataDir, walDir }: Layout): boolean => walDir !== layoutOf(dataDir).walDir;
+/** Whether the member has a `--wal-dir`. */
+export const hasSeparateLog = ({ dataDir, walDir }: Layout): boolean => walDir !== layoutOf(dataDir).walDir;
 const stagedDataDir = ({ memberDir }: Layout): string => joinPath(memberDir + RESTORING, "data");
 
 /** Makes room for the files of a restore, and returns where they go. */

@@ -48,6 +48,10 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "Continue the cluster from this member's data, as after a lost quorum",
     "walnut autopilot continue /var/lib/etcd",
   ],
+  "autopilot restore": [
+    "Start a cluster of empty, waiting members from a snapshot or from another cluster's backup",
+    "walnut autopilot restore /var/lib/etcd backup.db",
+  ],
   "autopilot set-aside": [
     "Move this member's data aside, so that it joins the others or restores the backup",
     "walnut autopilot set-aside /var/lib/etcd",

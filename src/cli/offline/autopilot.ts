@@ -1,12 +1,16 @@
-/** `walnut autopilot continue|set-aside`: shows what a decision would lose, asks, and gives it to the member. */
+/** `walnut autopilot`. `continue` and `set-aside` show what a decision would lose, ask, and give it to the member. */
 import { resolve } from "node:path";
-import { urlAsPathFault } from "../../base/url-as-path.js";
+import { InvalidArgumentError } from "commander";
+import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
 import type { OrderKind } from "../../autopilot/index.js";
 import { maybeDataDirAround } from "../../storage/data-directory/index.js";
 import { addCommand, type OfflineContext, type RegisterCommands } from "./offline-command.js";
 import { note, print } from "./print.js";
+import { addSourceFlags, type SourceFlags } from "./restore-flags.js";
 
 const EXIT_NOT_CONFIRMED = 2;
+/** New pods can take this long to find each other in DNS. */
+const RESTORE_WAIT_SECONDS = 60;
 
 interface OrderFlags {
   readonly yes: boolean;
@@ -22,7 +26,29 @@ export const registerAutopilot: RegisterCommands = (program, context) => {
       .option("-y, --yes", "do not ask for confirmation", false)
       .action((path: string, flags: OrderFlags) => runOrder(context, kind, path, flags));
   }
+  const restore = addCommand(group, "restore")
+    .argument("<dir>", "the --data-dir of the first member of the list, which runs and is empty")
+    .argument("<source>", "a snapshot, - for one on standard input, or the URL of a backup")
+    .option(
+      "--wait <seconds>",
+      "time for the members to find that they are all empty",
+      parseSeconds,
+      RESTORE_WAIT_SECONDS,
+    );
+  addSourceFlags(restore).action(async (path: string, source: string, flags: SourceFlags & { wait: number }) => {
+    const fault = urlAsPathFault(path, "name the --data-dir first, and then the source");
+    if (fault !== undefined) restore.error(fault);
+    if (!isBackupUrl(source) && (flags.to ?? flags.timeline) !== undefined)
+      restore.error("--to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first");
+    const { restoreIntoMember } = await import("./autopilot-restore.js");
+    await restoreIntoMember(context.platform, resolve(path), source, flags);
+  });
 };
+
+function parseSeconds(text: string): number {
+  if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError("It must be a whole number of seconds.");
+  return Number(text);
+}
 
 async function runOrder(
   { platform, exit }: OfflineContext,

@@ -3,18 +3,22 @@ import type { Command } from "commander";
 import { addBackupFlags, type BackupFlags } from "./backup/flags.js";
 import { parsePoint, POINT_HELP, type Point } from "./point.js";
 
-/** The values of the flags. */
-export interface RestoreFlags extends BackupFlags {
+/** The values of the flags that say how to read a snapshot or a backup. */
+export interface SourceFlags extends BackupFlags {
+  readonly skipHashCheck?: boolean;
+  readonly to?: Point | "end";
+}
+
+/** The values of all flags. */
+export interface RestoreFlags extends SourceFlags {
   readonly dataDir?: string;
   readonly walDir?: string;
   readonly name: string;
   readonly initialCluster: string;
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: string;
-  readonly skipHashCheck?: boolean;
   readonly bumpRevision: string;
   readonly markCompacted?: boolean;
-  readonly to?: Point | "end";
 }
 
 const PEER_URL_DEFAULT = "http://localhost:2380";
@@ -34,14 +38,20 @@ export function addRestoreFlags(command: Command): Command {
     )
     .option("--initial-cluster-token <token>", "token of the new cluster", "etcd-cluster")
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL_DEFAULT)
-    .option("--skip-hash-check", "do not verify the hash; needed for a file that was copied from a data directory")
     .option(
       "--bump-revision <count>",
       "increase the revision by this number; for a backup, by at least 1000000000",
       "0",
     )
     .option("--mark-compacted", "mark the history up to the new revision as compacted; needed with --bump-revision")
-    .option("--initial-memory-map-size <bytes>", "accepted and ignored: files are not mapped into memory")
+    .option("--initial-memory-map-size <bytes>", "accepted and ignored: files are not mapped into memory");
+  return addSourceFlags(command);
+}
+
+/** Adds the flags that `autopilot restore` has, too. */
+export function addSourceFlags(command: Command): Command {
+  command
+    .option("--skip-hash-check", "do not verify the hash; needed for a file that was copied from a data directory")
     .option("--to <point>", `for a backup, an earlier state: ${POINT_HELP}`, (text) =>
       text === "end" ? text : parsePoint(text),
     );

@@ -70,7 +70,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
 };
 
 /** Only a file that was named is restored: the database of a directory or an archive may lack the last writes of its log. */
-async function findSnapshotFile(disk: Disk, given: string): Promise<string> {
+export async function findSnapshotFile(disk: Disk, given: string): Promise<string> {
   const source = await sourceAt(disk, given);
   const file = source.kind === "unknown" ? source.path : maybeDatabaseFile(source);
   if (file === undefined) throw wrongKind(source, "a snapshot file", snapshotAdvice(source));

@@ -90,7 +90,7 @@ export class Machine {
   }
 
   /** Runs `walnut autopilot` on its data directory. */
-  order(kind: "continue" | "set-aside", ...flags: readonly string[]): Promise<Output> {
+  order(kind: "continue" | "set-aside" | "restore", ...flags: readonly string[]): Promise<Output> {
     const [command, ...first] = walnut().command;
     return run(command!, [...first, "autopilot", kind, this.config.dataDir, ...flags]);
   }

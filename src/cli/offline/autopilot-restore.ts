@@ -1,0 +1,89 @@
+/** `walnut autopilot restore`: makes the files of a waiting member from a snapshot or a backup, and gives them to it. */
+import { createHash } from "node:crypto";
+import { createWriteStream, mkdtempSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import {
+  AutopilotError,
+  awaitDataDir,
+  awaitVacancy,
+  fillVacancy,
+  PREPARING,
+  vacancyPath,
+} from "../../autopilot/index.js";
+import { REVISION_BUMP } from "../../backup/continuous/restore.js";
+import type { Platform } from "../../base/platform/index.js";
+import { isBackupUrl } from "../../base/url-as-path.js";
+import { RestoreError, restoreSnapshot, type RestoreOptions } from "../../recovery/restore/index.js";
+import { layoutOf } from "../../storage/data-directory/index.js";
+import { emulatedVersion } from "../emulated-version.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import { restoreStateAt } from "./backup/restore.js";
+import { print } from "./print.js";
+import type { SourceFlags } from "./restore-flags.js";
+import { findSnapshotFile } from "./snapshot.js";
+
+/** @param source a path, the URL of a backup, or `-` for standard input @throws CodedError; the member then goes on waiting */
+export async function restoreIntoMember(
+  platform: Platform,
+  dataDir: string,
+  source: string,
+  flags: SourceFlags & { readonly wait: number },
+): Promise<void> {
+  await awaitDataDir(platform, dataDir, flags.wait * 1000);
+  await withFolderBeside(layoutOf(dataDir).memberDir, async (folder) => {
+    const { id, name, peerUrls, walDir, emulate } = await awaitVacancy(platform, dataDir, flags.wait * 1000);
+    checkUser(statSync(vacancyPath(dataDir)).uid);
+    await withFolderBeside(walDir ?? join(folder, "wal"), async (logFolder) => {
+      const options = {
+        dataDir: join(folder, "data"),
+        walDir: walDir && join(logFolder, "wal"),
+        name,
+        initialCluster: peerUrls.map((url) => `${name}=${url}`).join(),
+        initialClusterToken: id, // so that no earlier cluster at these URLs has the same IDs
+        initialAdvertisePeerUrls: peerUrls,
+        skipHashCheck: flags.skipHashCheck === true,
+        bumpRevision: REVISION_BUMP,
+        emulate: emulatedVersion(emulate),
+      };
+      const lines = isBackupUrl(source)
+        ? (await restoreStateAt(source, options, flags)).lines
+        : await restoreFile(platform, source === "-" ? await saveInput(folder) : source, options);
+      await fillVacancy(platform, dataDir, options);
+      print(...lines, `${name} has taken the data, and the other members now join it`);
+    });
+  });
+}
+
+function checkUser(uid: number): void {
+  if (uid === (process.getuid?.() ?? uid)) return;
+  throw new AutopilotError(
+    "AUTOPILOT_NO_CHOICE",
+    `the member would not own the restored files: run this command as its user, ${uid}`,
+  );
+}
+
+/** The folder is on the same file system as `path`, so that its files can be moved there. */
+function withFolderBeside(path: string, work: (folder: string) => Promise<void>): Promise<void> {
+  return withTemporaryFolder(work, () => mkdtempSync(path + PREPARING));
+}
+
+async function saveInput(folder: string): Promise<string> {
+  const path = join(folder, "standard-input");
+  await pipeline(process.stdin, createWriteStream(path));
+  if (statSync(path).size > 0) return path;
+  throw new RestoreError(
+    "RESTORE_SNAPSHOT_MISSING",
+    "standard input is empty: redirect it from a snapshot, and give `kubectl exec` the flag -i",
+  );
+}
+
+async function restoreFile(
+  platform: Platform,
+  path: string,
+  options: Omit<RestoreOptions, "snapshot">,
+): Promise<string[]> {
+  const snapshot = await findSnapshotFile(platform.disk, path);
+  await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot });
+  return [`restored the snapshot; its revision is raised by ${options.bumpRevision}, and marked as compacted`];
+}

@@ -127,7 +127,7 @@ export const CAMPAIGNS = {
     "uses the page of walnut open; needs Chromium",
   ),
   chart: program(
-    "node --test --test-timeout=480000 dist/test/chart/chart.js",
+    "node --test --test-timeout=480000 dist/test/chart/chart.js dist/test/chart/values.js",
     "checks the Helm chart; needs scripts/install-kubernetes.sh --promtool",
   ),
   pods: program("scripts/test-pods.sh", "runs the chart's pods under writes; needs root and npm run package", "10 min"),

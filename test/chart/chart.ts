@@ -19,6 +19,7 @@ import { metricsOf, nameOf } from "../support/metrics-page.js";
 import { runWalnut } from "../support/recovered.js";
 import { TestServers } from "../support/servers.js";
 import { run } from "../support/tools.js";
+import { testUpgradesOfParents } from "./dependency.js";
 import { CHART, helm, mustFind, PROGRAMS, render, type Manifest, type PodSpec } from "./helm.js";
 import { hostOf, Members, type Secrets } from "./members.js";
 
@@ -46,6 +47,10 @@ const SECURED = {
   tolerations: [{ key: "dedicated", operator: "Exists" }],
   serviceAccountName: "default",
   podAnnotations: { team: "shop" },
+  commonLabels: { team: "shop" },
+  topologySpreadConstraints: [{ maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule" }],
+  service: { type: "NodePort", nodePort: 31_379 },
+  networkPolicy: { clients: [{ podSelector: {} }] },
   dashboard: { enabled: true },
 };
 const MONITORED = { ...SECURED, podMonitor: { enabled: true }, alerts: { enabled: true } };
@@ -96,6 +101,9 @@ test("wrong values are rejected by name", async () => {
     [{ tls: { extraHosts: ["etcd.example.com"] } }, /extraHosts needs tls.mutual/],
     [{ tls: { mutual: true, extraHosts: ["etcd.example.com:2379"] } }, /tls\/extraHosts/],
     [{ networkPolicy: { enabled: "no" } }, /networkPolicy\/enabled/],
+    [{ networkPolicy: { enabled: false, clients: [{ podSelector: {} }] } }, /clients would have no effect/],
+    [{ service: { nodePort: 31_379 } }, /nodePort needs the service.type/],
+    [{ image: { digest: "latest" } }, /image\/digest/],
   ];
   await Promise.all(cases.map(([values, error]) => assert.rejects(render(values), error)));
 });
@@ -160,7 +168,19 @@ test("the NetworkPolicy closes only the peer port, and not to the pods of a form
 
 test("the values of an older release, as --reuse-values passes them, give the same objects as the defaults", async () => {
   const older = { networkPolicy: null, tls: { mutual: null, authoritiesSecretName: null, extraHosts: null } };
-  assert.deepEqual(await render(older), await render({}));
+  const newer = [
+    "service",
+    "podDisruptionBudget",
+    "affinity",
+    "commonLabels",
+    "podLabels",
+    "openShift",
+    "nameOverride",
+  ];
+  assert.deepEqual(
+    await render({ ...older, ...Object.fromEntries(newer.map((key) => [key, null])) }),
+    await render({}),
+  );
 });
 
 test("helm template generates no authority, and takes an existing Secret", async () => {
@@ -191,8 +211,11 @@ test("members with TLS, a password and a backup serve, and have every metric of 
   const members = await Members.start(t, manifests, secrets);
   const put = ["put", "greeting", "hello", `--endpoints=https://${members.address(0, "client")}`];
   assert.match((await runWalnut(...put, ...clientFlags)).stderr, /user name is empty|permission denied/);
-  const { code, stderr } = await runWalnut(...put, ...clientFlags, `--user=root:${PASSWORD}`);
+  // In a pod, a command needs no flags for TLS, and may still have them.
+  const { code, stderr } = await members.exec(0, ...put, ...clientFlags, `--user=root:${PASSWORD}`);
   assert.equal(code, 0, stderr);
+  const listed = await members.exec(0, "member", "list", `--user=root:${PASSWORD}`);
+  assert.equal(listed.stdout.match(/ started/g)?.length, 3, listed.stderr);
 
   const named = metricsNamedIn(manifests);
   assert.ok(named.includes("etcd_server_is_leader") && named.includes("walnut_backup_rejected"), named.join());
@@ -216,8 +239,8 @@ test("a real API server", async (t) => {
       compactionInterval: "5m",
     });
     const access = ["--kubeconfig", join(folder, "kubeconfig.json")];
-    const install = async (release: string, values: object): Promise<void> => {
-      const { code, stderr } = await helm(["upgrade", "--install", release, CHART, ...access], values);
+    const install = async (release: string, values: object, chart = CHART): Promise<void> => {
+      const { code, stderr } = await helm(["upgrade", "--install", release, chart, ...access], values);
       assert.equal(code, 0, stderr);
     };
     const manage = async (...args: string[]): Promise<void> => {
@@ -278,6 +301,8 @@ test("a real API server", async (t) => {
         await install("plain", { replicas: 3, storage: { size: "8192Mi" } });
         await pods("plain", 3);
       });
+
+      await testUpgradesOfParents(t, plane, install);
 
       await t.test("gets authorities once, which no command of Helm changes", async () => {
         const secret = "mutual-walnut-authorities";

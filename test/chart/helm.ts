@@ -22,7 +22,13 @@ assert.equal(
 
 /** The fields of a pod's specification that the tests read. */
 export interface PodSpec {
+  readonly imagePullSecrets: readonly object[];
+  readonly affinity: object;
+  readonly topologySpreadConstraints: readonly object[];
+  readonly securityContext: Readonly<Record<string, unknown>>;
   readonly containers: readonly {
+    readonly image: string;
+    readonly env: readonly { readonly name: string; readonly value?: string }[];
     readonly command: readonly string[];
     readonly args: readonly string[];
     readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
@@ -45,10 +51,12 @@ export interface Probe {
 /** A rendered object. Which fields it has depends on its kind. */
 export interface Manifest {
   readonly kind: string;
-  readonly metadata: { readonly name: string };
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
   readonly data: Readonly<Record<string, string>>;
   readonly spec: {
-    readonly template: { readonly spec: PodSpec };
+    readonly template: { readonly metadata: { readonly labels: object }; readonly spec: PodSpec };
+    readonly selector: object;
+    readonly volumeClaimTemplates: readonly { readonly spec: { readonly storageClassName?: string } }[];
     readonly groups: readonly { readonly rules: readonly { readonly expr: string }[] }[];
     readonly secretName: string;
     readonly policyTypes: readonly string[];
@@ -66,8 +74,8 @@ export function helm(args: readonly string[], values: object): Promise<Output> {
 }
 
 /** The objects of the release `walnut` in the namespace `shop`. @throws with helm's error */
-export async function render(values: object): Promise<Manifest[]> {
-  const { code, stdout, stderr } = await helm(["template", "walnut", CHART, "--namespace", "shop"], values);
+export async function render(values: object, flags: readonly string[] = [], chart = CHART): Promise<Manifest[]> {
+  const { code, stdout, stderr } = await helm(["template", "walnut", chart, "--namespace", "shop", ...flags], values);
   assert.equal(code, 0, stderr);
   return parseAllDocuments(stdout).map((document) => document.toJS() as Manifest);
 }

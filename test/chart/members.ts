@@ -12,6 +12,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { walnut } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
+import { run, type Output } from "../support/tools.js";
 import { mustFind, type Manifest, type PodSpec } from "./helm.js";
 
 const WAIT_MS_MAX = 90_000;
@@ -83,6 +84,12 @@ export class Members {
     return `${hostOf(ordinal)}:${this.#ports.get(containerPort)}`;
   }
 
+  /** Runs `walnut` with the variables of a pod, as `kubectl exec` does. */
+  exec(ordinal: number, ...args: readonly string[]): Promise<Output> {
+    const variables = this.#container.env.map(({ name, value = "" }) => this.#localize(ordinal, `${name}=${value}`));
+    return run("env", [...variables, ...walnut().command, ...args]);
+  }
+
   /** Waits for a condition. @throws with the end of the log if a member exits or that takes too long */
   async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
     for (const end = performance.now() + WAIT_MS_MAX; !(await holds()); await pause(POLL_MS)) {
@@ -95,16 +102,20 @@ export class Members {
     return this.#pod.containers[0]!;
   }
 
+  /** An argument or a `NAME=value` of the container, with the paths and addresses of this machine. */
+  #localize(ordinal: number, setting: string): string {
+    const text = this.#onLoopback(
+      setting.replaceAll("$(POD_NAME)", `walnut-${ordinal}`).replace("0.0.0.0", hostOf(ordinal)),
+    );
+    const mount = this.#container.volumeMounts.find(({ mountPath }) =>
+      text.replace("file://", "").includes(`=${mountPath}`),
+    );
+    if (mount === undefined) return text;
+    return text.replace(mount.mountPath, join(this.#folder, mount.name === "data" ? `data-${ordinal}` : mount.name));
+  }
+
   #launch(ordinal: number): void {
-    const { args, volumeMounts } = this.#container;
-    const local = args.map((arg) => {
-      const text = this.#onLoopback(
-        arg.replaceAll("$(POD_NAME)", `walnut-${ordinal}`).replace("0.0.0.0", hostOf(ordinal)),
-      );
-      const mount = volumeMounts.find(({ mountPath }) => text.replace("file://", "").includes(`=${mountPath}`));
-      if (mount === undefined) return text;
-      return text.replace(mount.mountPath, join(this.#folder, mount.name === "data" ? `data-${ordinal}` : mount.name));
-    });
+    const local = this.#container.args.map((arg) => this.#localize(ordinal, arg));
     const [command, ...first] = walnut().command;
     const env = { ...process.env, AWS_EC2_METADATA_DISABLED: "true" };
     const child = spawn(command!, [...first, ...local], { env, stdio: ["ignore", "ignore", "pipe"] });

@@ -1,8 +1,10 @@
 # docs/kubernetes.md describes each value.
 
 image:
+  registry: "" # for a repository that names none
   repository: localhost/walnut
   tag: "" # the chart's appVersion
+  digest: "" # sha256:..., instead of the tag
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -21,9 +23,25 @@ resources:
     cpu: "2"
     memory: 1Gi
 
+# The Service for clients.
+service:
+  type: ClusterIP
+  port: 2379
+  nodePort: 0 # Kubernetes chooses one
+  clusterIP: ""
+  externalTrafficPolicy: ""
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+  labels: {}
+  annotations: {}
+
+podDisruptionBudget:
+  enabled: true
+
 # Keeps other pods from the peer port. `auto` leaves the policy out if another one already selects the pods.
 networkPolicy:
   enabled: auto
+  clients: [] # who may reach the client port, as in `from` of a NetworkPolicy; everybody if empty
 
 tls:
   mutual: false # TLS with client certificates on both ports, from authorities that the chart generates
@@ -51,6 +69,10 @@ backup:
   recipients: []
   identitySecretName: ""
   retention: 7d
+  rehearsalInterval: "" # the server's default, 24h
+
+# Members without data wait for `walnut autopilot restore`, and never bootstrap an empty cluster.
+awaitRestore: false
 
 podMonitor:
   enabled: false
@@ -70,17 +92,26 @@ dashboard:
 fullnameOverride: ""
 selectorLabels: {}
 
+# For a dependency of another chart: docs/how-to/chart-as-dependency.md.
+nameOverride: ""
+otherStatefulSets: []
+
 antiAffinity: preferred
+affinity: {}
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 serviceAccountName: ""
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 
 podSecurityContext:
   runAsUser: 65534
   runAsGroup: 65534
   fsGroup: 65534
+openShift: auto # leaves these three IDs to OpenShift
 
 extraArgs: []
 extraEnv: []

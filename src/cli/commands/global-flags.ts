@@ -1,4 +1,5 @@
 /** etcdctl's global flags, from the command line, from ETCDCTL_* variables or by default. */
+import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { maskEndpoint } from "../../base/mask.js";
 import { shownValue } from "../given-passwords.js";
@@ -70,6 +71,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
     clusterDir === undefined ? undefined : new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
   const listed = folder?.maybeEndpoints();
   const overridden = listed !== undefined && options["clusterDir"] !== undefined ? OF_ONE_CLUSTER : [];
+  const defaults = listed === undefined ? defaultConnection(options, io.env) : { endpoints: listed };
   const values = new Map<string, string>();
   const given = new Set<string>();
   for (const flag of ETCDCTL_FLAGS) {
@@ -87,7 +89,7 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
       );
     }
     if (option !== undefined) given.add(flag.name);
-    const usual = (flag.name === "endpoints" && listed) || flag.initial;
+    const usual = defaults[flag.name] || flag.initial;
     values.set(flag.name, option !== undefined ? String(option) : fromEnvironment || usual);
   }
   const text = (name: string): string => values.get(name)!;
@@ -142,6 +144,25 @@ export async function resolveGlobals(options: Readonly<Record<string, unknown>>,
       ...messageLimits(text("max-request-bytes"), text("max-recv-bytes")),
     },
     asksForPassword: user !== undefined && text("password") === "" && !text("user").includes(":"),
+  };
+}
+
+/**
+ * The flags from `ETCDCTL_DEFAULT_*`, which the chart sets. Unlike etcdctl's variables, they do not conflict with flags. They describe one
+ * server, so none applies to other endpoints. A missing file is left out: the Secret of a public authority's certificate has no `ca.crt`.
+ */
+function defaultConnection(
+  options: Readonly<Record<string, unknown>>,
+  env: CommandIo["env"],
+): Record<string, string | undefined> {
+  if (options["endpoints"] || options["discoverySrv"] || env["ETCDCTL_ENDPOINTS"] || env["ETCDCTL_DISCOVERY_SRV"])
+    return {};
+  const file = (path: string | undefined): string | undefined => (path && existsSync(path) ? path : undefined);
+  return {
+    endpoints: env["ETCDCTL_DEFAULT_ENDPOINTS"],
+    cacert: file(env["ETCDCTL_DEFAULT_CACERT"]),
+    cert: file(env["ETCDCTL_DEFAULT_CERT"]),
+    key: file(env["ETCDCTL_DEFAULT_KEY"]),
   };
 }
 

@@ -1,4 +1,4 @@
-# JOB stands for the selector of the release's members.
+# JOB stands for the selector of the release's members, and AGE_MAX for twice the seconds between two rehearsals.
 - alert: WalnutBackupOffDuty
   expr: max by (job) (walnut_backup_on_duty{JOB}) == 0
   for: 1m
@@ -32,3 +32,14 @@
   labels: { severity: warning }
   annotations:
     summary: "Entries were deleted before they were uploaded. Some moments cannot be restored."
+- alert: WalnutBackupRehearsalOverdue
+  expr: walnut_backup_rehearsal_age_seconds{JOB} > AGE_MAX
+  for: 1h
+  labels: { severity: warning }
+  annotations:
+    summary: "No restore has been rehearsed for more than twice the interval."
+- alert: WalnutBackupWithoutConditionalWrites
+  expr: walnut_backup_conditional_writes{JOB} == 0
+  labels: { severity: warning }
+  annotations:
+    summary: "The backup's store has no conditional writes, so two writers can overwrite each other's objects."

@@ -9,19 +9,58 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- include "walnut.checkFixedFields" (list . $new) -}}
 {{- include "walnut.checkAuthorities" (list $root .) -}}
 {{- include "walnut.checkMembers" (list $root . $new) -}}
+{{- if not (dig "annotations" "walnut/pod-template" "" .metadata) -}}
+{{- include "walnut.checkTakeover" (list $root . $new) -}}
+{{- end -}}
 {{- else -}}
 {{- include "walnut.checkName" (list $root $new) -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Under another name, the pods would get new volumes and found an empty cluster. A parent chart's release has other StatefulSets, too. */}}
+{{/*
+Under another name, the pods would get new volumes and bootstrap an empty cluster. A dependency cannot see which StatefulSets its parent keeps.
+So until it is installed, it takes each one that looks like etcd or Walnut for its predecessor.
+*/}}
 {{- define "walnut.checkName" -}}
 {{- $root := first . -}}
 {{- $new := last . -}}
+{{- $isInstalled := lookup "v1" "ConfigMap" $root.Release.Namespace (printf "%s-members" $new.metadata.name) -}}
 {{- range (lookup "apps/v1" "StatefulSet" $root.Release.Namespace "").items -}}
-{{- $isOfRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $root.Release.Name -}}
-{{- if and $isOfRelease (or $root.Chart.IsRoot (deepEqual .spec.selector $new.spec.selector)) -}}
-{{- fail (printf "the release has the StatefulSet %s, and %s would start without its data: set fullnameOverride to %s" .metadata.name $new.metadata.name .metadata.name) -}}
+{{- if eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $root.Release.Name -}}
+{{- $fault := printf "the release has the StatefulSet %s, and %s would start without its data" .metadata.name $new.metadata.name -}}
+{{- $isStore := regexMatch `"containerPort":2380\b|"name":"(etcd|ETCD_DATA_DIR|ETCD_LISTEN_PEER_URLS)"|--listen-peer-urls` (toJson .spec.template.spec.containers) -}}
+{{- if or $root.Chart.IsRoot (deepEqual .spec.selector $new.spec.selector) -}}
+{{- fail (printf "%s: set fullnameOverride to %s" $fault .metadata.name) -}}
+{{- else if and $isStore (not $isInstalled) (not (has .metadata.name ($root.Values.otherStatefulSets | default list))) -}}
+{{- fail (printf "%[1]s: set %[2]s.fullnameOverride to %[3]s and %[2]s.selectorLabels to %[4]s. If %[3]s is another cluster that stays in the release, add it to %[2]s.otherStatefulSets instead" $fault $root.Chart.Name .metadata.name (toJson .spec.selector.matchLabels)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the root, the StatefulSet of another chart, and the new one. The upgrade deletes that chart's Secrets and stops its pods. */}}
+{{- define "walnut.checkTakeover" -}}
+{{- $root := index . 0 -}}
+{{- $old := index . 1 -}}
+{{- $container := first $old.spec.template.spec.containers -}}
+{{- if contains "prestop.sh" (toJson $container.lifecycle) -}}
+{{- fail (printf "each pod of %s removes its member from the cluster when it stops: first upgrade with the former chart and removeMemberOnContainerTermination=false" $old.metadata.name) -}}
+{{- end -}}
+{{- range $container.env -}}
+{{- if and (hasPrefix "ETCD_ROOT_PASSWORD" .name) (not $root.Values.auth.rootPasswordSecretName) -}}
+{{- fail (printf "%s has a root password, and the upgrade deletes the Secrets of the former chart: copy the password to a Secret of your own, and set auth.rootPasswordSecretName" $old.metadata.name) -}}
+{{- else if and (eq .name "ETCD_LISTEN_CLIENT_URLS") (hasPrefix "https:" (toString .value)) (eq (include "walnut.scheme" (list $root "client")) "http") -}}
+{{- fail (printf "%s serves its clients with TLS, and the new pods would not: set tls.client" $old.metadata.name) -}}
+{{- end -}}
+{{- end -}}
+{{- range (index . 2).spec.template.spec.volumes -}}
+{{- with (.secret).secretName -}}
+{{- $secret := (lookup "v1" "Secret" $root.Release.Namespace .).metadata | default dict -}}
+{{- $isOfRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" $secret) $root.Release.Name -}}
+{{- $isOfFormerChart := eq (dig "labels" "helm.sh/chart" "" $secret) (dig "labels" "helm.sh/chart" "" $old.metadata) -}}
+{{- if and $isOfRelease $isOfFormerChart (ne (dig "annotations" "helm.sh/resource-policy" "" $secret) "keep") -}}
+{{- fail (printf "the new pods need the Secret %s, which the upgrade deletes with the former chart: copy it to a Secret of your own, and name that one" .) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -34,6 +73,11 @@ the services have been changed. Takes the root and the new StatefulSet. Without 
 {{- end -}}
 {{- if not $old.volumeClaimTemplates -}}
 {{- fail "the installed StatefulSet has no volumes to take over: save a snapshot, and restore it into a new release" -}}
+{{- end -}}
+{{- $oldLayout := list $old.serviceName $old.podManagementPolicy (first $old.volumeClaimTemplates).metadata.name (first $old.volumeClaimTemplates).spec.accessModes | toJson -}}
+{{- $newLayout := list $new.serviceName $new.podManagementPolicy (first $new.volumeClaimTemplates).metadata.name (first $new.volumeClaimTemplates).spec.accessModes | toJson -}}
+{{- if ne $oldLayout $newLayout -}}
+{{- fail (printf "the service name, pod management policy, claim name and access modes cannot change, from %s to %s: save a snapshot, and restore it into a new release" $oldLayout $newLayout) -}}
 {{- end -}}
 {{- $oldClaim := (first $old.volumeClaimTemplates).spec -}}
 {{- $newClaim := (first $new.volumeClaimTemplates).spec -}}

@@ -1,17 +1,50 @@
-{{/* The name of all objects. Kubernetes adds 11 characters to a StatefulSet's name in a label of at most 63. */}}
-{{- define "walnut.name" -}}
-{{- $fromRelease := ternary .Release.Name (printf "%s-walnut" .Release.Name) (contains "walnut" .Release.Name) -}}
-{{- .Values.fullnameOverride | default $fromRelease | trunc 52 | trimSuffix "-" -}}
-{{- end -}}
-
-{{- define "walnut.selector" -}}
-{{- .Values.selectorLabels | default (dict "app.kubernetes.io/name" "walnut" "app.kubernetes.io/instance" .Release.Name) | toYaml -}}
-{{- end -}}
+{{/* With --reuse-values, a release of an older chart lacks the newer values. So templates read those as `(.Values.service).port`, which allows that. */}}
 
 {{- define "walnut.labels" -}}
-{{ include "walnut.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- $own := dict "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service -}}
+{{- merge (include "walnut.selector" . | fromYaml) $own (.Values.commonLabels | default dict) | toYaml -}}
+{{- end -}}
+
+{{- define "walnut.servicePort" -}}
+{{ (.Values.service).port | default 2379 }}
+{{- end -}}
+
+{{/* The first part of a repository is a registry if it has a dot or a port, or is localhost. */}}
+{{- define "walnut.image" -}}
+{{- $image := .Values.image -}}
+{{- $host := regexFind "^(localhost|[^/]*[.:][^/]*)/" $image.repository -}}
+{{- with coalesce (.Values.global).imageRegistry $host $image.registry }}{{ trimSuffix "/" . }}/{{ end -}}
+{{- trimPrefix $host $image.repository -}}
+{{- with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag | default $.Chart.AppVersion }}{{ end -}}
+{{- end -}}
+
+{{/* A global class applies only to a new StatefulSet: the class cannot change, and chart 0.1.0 ignored the global one. */}}
+{{- define "walnut.storageClass" -}}
+{{- $global := coalesce (.Values.global).storageClass (.Values.global).defaultStorageClass -}}
+{{- if .Values.storage.className -}}
+{{- .Values.storage.className -}}
+{{- else if $global -}}
+{{- with dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "walnut.name" .)) -}}
+{{- (first .).spec.storageClassName | default "" -}}
+{{- else -}}
+{{- $global -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* OpenShift assigns the user and the groups itself. `auto` keeps IDs that were chosen, and those with which the pods already run. */}}
+{{- define "walnut.podSecurityContext" -}}
+{{- $context := omit (.Values.podSecurityContext | default dict) "enabled" -}}
+{{- $mode := ternary (toString .Values.openShift) "auto" (kindIs "bool" .Values.openShift) -}}
+{{- $omitsIds := eq $mode "true" -}}
+{{- if and (eq $mode "auto") (.Capabilities.APIVersions.Has "security.openshift.io/v1") (eq (int $context.runAsUser) 65534) -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "walnut.name" .) -}}
+{{- $omitsIds = not (dig "spec" "template" "spec" "securityContext" "runAsUser" 0 $installed) -}}
+{{- end -}}
+{{- if $omitsIds -}}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+{{- merge (dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault")) $context | toYaml -}}
 {{- end -}}
 
 {{/* The domain in which each pod has its name. */}}

@@ -1,6 +1,7 @@
 {{/* The template of the pods. */}}
 {{- define "walnut.pod" }}
 {{- $name := include "walnut.name" . }}
+{{- $selector := include "walnut.selector" . | fromYaml }}
 {{- $domain := include "walnut.domain" . }}
 {{- $clientScheme := include "walnut.scheme" (list . "client") }}
 {{- $peerScheme := include "walnut.scheme" (list . "peer") }}
@@ -16,13 +17,14 @@
 {{- if and .Values.tls.extraHosts (not $authorities) }}
 {{- fail "tls.extraHosts needs tls.mutual or tls.authoritiesSecretName" }}
 {{- end }}
-{{- if and (not $backup.url) (or $backup.credentialsSecretName $backup.recipients $backup.identitySecretName) }}
+{{- /* A restore from another cluster's backup needs credentials and the identity, too. */}}
+{{- if and (not $backup.url) (or $backup.recipients (and (not .Values.awaitRestore) (or $backup.credentialsSecretName $backup.identitySecretName))) }}
 {{- fail "backup has credentials or keys, but no url: nothing would be backed up" }}
 {{- end }}
 {{- /* Secrets by their folder in /etc/walnut. They are mounted whole: a file mounted with subPath is never renewed. */}}
 {{- $secrets := dict "authorities" $authorities "client-tls" $clientSecret "peer-tls" $peerSecret "backup-identity" $backup.identitySecretName "root" $auth.rootPasswordSecretName "jwt" $auth.jwt.secretName }}
 metadata:
-  labels: {{- include "walnut.selector" . | nindent 4 }}
+  labels: {{- merge dict $selector (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toYaml | nindent 4 }}
   {{- with .Values.podAnnotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -37,25 +39,31 @@ spec:
   {{ $field }}: {{ toJson . }}
   {{- end }}
   {{- end }}
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets:
+  {{- with concat ((.Values.global).imagePullSecrets | default list) (.Values.image.pullSecrets | default list) }}
+  {{- $references := list }}
+  {{- range . }}
+  {{- $references = append $references (ternary . (dict "name" .) (kindIs "map" .)) }}
+  {{- end }}
+  imagePullSecrets: {{- uniq $references | toYaml | nindent 4 }}
+  {{- end }}
+  securityContext: {{- include "walnut.podSecurityContext" . | nindent 4 }}
+  {{- $ownPods := dict "labelSelector" (dict "matchLabels" $selector) }}
+  {{- $term := merge (dict "topologyKey" "kubernetes.io/hostname") $ownPods }}
+  {{- $isRequired := eq .Values.antiAffinity "required" }}
+  {{- $rule := printf "%sDuringSchedulingIgnoredDuringExecution" (ternary "required" "preferred" $isRequired) }}
+  {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+  {{- $apart := $affinity.podAntiAffinity | default dict }}
+  {{- $_ := set $apart $rule (append (get $apart $rule | default list) (ternary $term (dict "weight" 100 "podAffinityTerm" $term) $isRequired)) }}
+  affinity: {{- set $affinity "podAntiAffinity" $apart | toYaml | nindent 4 }}
+  {{- with .Values.topologySpreadConstraints }}
+  topologySpreadConstraints:
     {{- range . }}
-    - name: {{ quote . }}
+    - {{ ternary . (merge (deepCopy .) $ownPods) (hasKey . "labelSelector") | toJson }}
     {{- end }}
   {{- end }}
-  {{- $fixed := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
-  securityContext: {{- merge $fixed (.Values.podSecurityContext | default dict) | toYaml | nindent 4 }}
-  affinity:
-    podAntiAffinity:
-      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "walnut.selector" . | fromYaml)) }}
-      {{- if eq .Values.antiAffinity "required" }}
-      requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 8 }}
-      {{- else }}
-      preferredDuringSchedulingIgnoredDuringExecution: {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 8 }}
-      {{- end }}
   containers:
     - name: walnut
-      image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+      image: {{ include "walnut.image" . | quote }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       command: [/usr/local/bin/walnut]
       args:
@@ -63,6 +71,9 @@ spec:
         - --data-dir=/var/lib/etcd/data
         - --autopilot
         - --autopilot-members-file=/etc/walnut/members/members
+        {{- if .Values.awaitRestore }}
+        - --initial-cluster-state=existing
+        {{- end }}
         - --listen-client-urls={{ $clientScheme }}://0.0.0.0:2379
         - --advertise-client-urls={{ $clientScheme }}://$(POD_NAME).{{ $domain }}:2379
         - --listen-peer-urls={{ $peerScheme }}://0.0.0.0:2380
@@ -105,11 +116,14 @@ spec:
         {{- if $backup.url }}
         - {{ printf "--backup-url=%s" $backup.url | quote }}
         - {{ printf "--backup-retention=%s" $backup.retention | quote }}
+        {{- with $backup.rehearsalInterval }}
+        - --backup-rehearsal-interval={{ . }}
+        {{- end }}
         {{- end }}
         {{- range $backup.recipients }}
         - {{ printf "--backup-recipient=%s" . | quote }}
         {{- end }}
-        {{- if $backup.identitySecretName }}
+        {{- if and $backup.url $backup.identitySecretName }}
         - --backup-identity-file=/etc/walnut/backup-identity/identity
         {{- end }}
         {{- range .Values.extraArgs }}
@@ -122,6 +136,15 @@ spec:
         {{- if $authorities }}
         # With this, a command in `kubectl exec` connects as root.
         - { name: ETCDCTL_CLUSTER_DIR, value: /etc/walnut/authorities }
+        {{- end }}
+        {{- if $clientSecret }}
+        # For commands in `kubectl exec`. The certificate need not be valid for 127.0.0.1.
+        - { name: ETCDCTL_DEFAULT_ENDPOINTS, value: "https://$(POD_NAME).{{ $domain }}:2379" }
+        - { name: ETCDCTL_DEFAULT_CACERT, value: /etc/walnut/client-tls/ca.crt }
+        {{- if .Values.tls.client.clientCertAuth }}
+        - { name: ETCDCTL_DEFAULT_CERT, value: /etc/walnut/client-tls/tls.crt }
+        - { name: ETCDCTL_DEFAULT_KEY, value: /etc/walnut/client-tls/tls.key }
+        {{- end }}
         {{- end }}
         {{- with .Values.extraEnv }}
         {{- toYaml . | nindent 8 }}

@@ -12,6 +12,10 @@ spec:
       rules: {{- .Files.Get "files/alerts.yaml" | replace "JOB" $job | nindent 8 }}
     {{- if .Values.backup.url }}
     - name: walnut-backup
-      rules: {{- .Files.Get "files/backup-alerts.yaml" | replace "JOB" $job | nindent 8 }}
+      {{- $interval := .Values.backup.rehearsalInterval | default "24h" }}
+      {{- $seconds := mul (regexFind "^[0-9]+" $interval) (get (dict "m" 60 "h" 3600 "d" 86400) (regexFind "[mhd]$" $interval)) }}
+      {{- /* Without rehearsals, no age is too high. */}}
+      {{- $ageMax := mul 2 $seconds | default "+Inf" | toString }}
+      rules: {{- .Files.Get "files/backup-alerts.yaml" | replace "JOB" $job | replace "AGE_MAX" $ageMax | nindent 8 }}
     {{- end }}
 {{- end }}

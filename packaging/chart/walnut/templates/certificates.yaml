@@ -15,7 +15,7 @@ spec:
   # No common name: with client certificates, that would be the name of a user.
   subject:
     organizations: [walnut]
-  {{- if eq $kind "peer" }}
+  {{- if or (eq $kind "peer") $.Values.tls.client.clientCertAuth }}
   usages: [digital signature, server auth, client auth]
   {{- else }}
   usages: [digital signature, server auth]

@@ -1,3 +1,4 @@
+{{- if dig "enabled" true (.Values.podDisruptionBudget | default dict) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -8,3 +9,4 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "walnut.selector" . | nindent 6 }}
+{{- end }}

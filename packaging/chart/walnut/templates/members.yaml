@@ -8,5 +8,8 @@ metadata:
   name: {{ include "walnut.name" . }}-members
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "walnut.labels" . | nindent 4 }}
+  annotations:
+    # Tells the next upgrade which alias these objects belong to.
+    walnut/chart: {{ .Chart.Name | quote }}
 data:
   members: | {{- include "walnut.members" . | trim | nindent 4 }}

@@ -2,12 +2,16 @@
 {{- $selector := include "walnut.selector" . | fromYaml }}
 {{- /* With --reuse-values, a release of an older chart does not have this value. */}}
 {{- $enabled := dig "enabled" "auto" (.Values.networkPolicy | default dict) }}
+{{- $clients := (.Values.networkPolicy).clients }}
+{{- if and $clients (not $enabled) }}
+{{- fail "networkPolicy.clients would have no effect: remove it, or remove networkPolicy.enabled=false" }}
+{{- end }}
 
 {{- /*
 Kubernetes admits what any policy admits, so this policy would open a client port that another one has closed. Once it is installed, it stays,
 because members and clients may depend on it. The policy of a former chart does not count, because the upgrade deletes it.
 */}}
-{{- if eq (toString $enabled) "auto" }}
+{{- if and (eq (toString $enabled) "auto") (not $clients) }}
 {{- $isInstalled := false }}
 {{- $hasOther := false }}
 {{- range (lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace "").items }}
@@ -40,10 +44,18 @@ spec:
             matchLabels: {{- toYaml $selector | nindent 14 }}
       ports:
         - { protocol: TCP, port: 2380 }
+    {{- with $clients }}
+    # Commands in `kubectl exec` connect to the other members, too.
+    - from: {{- append . (dict "podSelector" (dict "matchLabels" $selector)) | toYaml | nindent 8 }}
+      ports:
+        - { protocol: TCP, port: 2379 }
+    {{- end }}
     # All other ports stay open, also those of injected sidecars. A network plugin that ignores endPort still admits 2379 and 2381.
     - ports:
         - { protocol: TCP, port: 1, endPort: 2378 }
+        {{- if not $clients }}
         - { protocol: TCP, port: 2379 }
+        {{- end }}
         - { protocol: TCP, port: 2381, endPort: 65535 }
         - { protocol: UDP }
         - { protocol: SCTP }

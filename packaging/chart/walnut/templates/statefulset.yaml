@@ -29,7 +29,7 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
+        {{- with include "walnut.storageClass" . }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
@@ -37,6 +37,9 @@ spec:
             storage: {{ .Values.storage.size }}
 {{- end }}
 
+{{- include "walnut.checkKnownValues" . }}
+{{- include "walnut.checkBitnamiValues" . }}
+{{- include "walnut.checkDistinct" . }}
 {{- $statefulSet := include "walnut.statefulSet" . }}
 {{- include "walnut.checkUpgrade" (list . (fromYaml $statefulSet)) }}
 {{- $statefulSet }}

@@ -1,0 +1,113 @@
+/** The chart as a dependency of another chart. Part of `chart.ts`. */
+import assert from "node:assert/strict";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test, { type TestContext } from "node:test";
+import { parse } from "yaml";
+import { PROJECT } from "../support/binaries.js";
+import type { ControlPlane } from "../support/control-plane.js";
+import { CHART, mustFind, render } from "./helm.js";
+
+/** Writes a chart that has `chart` under each alias, and returns its folder. */
+function makeParent(t: TestContext, aliases: readonly string[], chart = CHART): string {
+  const folder = mkdtempSync(join(tmpdir(), "walnut-parent-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  cpSync(chart, join(folder, "charts/dependency"), { recursive: true });
+  const dependencies = aliases.map((alias) => ({ name: "walnut", alias, version: "*" }));
+  writeFileSync(
+    join(folder, "Chart.yaml"),
+    JSON.stringify({ apiVersion: "v2", name: "parent", version: "1.0.0", dependencies }),
+  );
+  return folder;
+}
+
+test("two aliases give two clusters, which may share no name or selector", async (t) => {
+  const parent = makeParent(t, ["etcd", "events"]);
+  const manifests = await render({ etcd: { prefix: "/shop" }, global: { storageClass: "fast" } }, [], parent);
+  for (const alias of ["etcd", "events"]) {
+    const labels = { "app.kubernetes.io/name": alias, "app.kubernetes.io/instance": "walnut" };
+    assert.deepEqual(mustFind(manifests, "Service", `walnut-${alias}`).spec.selector, labels);
+    const [claim] = mustFind(manifests, "StatefulSet", `walnut-${alias}`).spec.volumeClaimTemplates;
+    assert.equal(claim!.spec.storageClassName, "fast");
+  }
+  await assert.rejects(render({ events: { nameOverride: "etcd" } }, [], parent), /both have the name walnut-etcd/);
+  const named = { etcd: { fullnameOverride: "a" }, events: { fullnameOverride: "b" } };
+  await assert.rejects(render(named, [], parent), /both have the selector/);
+});
+
+test("a value for Bitnami's chart that protects the data is not ignored", async (t) => {
+  const parent = makeParent(t, ["etcd"]);
+  const cases: [bitnami: object, error: RegExp, own: object][] = [
+    [{ replicaCount: 5 }, /give replicas the same/, { replicas: 5 }],
+    [{ persistence: { size: "2Gi" } }, /give storage.size the same/, { storage: { size: "2Gi" } }],
+    [
+      { auth: { rbac: { create: true } } },
+      /set auth.rootPassword/,
+      { auth: { rbac: { create: true }, rootPasswordSecretName: "root" } },
+    ],
+    [{ auth: { tls: { enabled: true } } }, /set tls.client/, { tls: { client: { secretName: "client" } } }],
+    [{ startFromSnapshot: { enabled: true } }, /set awaitRestore/, { awaitRestore: true }],
+    [{ extraEnvVars: [{ name: "ETCD_MAX_TXN_OPS" }] }, /sets ETCD_MAX_TXN_OPS/, { extraArgs: ["--max-txn-ops=9"] }],
+  ];
+  for (const [bitnami, error, own] of cases) {
+    await assert.rejects(render({ etcd: bitnami }, [], parent), error);
+    mustFind(await render({ etcd: { ...bitnami, ...own } }, [], parent), "StatefulSet", "walnut-etcd");
+  }
+});
+
+test("each recipe of the manual gives the Services that the parents address", async (t) => {
+  const page = readFileSync(join(PROJECT, "docs/how-to/chart-as-dependency.md"), "utf8");
+  const recipes = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, text]) => parse(text!) as object);
+  assert.equal(recipes.length, 3);
+  for (const recipe of recipes) {
+    const manifests = await render(recipe, [], makeParent(t, ["etcd"]));
+    for (const name of ["walnut-etcd", "walnut-etcd-headless"]) mustFind(manifests, "Service", name);
+  }
+});
+
+/** The subtests that need an API server. */
+export async function testUpgradesOfParents(
+  t: TestContext,
+  plane: ControlPlane,
+  install: (release: string, values: object, chart: string) => Promise<void>,
+): Promise<void> {
+  const namesOf = (kind: string, release: string): Promise<string> =>
+    plane.kubectl(["get", kind, `-l=app.kubernetes.io/instance=${release}`, "-o=jsonpath={.items[*].metadata.name}"]);
+  const parent = makeParent(t, ["store"]);
+
+  await t.test("keeps the StatefulSet and the Secrets of a former dependency", async () => {
+    await install("etcd", {}, makeParent(t, [], join(PROJECT, "test/chart/pods/etcd-chart")));
+    await assert.rejects(install("etcd", {}, parent), /set store.fullnameOverride to etcd and store.selectorLabels/);
+    const selectorLabels = Object.fromEntries(
+      ["name", "instance", "component"].map((key) => [`app.kubernetes.io/${key}`, "etcd"]),
+    );
+    const takeOver = (rootPasswordSecretName: string): Promise<void> =>
+      install(
+        "etcd",
+        { store: { fullnameOverride: "etcd", selectorLabels, auth: { rootPasswordSecretName } } },
+        parent,
+      );
+    await plane.kubectl(["set", "env", "statefulset/etcd", "ETCD_ROOT_PASSWORD=sesame"]);
+    await assert.rejects(takeOver(""), /etcd has a root password/);
+    await assert.rejects(takeOver("etcd"), /need the Secret etcd, which the upgrade deletes/);
+    await plane.kubectl(["set", "env", "statefulset/etcd", "ETCD_ROOT_PASSWORD-"]);
+    await takeOver("copy");
+    assert.equal(await namesOf("statefulsets", "etcd"), "etcd");
+  });
+
+  await t.test("keeps the names and the storage class that chart 0.1.0 gave a dependency", async () => {
+    // That chart ignored the alias and the global class, and did not write this annotation.
+    await install("old", { store: { nameOverride: "walnut" } }, parent);
+    await plane.kubectl(["annotate", "configmap", "old-walnut-members", "walnut/chart-"]);
+    await install("old", { global: { storageClass: "fast" } }, parent);
+    assert.equal(await namesOf("statefulsets", "old"), "old-walnut");
+
+    await plane.until("old has volumes", async () => (await namesOf("pvc", "old")) !== "");
+    await plane.kubectl(["delete", "statefulset/old-walnut", "configmap/old-walnut-members"]);
+    await install("old", { store: { replicas: 3 } }, parent); // without any value, Helm would repeat the last ones
+    await assert.rejects(install("old", {}, makeParent(t, ["renamed"])), /old-renamed would start without its data/);
+    await install("old", { events: { otherStatefulSets: ["old-walnut"] } }, makeParent(t, ["store", "events"]));
+    assert.equal(await namesOf("statefulsets", "old"), "old-events old-walnut");
+  });
+}

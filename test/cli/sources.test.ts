@@ -102,6 +102,8 @@ function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp):
 
 const UNCONFIRMED = prints(/data ends at entry \d+/, /Nothing was changed/, 2);
 const NO_MEMBER = fails(/(has no member's data|is a URL, not a path): name the --data-dir/);
+/** The source is accepted, and the command goes on to look for the member. */
+const NO_VACANCY = prints(/^$/, /no member waits for a restore/, 1);
 const ORDER: Row = {
   words: "SOURCE",
   directory: UNCONFIRMED,
@@ -214,6 +216,17 @@ const TABLE: Readonly<Record<string, Row>> = {
     missing: fails(/ARCHIVE_NOT_FOUND/),
   },
   "autopilot continue": ORDER,
+  "autopilot restore": {
+    words: "NEW SOURCE --wait 0",
+    directory: refuses(DIRECTORY, "a snapshot file", "walnut recover \\S+ --to end"),
+    db: NO_VACANCY,
+    snapshot: NO_VACANCY,
+    archive: refuses(ARCHIVE, "a snapshot file", "walnut recover \\S+ --to end"),
+    backup: NO_VACANCY,
+    server: refuses(URL, "a snapshot file", "walnut snapshot save"),
+    empty: fails(/there is no file/),
+    missing: fails(/there is no file/),
+  },
   "autopilot set-aside": ORDER,
   "wal repair": readsLog("SOURCE", prints(/ends correctly at byte \d+: nothing was changed/)),
   migrate: readsMember("--data-dir SOURCE --target-version 3.5", prints(/^$/, /\/data is 3\.5 already/), NOT_THERE),

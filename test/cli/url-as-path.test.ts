@@ -38,6 +38,7 @@ const WORDS: Readonly<Record<string, string>> = {
   "authority add": "--cluster-dir PATH",
   "authority switch": "--cluster-dir PATH",
   "authority remove": "--cluster-dir PATH",
+  "autopilot restore": "PATH PATH",
   certificate: "shop",
   init: "PATH m1=10.0.0.1",
   "db salvage": "PATH --output PATH",

@@ -30,6 +30,7 @@ export async function restoreIntoMember(
   source: string,
   flags: SourceFlags & { readonly wait: number },
 ): Promise<void> {
+  const file = source === "-" || isBackupUrl(source) ? undefined : await mustFindSnapshot(platform, source);
   await awaitDataDir(platform, dataDir, flags.wait * 1000);
   await withFolderBeside(layoutOf(dataDir).memberDir, async (folder) => {
     const { id, name, peerUrls, walDir, emulate } = await awaitVacancy(platform, dataDir, flags.wait * 1000);
@@ -48,11 +49,20 @@ export async function restoreIntoMember(
       };
       const lines = isBackupUrl(source)
         ? (await restoreStateAt(source, options, flags)).lines
-        : await restoreFile(platform, source === "-" ? await saveInput(folder) : source, options);
+        : await restoreFile(platform, file ?? (await saveInput(folder)), options);
       await fillVacancy(platform, dataDir, options);
       print(...lines, `${name} has taken the data, and the other members now join it`);
     });
   });
+}
+
+async function mustFindSnapshot({ disk }: Platform, given: string): Promise<string> {
+  const path = await findSnapshotFile(disk, given);
+  if ((await disk.stat(path))?.kind === "file") return path;
+  throw new RestoreError(
+    "RESTORE_SNAPSHOT_MISSING",
+    `there is no file ${given} on this machine: to read a snapshot from standard input, give - as the source`,
+  );
 }
 
 function checkUser(uid: number): void {
@@ -80,10 +90,9 @@ async function saveInput(folder: string): Promise<string> {
 
 async function restoreFile(
   platform: Platform,
-  path: string,
+  snapshot: string,
   options: Omit<RestoreOptions, "snapshot">,
 ): Promise<string[]> {
-  const snapshot = await findSnapshotFile(platform.disk, path);
   await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot });
   return [`restored the snapshot; its revision is raised by ${options.bumpRevision}, and marked as compacted`];
 }

@@ -5,6 +5,7 @@ import { isBackupUrl, urlAsPathFault } from "../../base/url-as-path.js";
 import type { OrderKind } from "../../autopilot/index.js";
 import { maybeDataDirAround } from "../../storage/data-directory/index.js";
 import { addCommand, type OfflineContext, type RegisterCommands } from "./offline-command.js";
+import { rejectUrl } from "./path-flags.js";
 import { note, print } from "./print.js";
 import { addSourceFlags, type SourceFlags } from "./restore-flags.js";
 
@@ -36,10 +37,9 @@ export const registerAutopilot: RegisterCommands = (program, context) => {
       RESTORE_WAIT_SECONDS,
     );
   addSourceFlags(restore).action(async (path: string, source: string, flags: SourceFlags & { wait: number }) => {
-    const fault = urlAsPathFault(path, "name the --data-dir first, and then the source");
-    if (fault !== undefined) restore.error(fault);
+    rejectUrl(restore, "<dir>", path);
     if (!isBackupUrl(source) && (flags.to ?? flags.timeline) !== undefined)
-      restore.error("--to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first");
+      restore.error("error: --to and --timeline need the URL of a backup: for a file, use `walnut recover --to` first");
     const { restoreIntoMember } = await import("./autopilot-restore.js");
     await restoreIntoMember(context.platform, resolve(path), source, flags);
   });

@@ -9,6 +9,9 @@ import { PROJECT } from "../support/binaries.js";
 import type { ControlPlane } from "../support/control-plane.js";
 import { CHART, mustFind, render } from "./helm.js";
 
+/** Each real parent keeps values of its own under the alias. */
+const OF_PARENT = ["--set=etcd.prefix=/shop"];
+
 /** Writes a chart that has `chart` under each alias, and returns its folder. */
 function makeParent(t: TestContext, aliases: readonly string[], chart = CHART): string {
   const folder = mkdtempSync(join(tmpdir(), "walnut-parent-"));
@@ -31,9 +34,19 @@ test("two aliases give two clusters, which may share no name or selector", async
     const [claim] = mustFind(manifests, "StatefulSet", `walnut-${alias}`).spec.volumeClaimTemplates;
     assert.equal(claim!.spec.storageClassName, "fast");
   }
-  await assert.rejects(render({ events: { nameOverride: "etcd" } }, [], parent), /both have the name walnut-etcd/);
+  await assert.rejects(
+    render({ events: { nameOverride: "etcd" } }, OF_PARENT, parent),
+    /both have the name walnut-etcd/,
+  );
   const named = { etcd: { fullnameOverride: "a" }, events: { fullnameOverride: "b" } };
   await assert.rejects(render(named, [], parent), /both have the selector/);
+});
+
+test("without a cluster, the chart does not guess the name of what chart 0.1.0 may have installed", async (t) => {
+  const parent = makeParent(t, ["etcd"]);
+  await assert.rejects(render({}, [], parent), /set etcd.nameOverride to walnut if .* and otherwise to etcd/);
+  mustFind(await render({ etcd: { nameOverride: "walnut" } }, [], parent), "StatefulSet", "walnut");
+  mustFind(await render({}, [], makeParent(t, ["etcd", "events"])), "StatefulSet", "walnut-etcd");
 });
 
 test("a value for Bitnami's chart that protects the data is not ignored", async (t) => {
@@ -51,8 +64,8 @@ test("a value for Bitnami's chart that protects the data is not ignored", async 
     [{ extraEnvVars: [{ name: "ETCD_MAX_TXN_OPS" }] }, /sets ETCD_MAX_TXN_OPS/, { extraArgs: ["--max-txn-ops=9"] }],
   ];
   for (const [bitnami, error, own] of cases) {
-    await assert.rejects(render({ etcd: bitnami }, [], parent), error);
-    mustFind(await render({ etcd: { ...bitnami, ...own } }, [], parent), "StatefulSet", "walnut-etcd");
+    await assert.rejects(render({ etcd: bitnami }, OF_PARENT, parent), error);
+    mustFind(await render({ etcd: { ...bitnami, ...own } }, OF_PARENT, parent), "StatefulSet", "walnut-etcd");
   }
 });
 
@@ -61,7 +74,7 @@ test("each recipe of the manual gives the Services that the parents address", as
   const recipes = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, text]) => parse(text!) as object);
   assert.equal(recipes.length, 3);
   for (const recipe of recipes) {
-    const manifests = await render(recipe, [], makeParent(t, ["etcd"]));
+    const manifests = await render(recipe, OF_PARENT, makeParent(t, ["etcd"]));
     for (const name of ["walnut-etcd", "walnut-etcd-headless"]) mustFind(manifests, "Service", name);
   }
 });

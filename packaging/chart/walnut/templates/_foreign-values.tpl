@@ -1,16 +1,21 @@
 {{/* A parent chart keeps values of its own under the alias, so the schema must admit any key. A release without a parent has no such values. */}}
 {{- define "walnut.checkKnownValues" -}}
+{{- with and .Chart.IsRoot (include "walnut.foreignValue" .) -}}
+{{- fail (printf "value '%s' not allowed: `helm show values` lists the values of this chart" .) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The first key of the values that this chart does not have; empty if there is none. */}}
+{{- define "walnut.foreignValue" -}}
 {{- $known := list
   "global" "enabled" "image" "replicas" "clusterDomain" "storage" "resources" "service" "networkPolicy" "podDisruptionBudget" "tls" "auth"
   "backup" "awaitRestore" "podMonitor" "alerts" "dashboard" "nameOverride" "fullnameOverride" "selectorLabels" "otherStatefulSets"
   "antiAffinity" "affinity" "topologySpreadConstraints" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" "commonLabels"
   "podLabels" "podAnnotations" "podSecurityContext" "openShift" "extraArgs" "extraEnv" "extraVolumes" "extraVolumeMounts"
 -}}
-{{- range $key, $_ := .Values -}}
-{{- if and $.Chart.IsRoot (not (has $key $known)) -}}
-{{- fail (printf "value '%s' not allowed: `helm show values` lists the values of this chart" $key) -}}
-{{- end -}}
-{{- end -}}
+{{- $foreign := keys .Values | sortAlpha -}}
+{{- range $known }}{{ $foreign = without $foreign . }}{{ end -}}
+{{- first $foreign | default "" -}}
 {{- end -}}
 
 {{/* A parent still has its values for Bitnami's chart. They have no effect, so those that protect the data must agree with the values that do. */}}

@@ -27,10 +27,24 @@ its installations, and with fullnameOverride, which needs no cluster to ask. The
 {{- $name = "walnut" -}}
 {{- else if include "walnut.isInstalledWithoutAlias" (list . $name) -}}
 {{- $name = "walnut" -}}
+{{- else -}}
+{{- include "walnut.checkAliasIsNew" (list . $name) -}}
 {{- end -}}
 {{- $_ := set .Release $key $name -}}
 {{- end -}}
 {{- get .Release $key -}}
+{{- end -}}
+
+{{/*
+Takes the root and the alias. Without a cluster to ask, a guess could move an installation of chart 0.1.0 to empty volumes. That chart accepted
+no value of a parent, and could not name two clusters.
+*/}}
+{{- define "walnut.checkAliasIsNew" -}}
+{{- $root := first . -}}
+{{- $isNew := or (include "walnut.foreignValue" $root) (gt (int (get $root.Release "walnut/aliases")) 1) -}}
+{{- if not (or $isNew (lookup "v1" "PersistentVolumeClaim" $root.Release.Namespace "")) -}}
+{{- fail (printf "without a cluster, the chart cannot tell which volumes this release has: set %s.nameOverride to walnut if it was first installed with chart 0.1.0, and otherwise to %s" $root.Chart.Name (last .)) -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Takes the root and the alias. The list of members outlasts a deleted StatefulSet, and the volumes outlast an uninstall. */}}

@@ -137,6 +137,7 @@ export class PilotedServer {
     const member = await this.#surroundings.startMember(platform, options, undefined, {
       ...hooks,
       initialRootPassword,
+      settingWarnings: control.settingWarnings,
       ...(onWaiting === undefined ? {} : { onWaiting }),
       onBooted: async (booted) => {
         control.checkMember?.(booted);

@@ -10,4 +10,6 @@ export * from "./commands.js";
 export * from "./compare.js";
 export * from "./flags.js";
 export * from "./gates.js";
+export * from "./patches.js";
 export * from "./server.js";
+export * from "./switch-warnings.js";

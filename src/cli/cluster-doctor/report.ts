@@ -7,11 +7,11 @@ import {
   backupOf,
   type ClusterFacts,
   type ClusterReport,
-  type Finding,
   isKnown,
   type MemberFacts,
   type Severity,
 } from "../../tools/cluster-doctor/index.js";
+import type { Problem, Step } from "../../tools/cluster-doctor/finding.js";
 import { counted } from "../offline/print.js";
 import { wrapped } from "../wrapped-text.js";
 import { autopilotSections } from "./autopilot-lines.js";
@@ -48,19 +48,28 @@ export function reportJson(facts: ClusterFacts, { verdict, checks, findings }: C
 export function reportText(facts: ClusterFacts, report: ClusterReport, { width, hint }: TextOptions): string[] {
   const hasCommands = report.findings.some(({ steps }) => steps.some(({ commands }) => commands.length > 0));
   const heading = ["member", "ID", "endpoint", "role", "version", "applied", "db"];
-  const parts = [
+  return joinParts([
     [`Cluster ${facts.clusterId ?? `at ${facts.endpoints.join(", ")}`}`],
     facts.members.length === 0 ? [] : columns([heading, ...facts.members.map(memberRow)]),
-    columns(report.checks.map(({ check, result, seen }) => [check, result === "healthy" ? "ok" : result, seen])),
+    checkLines(report.checks),
     ...autopilotSections(facts.autopilot).map(({ title, rows }) => [
       title,
       ...rows.flatMap((row) => paragraph("  - ", row, width)),
     ]),
     ...report.findings.map((finding) => findingLines(finding, width)),
     hasCommands && hint !== undefined ? [hint] : [],
-    gapLines(report, width),
+    gapLines(report.checks, width),
     [conclusion(report)],
-  ];
+  ]);
+}
+
+/** A table with a row for each check. */
+export function checkLines(checks: ClusterReport<string>["checks"]): string[] {
+  return columns(checks.map(({ check, result, seen }) => [check, result === "healthy" ? "ok" : result, seen]));
+}
+
+/** Puts an empty line between the parts that have lines. */
+export function joinParts(parts: readonly string[][]): string[] {
   return parts.filter((lines) => lines.length > 0).flatMap((lines, i) => (i === 0 ? lines : ["", ...lines]));
 }
 
@@ -83,23 +92,26 @@ function columns(rows: readonly (readonly string[])[]): string[] {
   return columnsTable(rows.map((row) => row.map(escapeLine))).map((line) => line.trimEnd());
 }
 
-function findingLines({ severity, summary, steps }: Finding, width: number): string[] {
-  return [
-    ...paragraph("", `${SEVERITIES[severity]}: ${summary}`, width),
-    ...steps.flatMap(({ title, loses, template = [], commands: exact }, i) => {
-      const commands = [...template, ...exact];
-      const start = steps.length === 1 ? "  " : `  ${i + 1}. `;
-      const text = `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`;
-      return [
-        ...paragraph(start, text, width),
-        ...commands.map((command) => `${" ".repeat(start.length + 2)}${command}`),
-      ];
-    }),
-  ];
+/** A finding with its steps. */
+export function findingLines({ severity, summary, steps }: Problem, width: number): string[] {
+  return [...paragraph("", `${SEVERITIES[severity]}: ${summary}`, width), ...stepLines(steps, width)];
+}
+
+/** Steps with their commands, numbered if there are several. */
+export function stepLines(steps: readonly Step[], width: number): string[] {
+  return steps.flatMap(({ title, loses, template = [], commands: exact }, i) => {
+    const commands = [...template, ...exact];
+    const start = steps.length === 1 ? "  " : `  ${i + 1}. `;
+    const text = `${title}${loses === null ? "" : ` (loses ${loses})`}${commands.length === 0 ? "." : ":"}`;
+    return [
+      ...paragraph(start, text, width),
+      ...commands.map((command) => `${" ".repeat(start.length + 2)}${command}`),
+    ];
+  });
 }
 
 /** One line for each reason, since a member that does not answer is missing from most checks. */
-function gapLines({ checks }: ClusterReport, width: number): string[] {
+export function gapLines(checks: ClusterReport<string>["checks"], width: number): string[] {
   const reasons = [...new Set(checks.flatMap(({ notChecked }) => notChecked))];
   const lines = reasons.flatMap((reason) => {
     const names = checks.filter(({ notChecked }) => notChecked.includes(reason)).map(({ check }) => check);
@@ -111,10 +123,15 @@ function gapLines({ checks }: ClusterReport, width: number): string[] {
 function conclusion({ verdict, findings }: ClusterReport): string {
   if (verdict === "healthy") return "Healthy.";
   if (verdict === "incomplete") return "No problem was found, but not everything could be checked.";
+  return `Not healthy: ${problemCounts(findings)}.`;
+}
+
+/** For example `1 critical problem, 2 warnings`. */
+export function problemCounts(findings: readonly Problem[]): string {
   const count = (level: Severity): number => findings.filter(({ severity }) => severity === level).length;
   const critical = count("critical") === 0 ? [] : [counted(count("critical"), "critical problem")];
   const warnings = count("warning") === 0 ? [] : [counted(count("warning"), "warning")];
-  return `Not healthy: ${[...critical, ...warnings].join(", ")}.`;
+  return [...critical, ...warnings].join(", ");
 }
 
 /** A line break in a member's name or in a server's error must not begin a line that looks like a command. */

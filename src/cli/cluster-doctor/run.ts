@@ -6,9 +6,15 @@ import { globalsOf, withClientErrors } from "../offline/client-flags.js";
 import { print } from "../offline/print.js";
 import { connectionOf, parseEndpoints } from "./connection.js";
 import type { ClusterFlags } from "./flags.js";
-import { reportJson, reportText } from "./report.js";
+import { reportJson, reportText, type TextOptions } from "./report.js";
 
-const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = { healthy: 0, incomplete: 2, warning: 3, critical: 4 };
+/** The exit code for each verdict. */
+export const EXIT_CODES: Readonly<Record<ClusterVerdict, number>> = {
+  healthy: 0,
+  incomplete: 2,
+  warning: 3,
+  critical: 4,
+};
 const EXIT_FAILED = 1;
 
 type Flags = Readonly<Record<string, unknown>>;
@@ -20,11 +26,16 @@ export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
     const { client } = await globalsOf({ ...flags, endpoints: undefined });
     const facts = await gatherFacts({ ...client, endpoints }, flags.skip);
     const report = judgeCluster(facts, connectionOf({ ...flags }));
-    const width = process.stdout.isTTY && process.stdout.columns > 0 ? process.stdout.columns : Infinity;
     if (flags.json) print(JSON.stringify(reportJson(facts, report)));
-    else print(...reportText(facts, report, { width, hint: secretHint({ ...flags }) }));
+    else print(...reportText(facts, report, textOptions({ ...flags })));
     return EXIT_CODES[report.verdict];
   });
+}
+
+/** How to print a report on this terminal, for this command line. */
+export function textOptions(given: Flags): TextOptions {
+  const width = process.stdout.isTTY && process.stdout.columns > 0 ? process.stdout.columns : Infinity;
+  return { width, hint: secretHint(given) };
 }
 
 /** How the commands get a secret that was on the command line. */

@@ -54,6 +54,11 @@ function warningOfIgnored(given: GivenFlags, name: FlagName, usual?: string): Wa
   return reason === undefined ? [] : [noEffect(name, value, reason)];
 }
 
+/** Whether a warning says that a setting is ignored. Its fields are then `name` and `reason`. */
+export function isOfIgnoredSetting({ message }: Warning): boolean {
+  return message === "setting has no effect";
+}
+
 function noEffect(name: FlagName, value: string, reason: string): Warning {
   return { message: "setting has no effect", fields: { name, value: shownValue(name, value), reason } };
 }

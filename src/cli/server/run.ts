@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { describeError } from "../../base/errors.js";
 import type { MemberServer } from "../../host/index.js";
-import { SERVERS } from "../../base/versions/index.js";
+import { SERVERS, type SwitchWarning } from "../../base/versions/index.js";
 import type { Log } from "../../base/platform/log.js";
 import { nodeLog } from "../../base/platform/node/log.js";
 import { layoutOf } from "../../storage/data-directory/layout.js";
@@ -22,7 +22,7 @@ import { Reporter } from "./reporter.js";
 import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 import { tuneAfterStart, tuneBeforeStart } from "./tuning.js";
-import { warningsOfVersion } from "./ignored-settings.js";
+import { isOfIgnoredSetting, warningsOfVersion } from "./ignored-settings.js";
 
 /** Starts a member and returns when it serves clients. The process runs until a signal or a failure ends it. */
 export async function runServer(commandLine: CommandLine): Promise<void> {
@@ -90,6 +90,10 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const memory = memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, log);
   if (!existsSync(layoutOf(directories.dataDir).dbPath))
     await (await import("./nearby-files.js")).warnOfNearbyFiles(directories.dataDir, log);
+  const settingWarnings = (): SwitchWarning[] => [
+    ...(warnings.some(isOfIgnoredSetting) ? (["setting-ignored"] as const) : []),
+    ...(memory?.hasWarned === true ? (["memory-too-small"] as const) : []),
+  ];
   const bar = new BootProgressBar(reporter.textStream("stderr"));
   log.beforeEachLine(() => bar.close());
   let walnut: MemberServer;
@@ -129,7 +133,11 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
           else endAfterFailure(reporter, error);
         },
       },
-      { checkMember: (booted) => clusterDir?.rejectHttpCluster(booted, given, dataDir), initialRootPassword },
+      {
+        checkMember: (booted) => clusterDir?.rejectHttpCluster(booted, given, dataDir),
+        initialRootPassword,
+        settingWarnings,
+      },
     );
     walnut = await starting;
   } finally {

@@ -21,6 +21,7 @@ import type { Metrics } from "../member/metrics.js";
 import type { AnswerBehaviour } from "../../base/versions/index.js";
 import { ACCESS_CONTROL_DEFAULTS, type AccessControl, createGate } from "./access-control.js";
 import { type ClientError, clientErrorIn } from "./errors.js";
+import { FormerClients } from "./former-clients.js";
 import { createHttpTable, createMetricsTable, type HttpDependencies, onlyGet } from "./http.js";
 import { answersOf } from "./request-handling.js";
 import { createHandlers } from "./services.js";
@@ -169,11 +170,16 @@ function httpServer(
   for (const [path, page] of dependencies.moreEndpoints ?? []) table.set(path, pageOn(dependencies, page));
   if (usage !== undefined)
     table.set(USAGE_PATH, onlyGet(pageOn(dependencies, (request, isStranger) => usage.answer(request, isStranger))));
+  const gate = createGate(options, () => gateway !== undefined && member.access.usesCommonNames());
+  const formerClients = new FormerClients(dependencies);
   return new HttpServer(
     {
       bodyBytesMax: bytesMax,
       redirectStatus: () => answers().redirectStatus,
-      gate: createGate(options, () => gateway !== undefined && member.access.usesCommonNames()),
+      gate: (request) => {
+        formerClients.observe(request);
+        return gate(request);
+      },
       ...(sockets === undefined ? {} : { upgrade: (upgrade) => sockets.accept(upgrade) }),
     },
     { clock, table: { get: (path) => table.get(path) ?? gateway?.get(path) } },

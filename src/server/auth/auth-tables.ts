@@ -70,7 +70,7 @@ export class AuthTables {
     this.#table = table;
     this.#tokens = tokens;
     this.#log = log;
-    this.#isEnabled = table.get(AUTH_BUCKET, ENABLED_KEY)?.[0] === 1;
+    this.#isEnabled = isAuthEnabledIn(table);
     this.#revision = this.#storedRevision();
     // The tables of a leader's snapshot may have other users or passwords for the names whose tokens are known here.
     tokens.disable();
@@ -389,4 +389,9 @@ function userMissing(): AuthError {
 
 function mustKeepRoot(detail: string): AuthError {
   return new AuthError("AUTH_MANAGEMENT_INVALID", `${detail} while authentication is enabled`);
+}
+
+/** Whether a database has authentication enabled. */
+export function isAuthEnabledIn(table: Pick<BucketTable, "get">): boolean {
+  return table.get(AUTH_BUCKET, ENABLED_KEY)?.[0] === 1;
 }

@@ -6,6 +6,7 @@
  * committed. After a failure (a failed sync, a violated invariant) nothing more is acknowledged, written or synced: pending requests
  * are rejected, and `onFailure` is called once. Then the process should exit; the next start recovers from the disk.
  */
+import { SWITCH_WARNINGS, type SwitchWarning } from "../../base/versions/index.js";
 import type { Credentials } from "../auth/index.js";
 import { CodedError, describeError, invariant } from "../../base/errors.js";
 import { PURGE_INTERVAL_MS } from "../../base/limits.js";
@@ -70,6 +71,8 @@ export interface StartControl {
   readonly onWaiting?: (view: ClusterView) => void;
   /** If the cluster has never had authentication, the start enables it, with this password for root. It is no option, so nothing stores or logs it. */
   readonly initialRootPassword?: string | undefined;
+  /** What the process has logged about its settings so far, for the metrics. */
+  readonly settingWarnings?: (() => readonly SwitchWarning[]) | undefined;
 }
 
 export interface MemberHooks extends StartControl {
@@ -235,7 +238,11 @@ export class Member implements MemberServices, FailureHandler {
     this.ownVersion.onDatabase(current.tables.backend);
     metrics.set("etcd_server_id", 1, { server_id: memberIdText(this.memberId) });
     metrics.set("etcd_server_quota_backend_bytes", current.quotaBytes ?? 0);
-    metrics.beforeScrape(stateMetrics(metrics, () => this.#stateNow()));
+    const refreshState = stateMetrics(metrics, () => this.#stateNow());
+    metrics.beforeScrape(() => {
+      refreshState();
+      for (const code of hooks.settingWarnings?.() ?? []) metrics.set("walnut_switch_warning", 1, { code });
+    });
     await this.#context.hooks.onBooted?.(this);
     if (options.initialCorruptCheck) await corruption.checkAtStart();
     links.connect(messages, booted.joined);
@@ -258,7 +265,16 @@ export class Member implements MemberServices, FailureHandler {
     await started;
     if (lifecycle.hasFailed) throw lifecycle.failure;
     hooks.signal?.throwIfAborted();
+    this.#warnOfV2Keys();
     if (hooks.initialRootPassword !== undefined) await this.#setUpAuth(hooks.initialRootPassword);
+  }
+
+  #warnOfV2Keys(): void {
+    const { booted, platform, metrics } = this.#context;
+    if (booted.snapshotData.v2Paths().length === 0) return;
+    const { message, advice } = SWITCH_WARNINGS["v2-keys"];
+    platform.log.warn(message, { advice });
+    metrics.set("walnut_switch_warning", 1, { code: "v2-keys" });
   }
 
   async #setUpAuth(rootPassword: string): Promise<void> {

@@ -44,6 +44,11 @@ export const METRICS = {
   etcd_server_proposals_pending: { kind: "gauge", help: "Proposals that wait to be applied." },
   etcd_server_proposals_failed_total: { kind: "counter", help: "Proposals that failed." },
   walnut_proposals_repeated_total: { kind: "counter", help: "Proposals that were lost with a leader, and made again." },
+  walnut_switch_warning: {
+    kind: "gauge",
+    help: "1 if the member has warned of something that worked with etcd.",
+    labels: ["code"],
+  },
   walnut_replication_stuck_seconds: {
     kind: "gauge",
     help: "How long this leader's entries have not reached members that answer its heartbeats.",

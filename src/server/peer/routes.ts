@@ -12,6 +12,7 @@ import { concatBytes } from "../../base/bytes.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import { PEER_REQUESTS_BYTES_MAX, SNAPSHOTS_RECEIVED_MAX } from "../../base/limits.js";
 import { textFromUtf8 } from "../../base/text.js";
+import { maybeUpgradeForAuth } from "../../base/versions/index.js";
 import { type ResponseStream, type HttpAnswer, type HttpRequest, plainAnswer } from "../../net/http/index.js";
 import { type StreamedAnswer } from "../../net/http/index.js";
 import { memberIdText } from "../../storage/membership/index.js";
@@ -28,6 +29,7 @@ import {
   peerUrlsOf,
   receiverOf,
   senderOf,
+  SERVER_VERSION_HEADER,
   incompatibilityReason,
 } from "./headers.js";
 import {
@@ -78,6 +80,8 @@ class NegativeAnswer extends RejectedRequest {}
 export class Routes {
   readonly #context: TransportContext;
   readonly #inbound: InboundPeers;
+  /** The members whose version was warned of. */
+  readonly #olderMembers = new Set<bigint>();
   /** Size of the messages that are currently being read. */
   #pendingBytes = 0;
   #snapshots = 0;
@@ -177,8 +181,21 @@ export class Routes {
     if (receiverOf(request) !== memberIdText(this.#context.local.memberId)) {
       throw new RejectedRequest(412, "to field mismatch");
     }
+    this.#warnIfOlder(from, request.header(SERVER_VERSION_HEADER) ?? "");
     const name = kind === "msgapp" ? "append" : "message";
     return { status: 200, begin: (stream) => this.#inbound.attachStream(from, name, stream) };
+  }
+
+  /** Also while authentication is disabled, because it can be enabled at any time. */
+  #warnIfOlder(id: bigint, release: string): void {
+    const upgrade = maybeUpgradeForAuth(release);
+    if (upgrade === undefined || this.#olderMembers.has(id)) return;
+    this.#olderMembers.add(id);
+    this.#context.log.warn("a member runs an older etcd; if authentication is enabled, the members' data can diverge", {
+      "remote-peer-id": memberIdText(id),
+      "remote-version": release,
+      advice: `upgrade that member to etcd ${upgrade} or a later patch, or switch it to Walnut`,
+    });
   }
 
   async #message(request: HttpRequest, headers: AnswerHeaders): Promise<HttpAnswer> {

@@ -37,6 +37,20 @@ export class ClusterView {
     return this.answering.filter(({ isLearner }) => !isLearner);
   }
 
+  /** Those that answer, and are not known to be Walnut. */
+  get etcdMembers(): Answering[] {
+    return this.answering.filter(({ state }) => state.walnutVersion === null);
+  }
+
+  get hasLearner(): boolean {
+    return this.voters.length < this.facts.members.length;
+  }
+
+  /** False if a member has shown that authentication is disabled. */
+  get mayHaveAuth(): boolean {
+    return !this.answering.some(({ state }) => state.servesAnybody || state.security?.isAuthEnabled === false);
+  }
+
   get leader(): Answering | undefined {
     return this.answering.find(({ state }) => state.isLeader);
   }

@@ -148,6 +148,10 @@ export interface MemberState {
   readonly security: SecurityPage | null;
   /** Whether it has served a read without a certificate and without a user. */
   readonly servesAnybody: boolean;
+  /** Requests for keys of the v2 API since etcd was started; 0 without metrics. */
+  readonly v2Requests: number;
+  /** The codes of `SWITCH_WARNINGS` that Walnut has logged since its start. */
+  readonly switchWarnings: readonly string[];
 }
 
 /** Undefined if the member has not told. */

@@ -19,8 +19,8 @@ export interface Step {
 }
 
 /** A problem of a cluster. */
-export interface Finding {
-  readonly check: CheckName;
+export interface Finding<Name = CheckName> {
+  readonly check: Name;
   /** Names the kind of problem for programs, for example `quorum-lost`. */
   readonly code: string;
   readonly severity: Severity;

@@ -43,8 +43,8 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
 export type ClusterVerdict = "healthy" | "incomplete" | "warning" | "critical";
 
 /** How one check has ended. */
-export interface CheckResult {
-  readonly check: CheckName;
+export interface CheckResult<Name = CheckName> {
+  readonly check: Name;
   readonly result: ClusterVerdict | "skipped";
   /** What was seen, in a few words; empty if nothing was. */
   readonly seen: string;
@@ -53,12 +53,12 @@ export interface CheckResult {
 }
 
 /** The judgement on a cluster. */
-export interface ClusterReport {
+export interface ClusterReport<Name = CheckName> {
   /** The worst result of a check. */
   readonly verdict: ClusterVerdict;
-  readonly checks: readonly CheckResult[];
+  readonly checks: readonly CheckResult<Name>[];
   /** The most severe first. */
-  readonly findings: readonly Finding[];
+  readonly findings: readonly Finding<Name>[];
 }
 
 const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly Severity[];
@@ -66,15 +66,23 @@ const WORST_FIRST = ["critical", "warning", "note"] as const satisfies readonly 
 /** @param connection for the commands of the findings */
 export function judgeCluster(facts: ClusterFacts, connection: Connection): ClusterReport {
   const cluster = new ClusterView(facts, connection);
-  const findings: Finding[] = [];
   const applies: Partial<Record<CheckName, boolean>> = {
     authorities: facts.members.some(issuesCertificates),
     autopilot: facts.autopilot.length > 0,
     backup: facts.members.some(backupOf),
   };
-  const checks = CHECK_NAMES.filter((check) => applies[check] ?? true).map((check): CheckResult => {
-    if (facts.skipped.includes(check)) return { check, result: "skipped", seen: "", notChecked: [] };
-    const { seen, findings: found = [], gaps = [] } = outcomeOf(check, cluster);
+  const names = CHECK_NAMES.filter((check) => applies[check] ?? true);
+  return reportOf(names.map((check) => [check, facts.skipped.includes(check) ? "skipped" : outcomeOf(check, cluster)]));
+}
+
+/** Sums up the outcomes of checks. */
+export function reportOf<Name extends string>(
+  outcomes: readonly (readonly [Name, Outcome | "skipped"])[],
+): ClusterReport<Name> {
+  const findings: Finding<Name>[] = [];
+  const checks = outcomes.map(([check, outcome]): CheckResult<Name> => {
+    if (outcome === "skipped") return { check, result: "skipped", seen: "", notChecked: [] };
+    const { seen, findings: found = [], gaps = [] } = outcome;
     findings.push(...found.map((finding) => ({ check, ...finding })));
     return { check, result: verdictOf(found, gaps.length > 0), seen, notChecked: gaps.map(withoutWaitReason) };
   });

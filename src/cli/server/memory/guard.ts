@@ -27,6 +27,8 @@ export interface MemoryGuardDependencies {
 
 export class MemoryGuard {
   readonly sizes: MemorySizes;
+  /** Whether the log has said that the limit is too small. */
+  hasWarned = false;
   readonly #limit: MemoryLimit;
   readonly #d: MemoryGuardDependencies;
   /** The least resident memory since the last collection. */
@@ -100,6 +102,7 @@ export class MemoryGuard {
   }
 
   #warn(message: string, fields: LogFields): void {
+    this.hasWarned = true;
     this.#d.log.warn(message, { "memory-limit": sizeText(this.#limit.bytes), ...fields });
   }
 }

@@ -4,7 +4,7 @@ import { totalmem } from "node:os";
 import { parseOnOff, parseSize } from "../../../base/typed-values.js";
 import { mebibytes } from "../../../base/units.js";
 import { ArgumentError, type GivenFlags } from "../arguments.js";
-import { groupLimit } from "./cgroup.js";
+import { groupLimit, type ReadText } from "./cgroup.js";
 
 export interface MemoryLimit {
   readonly bytes: number;
@@ -16,11 +16,11 @@ export interface MemoryLimit {
 const GIVEN_BYTES_MIN = mebibytes(64);
 
 /** Undefined if there is none. @throws ArgumentError */
-export function memoryLimitOf(given: GivenFlags): MemoryLimit | undefined {
+export function memoryLimitOf(given: GivenFlags, read: ReadText = maybeRead): MemoryLimit | undefined {
   const text = given.get("memory-limit") ?? "";
   if (isOff(text)) return undefined;
   if (text !== "") return { bytes: parseLimit(text), source: "--memory-limit" };
-  const found = groupLimit(maybeRead, totalmem());
+  const found = groupLimit(read, totalmem());
   return found && { bytes: found.bytes, source: found.file };
 }
 
@@ -37,8 +37,8 @@ function parseLimit(text: string): number {
   throw new ArgumentError("FLAG_INVALID", detail);
 }
 
-/** Other systems have no such files, and the top group has no limit. */
-function maybeRead(path: string): string | undefined {
+/** Undefined if the file cannot be read: other systems have no such files, and the top group has no limit. */
+export function maybeRead(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
   } catch {

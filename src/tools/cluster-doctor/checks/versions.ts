@@ -1,6 +1,7 @@
 /** Whether the members have one version, and none that is known to lose data. Walnut reports the version of etcd that it acts as. */
 import { type ClusterView, idsOf, namesOf } from "../cluster-view.js";
 import type { Outcome, Problem } from "../finding.js";
+import { applyProblems, clientProblems, loggedProblems } from "./beside-etcd.js";
 
 /** After a crash these may skip committed entries; 3.5.3 has the fix. */
 const LOSES_WRITES = /^3\.5\.[0-2](?!\d)/;
@@ -12,7 +13,7 @@ export function checkVersions(cluster: ClusterView): Outcome {
   const list = versions
     .map((version) => `${version} on ${namesOf(answering.filter(({ state }) => state.version === version))}`)
     .join("; ");
-  const findings: Problem[] = [];
+  const findings: Problem[] = loggedProblems(answering);
   const unsafe = answering.filter(({ state }) => LOSES_WRITES.test(state.version));
   if (unsafe.length > 0) {
     findings.push({
@@ -33,5 +34,8 @@ export function checkVersions(cluster: ClusterView): Outcome {
       steps: [cluster.checkAgain("Complete the upgrade or the downgrade, one member at a time. Check after each")],
     });
   }
+  const { etcdMembers, mayHaveAuth: hasAuth, hasLearner } = cluster;
+  if (etcdMembers.length < answering.length)
+    findings.push(...applyProblems(etcdMembers, { hasAuth, hasLearner }), ...clientProblems(etcdMembers, hasAuth));
   return { seen: versions.join(", "), findings, gaps: cluster.gaps() };
 }

@@ -27,6 +27,11 @@ export class Metrics {
     return this.#series(name, label).flatMap(([text, value]) => (value === 1 ? [text] : []));
   }
 
+  /** The sum over all values of a label. */
+  sum(name: string, label: string): number {
+    return this.#series(name, label).reduce((sum, [, value]) => sum + value, 0);
+  }
+
   /** A histogram of seconds, without other labels. */
   histogram(name: string): Histogram | undefined {
     const count = this.value(`${name}_count`);

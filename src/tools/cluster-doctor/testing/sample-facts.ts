@@ -63,6 +63,8 @@ function sampleMember(number: number, change: MemberChange): MemberFacts {
     quota: { bytes: 2e9 },
     compactRevision: 300,
     alarms: [],
+    v2Requests: 0,
+    switchWarnings: [],
     isStalled: false,
     replication: { stuckSeconds: 0, steppedDownAt: 0 },
     connectedPeers: [],

@@ -1,0 +1,33 @@
+/** What differs between the patch releases of etcd, as far as it matters beside Walnut (docs/migrating.md#which-versions). */
+import { clusterBehaviour } from "./cluster.js";
+import { minorVersion } from "./compare.js";
+
+/** The first patch of each minor version that has a change. Later minor versions have it from their beginning. */
+type FirstPatches = Readonly<Record<string, number>>;
+
+const CHECKS_ALL_OF_A_TRANSACTION: FirstPatches = { "3.5": 30, "3.6": 11 };
+const MEMBER_LIST_NEEDS_LOGIN: FirstPatches = { "3.4": 42, "3.5": 28, "3.6": 9 };
+const UPDATE_KEEPS_LEARNER: FirstPatches = { "3.5": 31, "3.6": 12 };
+
+/** If a release applies transactions that Walnut rejects for a missing permission, the release to upgrade it to. */
+export function maybeUpgradeForAuth(release: string): string | undefined {
+  return maybeFirstWith(CHECKS_ALL_OF_A_TRANSACTION, release);
+}
+
+/** Whether a release lists the members for a client without a login, although authentication is enabled. */
+export function listsMembersForAnybody(release: string): boolean {
+  return maybeFirstWith(MEMBER_LIST_NEEDS_LOGIN, release) !== undefined;
+}
+
+/** Whether a release and Walnut disagree on whether `member update` makes a learner a voter. */
+export function updatesLearnersDifferently(release: string): boolean {
+  const keepsLearner = maybeFirstWith(UPDATE_KEEPS_LEARNER, release) === undefined;
+  return keepsLearner !== clusterBehaviour(`${minorVersion(release)}.0`).updateKeepsLearner;
+}
+
+/** Undefined if the release has the change. */
+function maybeFirstWith(change: FirstPatches, release: string): string | undefined {
+  const minor = minorVersion(release);
+  const first = change[minor] ?? 0;
+  return Number.parseInt(release.slice(minor.length + 1), 10) < first ? `${minor}.${first}` : undefined;
+}

@@ -94,6 +94,11 @@ export const CAMPAIGNS = {
   leases: program("dist/test/campaigns/leases.js", "lets 100,000 leases expire in time under load", "30 s"),
   memory: program("dist/test/campaigns/memory.js", "limits the memory for a log of a million entries", "20 s"),
   open: program("dist/test/campaigns/open.js", "limits the times of the page on 600 MB; needs Chromium", "1 min"),
+  switch: program(
+    "scripts/real-systemd.sh node dist/test/campaigns/switch.js",
+    "runs check switch and its commands on real etcd under systemd; needs root and npm run package",
+    "4 min",
+  ),
   timeline: program(
     "dist/test/campaigns/timeline.js",
     "limits the times of the timeline on a million requests; needs Chromium",

@@ -35,7 +35,7 @@ export const SUITES = {
     folders: ["test/compat/", "test/faults/", "test/campaigns/", "test/released/"],
     jobs: [3, 5],
     needs: {
-      etcd: ["trixie", "sid"],
+      etcd: ["trixie", "sid", "bookworm"],
       seaweedfs: true,
       packages: [
         "age",

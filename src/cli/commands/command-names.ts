@@ -5,7 +5,7 @@ import { editDistance } from "../../base/closest-word.js";
 export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   alarm: ["list", "disarm"],
   auth: ["enable", "disable", "status"],
-  check: ["perf", "datascale", "v2store"],
+  check: ["perf", "datascale", "v2store", "switch"],
   completion: ["bash", "zsh", "fish", "powershell"],
   downgrade: ["validate", "enable", "cancel"],
   endpoint: ["health", "status", "hashkv"],

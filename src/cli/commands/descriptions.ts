@@ -61,7 +61,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut certificate shop --cluster-dir prod --readwrite /shop/ -o shop",
     "walnut certificate kube-apiserver --cluster-dir prod --role root",
   ],
-  check: ["Check the cluster's performance or memory use, or check whether a data directory contains v2 data"],
+  check: ["Check the cluster's performance or memory use, a data directory for v2 data, or etcd before a switch"],
   "check perf": [
     "Write for a minute and check throughput and latency",
     "walnut check perf",
@@ -70,6 +70,11 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "check datascale": [
     "Write keys and measure the memory that they take on the first endpoint",
     "walnut check datascale --load=s --auto-compact",
+  ],
+  "check switch": [
+    "Check whether Walnut can replace the etcd that runs on this machine, and print the commands",
+    "walnut check switch",
+    "walnut check switch --unit=etcd --user=root --json",
   ],
   "check v2store": [
     "Check that a data directory has no data of the v2 API, before an upgrade to etcd 3.6",

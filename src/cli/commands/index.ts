@@ -55,6 +55,7 @@ import {
   WAITS,
 } from "../offline/file-flags.js";
 import { addRestoreFlags } from "../offline/restore-flags.js";
+import { addSwitchFlags } from "../switch/flags.js";
 import { processIo, type CommandIo } from "./command-io.js";
 
 export { isClientCommand, unknownCommand } from "./argument-order.js";
@@ -196,6 +197,12 @@ export function registerClientCommands(
     "v2store",
     loaded(async () => (await import("../offline/migrate.js")).checkV2Store),
     addV2StoreFlags,
+  );
+  add(
+    check,
+    "switch",
+    loaded(async () => (await import("../switch/run.js")).checkSwitch),
+    addSwitchFlags,
   );
   const downgrade = group("downgrade");
   const withTarget = (command: Command): Command =>

@@ -1,0 +1,103 @@
+/** Finds a running etcd, and reads from Linux's `/proc` how it was started and which files it sees. */
+import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { basename, resolve } from "node:path";
+import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { maybeRead } from "../server/memory/limit.js";
+import type { SwitchFlags } from "./flags.js";
+
+/** A process. Its paths are those that it sees itself. */
+export interface EtcdProcess {
+  readonly pid: number;
+  readonly parentPid: number;
+  readonly uid: number;
+  readonly program: string;
+  readonly args: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
+  readonly folder: string;
+}
+
+/** @throws CommandFailure unless the flags select exactly one process that this user may read */
+export function findEtcd({ pid, unit }: SwitchFlags): EtcdProcess {
+  if (process.platform !== "linux") fail("check switch reads the process of etcd from /proc, which only Linux has");
+  if (pid !== undefined) return readProcess(pid);
+  const service = unit?.replace(/(\.service)?$/, ".service");
+  const found = readdirSync("/proc")
+    .map(Number)
+    .filter((each) => each > 0 && maybeRead(`/proc/${each}/comm`) === "etcd\n")
+    .filter((each) => service === undefined || maybeUnitOf(each) === service);
+  if (found.length > 1) fail(`several processes are named etcd (${found.join(", ")}): choose one with --pid or --unit`);
+  if (found.length === 1) return readProcess(found[0]!);
+  const where = service === undefined ? "on this machine" : `in ${service}`;
+  return fail(`no process named etcd runs ${where}: run this command beside a running etcd, or name it with --pid`);
+}
+
+/** The service in whose control group a process is. */
+export function maybeUnitOf(pid: number): string | undefined {
+  return /\/([^/\n]+\.service)$/m.exec(maybeRead(`/proc/${pid}/cgroup`) ?? "")?.[1];
+}
+
+/** The path at which this process finds a file of etcd, which may be in a container. */
+export function pathOutside({ pid, folder }: EtcdProcess, path: string): string {
+  const inside = resolve(folder, path);
+  const throughProc = `/proc/${pid}/root${inside}`;
+  return maybeFileId(inside) === maybeFileId(throughProc) ? inside : throughProc;
+}
+
+/** Paths in `/proc` of the files that the process has open, by the names of those files. */
+export function openFiles(pid: number): Map<string, string> {
+  const files = new Map<string, string>();
+  for (const path of readdirSync(`/proc/${pid}/fd`).map((fd) => `/proc/${pid}/fd/${fd}`)) {
+    try {
+      files.set(basename(readlinkSync(path)), path);
+    } catch {
+      // It was closed meanwhile.
+    }
+  }
+  return files;
+}
+
+/** Equal for two paths of one file; undefined if the path leads to none. */
+export function maybeFileId(path: string): string | undefined {
+  try {
+    const { dev, ino } = statSync(path, { bigint: true });
+    return `${dev}:${ino}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The first number of a line in a file such as `/proc/meminfo`; NaN if there is none. */
+export function procNumber(file: string, name: string): number {
+  return Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(maybeRead(`/proc/${file}`) ?? "")?.[1]);
+}
+
+/** The values of texts in the form `NAME=VALUE`, by their names. */
+export function assignmentsIn(texts: readonly string[]): Record<string, string> {
+  return Object.fromEntries(texts.map((text) => [text.replace(/=.*/s, ""), text.slice(text.indexOf("=") + 1)]));
+}
+
+function readProcess(pid: number): EtcdProcess {
+  const list = (name: string): string[] => readFileSync(`/proc/${pid}/${name}`, "utf8").split("\0").slice(0, -1);
+  const link = (name: string): string => readlinkSync(`/proc/${pid}/${name}`).replace(/ \(deleted\)$/, "");
+  try {
+    return {
+      pid,
+      parentPid: procNumber(`${pid}/status`, "PPid"),
+      uid: procNumber(`${pid}/status`, "Uid"),
+      program: link("exe"),
+      args: list("cmdline").slice(1),
+      environment: assignmentsIn(list("environ")),
+      folder: link("cwd"),
+    };
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ESRCH")
+      fail(`there is no process ${pid}: \`pgrep -x etcd\` lists those of etcd`);
+    return fail(`process ${pid} cannot be read (${code}): run this command with sudo`);
+  }
+}
+
+/** Ends the command with exit code 1. */
+export function fail(sentence: string): never {
+  throw new CommandFailure(ExitCode.error, sentence);
+}

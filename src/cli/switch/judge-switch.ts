@@ -1,0 +1,251 @@
+/** Decides whether a member is ready for the switch (docs/migrating.md). No I/O. */
+import { mebibytes } from "../../base/units.js";
+import { isOlderVersion, SWITCH_WARNINGS } from "../../base/versions/index.js";
+import { applyProblems, clientProblems } from "../../tools/cluster-doctor/checks/beside-etcd.js";
+import { type Answering, type ClusterView, counted, nameOf } from "../../tools/cluster-doctor/cluster-view.js";
+import { isKnown, type Unknown } from "../../tools/cluster-doctor/facts.js";
+import { type Outcome, type Problem, type Severity, step } from "../../tools/cluster-doctor/finding.js";
+import { type ClusterReport, reportOf } from "../../tools/cluster-doctor/judge-cluster.js";
+import type { Warning } from "../server/arguments.js";
+import { isOfIgnoredSetting } from "../server/ignored-settings.js";
+import { hasRoom, LIMIT_BYTES_MIN, suggestedLimit } from "../server/memory/sizes.js";
+import type { EtcdProcess } from "./etcd-process.js";
+import type { AcceptedSettings } from "./read-settings.js";
+import type { Comparison, Rehearsal } from "./rehearsal.js";
+import type { Service } from "./service.js";
+
+/** What can be read once the settings are accepted. */
+export interface MemberReading {
+  readonly settings: AcceptedSettings;
+  readonly cluster: ClusterView;
+  /** What `doctor` says of the cluster. */
+  readonly health: ClusterReport;
+  /** The member of this process; undefined if it does not answer. */
+  readonly own: Answering | undefined;
+  readonly rehearsal: Rehearsal | Unknown;
+}
+
+/** All that was read. */
+export interface SwitchFacts {
+  readonly etcd: EtcdProcess;
+  readonly service: Service;
+  /** The words that start Walnut, and those of them that etcd's user cannot run. */
+  readonly program: readonly string[];
+  readonly outOfReach: readonly string[];
+  /** Unknown, with the error of the start, if the settings are rejected. */
+  readonly member: MemberReading | Unknown;
+}
+
+/** The resident memory of a member that has just started (docs/memory-limit.md). */
+const EMPTY_MEMBER_BYTES = mebibytes(100);
+const BYTES_PER_KEY = 150;
+
+/** Runs all checks. */
+export function judgeSwitch(facts: SwitchFacts): ClusterReport<string> {
+  const { member } = facts;
+  const ofMember = (check: (reading: MemberReading) => Outcome): Outcome =>
+    isKnown(member) ? check(member) : { seen: "", gaps: ["the settings must be corrected first"] };
+  return reportOf([
+    ["settings", checkSettings(member)],
+    ["service", checkService(facts)],
+    ["memory", ofMember(checkMemory)],
+    ["cluster", ofMember(checkCluster)],
+    ["versions", ofMember(checkVersions)],
+    ["clients", ofMember(checkClients)],
+    ["data", ofMember(checkData)],
+    ["replay", ofMember(checkReplay)],
+  ]);
+}
+
+function problem(severity: Severity, code: string, summary: string, ...advice: string[]): Problem {
+  return { code, severity, members: [], summary, steps: advice.map((title) => step(title)) };
+}
+
+function checkSettings(member: SwitchFacts["member"]): Outcome {
+  if (!isKnown(member)) {
+    const summary = `Walnut would not start with etcd's settings. ${member.unknown}.`;
+    return {
+      seen: "rejected",
+      findings: [
+        problem("critical", "setting-rejected", summary, "Correct the setting, restart etcd, and check again"),
+      ],
+    };
+  }
+  const { warnings, server } = member.settings;
+  const findings = warnings.filter(({ message }) => !message.includes("is deprecated")).map(settingProblem);
+  if (server.member.forceNewCluster && member.cluster.facts.members.length > 1) {
+    const summary = "--force-new-cluster is still set, so any restart would split this member from its cluster.";
+    findings.push(
+      problem("critical", "forces-new-cluster", summary, "Remove the setting, restart etcd, and check again"),
+    );
+  }
+  return { seen: "accepted", findings };
+}
+
+/** Only a setting that does something for a running etcd is worth a warning. The use of the v2 API has its own check. */
+function settingProblem({ message, fields }: Warning): Problem {
+  const { name = "", reason = "" } = fields;
+  if (!isOfIgnoredSetting({ message, fields }))
+    return problem("note", "setting-doubtful", `Walnut will log "${message}": ${Object.values(fields).join("; ")}.`);
+  const isHarmless = /^(enable-v2|discovery|proxy)/.test(name) || reason.startsWith("etcd ");
+  return problem(isHarmless ? "note" : "warning", "setting-ignored", `Walnut ignores the setting ${name}: ${reason}.`);
+}
+
+function checkService({ etcd, service, outOfReach }: SwitchFacts): Outcome {
+  if (service.kind === "static-pod") return { seen: `the static pod of ${service.manifest}` };
+  if (service.kind === "container") return { seen: "a container", gaps: ["it is not known what starts the container"] };
+  const findings = outOfReach.map((path) =>
+    problem(
+      "critical",
+      "program-out-of-reach",
+      `The user or the unit of etcd cannot run ${path}.`,
+      "Install Walnut's executable in /usr/local/bin, and check again with that one",
+    ),
+  );
+  if (service.kind !== "systemd") return { seen: "a process without a unit of its own", findings };
+  const { name, environment } = service;
+  if (service.deniesWriteExecute) {
+    const summary = `${name} has MemoryDenyWriteExecute=yes. Walnut compiles code while it runs, and would crash at its start.`;
+    findings.push(
+      problem(
+        "warning",
+        "memory-deny-write-execute",
+        summary,
+        "Set MemoryDenyWriteExecute=no. The commands for the switch do that",
+      ),
+    );
+  }
+  const changed = Object.keys({ ...etcd.environment, ...environment }).filter(
+    (each) => etcd.environment[each] !== environment[each],
+  );
+  if (changed.length > 0) {
+    const summary = `These variables were edited after etcd was started, and the switch puts them into effect: ${changed.join(", ")}.`;
+    findings.push(problem("note", "variables-changed", summary));
+  }
+  const mayHaveOtherFlags = service.needsReload || changed.some((each) => service.startLine?.[1].includes(each));
+  const gaps = [
+    ...(mayHaveOtherFlags
+      ? [`${name} or its flags were edited after etcd was started: restart etcd, and check again`]
+      : []),
+    ...(service.startLine === undefined ? [`${name} starts etcd through another program, which was not read`] : []),
+  ];
+  return { seen: name, findings, gaps };
+}
+
+const started = ({ rehearsal }: MemberReading): Extract<Rehearsal, { kind: "starts" }> | undefined =>
+  isKnown(rehearsal) && rehearsal.kind === "starts" ? rehearsal : undefined;
+
+function dataGaps({ rehearsal }: MemberReading): string[] {
+  if (!isKnown(rehearsal)) return [rehearsal.unknown];
+  return rehearsal.kind === "refused" ? ["the data directory must be repaired first"] : [];
+}
+
+function checkMemory(member: MemberReading): Outcome {
+  const { bytes, source } = member.settings.memory;
+  const size = (count: number): string => `${Math.round(count / mebibytes(1))} MiB`;
+  const startedBytes = EMPTY_MEMBER_BYTES + BYTES_PER_KEY * (started(member)?.keyCount ?? 0);
+  const outcome = { seen: `${size(bytes)} available`, gaps: dataGaps(member) };
+  if (bytes >= LIMIT_BYTES_MIN && hasRoom(bytes, startedBytes)) return outcome;
+  const summary = `The member has only ${size(bytes)} of memory (${source}), so Walnut may be killed.`;
+  const advice = `Give it ${size(suggestedLimit(startedBytes))} or more`;
+  return {
+    ...outcome,
+    findings: [problem(hasRoom(bytes, startedBytes) ? "warning" : "critical", "memory-too-small", summary, advice)],
+  };
+}
+
+function checkCluster({ cluster, health, own }: MemberReading): Outcome {
+  const findings: Problem[] = health.findings
+    .filter(({ severity }) => severity !== "note")
+    .map(({ check: _check, ...found }) => found);
+  const othersUp = cluster.answeringVoters.filter((member) => member !== own).length;
+  if (own === undefined) {
+    const advice = "Name its client URL with --endpoints, and give --cacert, --cert and --key if it needs them";
+    findings.push(problem("critical", "member-not-reached", "The member of this process does not answer.", advice));
+  } else if (othersUp < cluster.majority && cluster.facts.listProblem === null) {
+    const summary = `The cluster has no quorum without ${nameOf(own)}, so it serves no client during the restart.`;
+    findings.push(problem(cluster.voters.length > 2 ? "critical" : "note", "restart-interrupts", summary));
+  }
+  const seen = `${cluster.answering.length} of ${counted(cluster.facts.members.length, "member")} answering`;
+  return { seen, findings, gaps: [...new Set(health.checks.flatMap(({ notChecked }) => notChecked))] };
+}
+
+/** If the data could not be read, authentication counts as enabled unless a request has shown otherwise. */
+const hasAuth = (member: MemberReading): boolean => started(member)?.hasAuth ?? member.cluster.mayHaveAuth;
+
+function checkVersions(member: MemberReading): Outcome {
+  const { cluster, own } = member;
+  const versions = [...new Set(cluster.answering.map(({ state }) => state.version))];
+  const outcome = { seen: versions.join(", "), gaps: cluster.gaps() };
+  const oldest = cluster.facts.members.length > 1 ? "3.5" : "3.4";
+  if (versions.some((version) => isOlderVersion(version, oldest))) {
+    const summary =
+      "Walnut shares a cluster only with etcd 3.5 or newer, and takes a single member over from 3.4 or newer.";
+    const advice = "Upgrade all members to the newest etcd 3.5, one minor version at a time";
+    return { ...outcome, findings: [problem("critical", "etcd-too-old", summary, advice)] };
+  }
+  const staying = cluster.etcdMembers.filter((each) => each !== own);
+  return { ...outcome, findings: applyProblems(staying, { hasAuth: hasAuth(member), hasLearner: cluster.hasLearner }) };
+}
+
+function checkClients(member: MemberReading): Outcome {
+  const { cluster } = member;
+  return {
+    seen: started(member) === undefined ? "" : `authentication is ${hasAuth(member) ? "enabled" : "disabled"}`,
+    findings: clientProblems(cluster.etcdMembers, hasAuth(member)),
+    gaps: cluster.gaps(({ disk }) => disk), // it is known exactly if the metrics are, which count the v2 requests
+  };
+}
+
+function checkData(member: MemberReading): Outcome {
+  const { rehearsal, settings } = member;
+  if (!isKnown(rehearsal)) return { seen: "", gaps: dataGaps(member) };
+  if (rehearsal.kind === "refused") {
+    const summary = `Walnut would not start on this data directory. ${rehearsal.reason}.`;
+    const advice = "Save a snapshot while etcd still runs. Then stop etcd, and run `walnut doctor` on the directory";
+    return { seen: "rejected", findings: [problem("critical", "directory-rejected", summary, advice)] };
+  }
+  const summary =
+    "The member has keys of the v2 API. Walnut keeps them for a return to etcd, but no client can read them meanwhile.";
+  return {
+    seen: `${counted(rehearsal.keyCount, "key")} in ${settings.layout.dataDir}`,
+    findings: rehearsal.hasV2Keys ? [problem("warning", "v2-keys", summary, SWITCH_WARNINGS["v2-keys"].advice)] : [],
+  };
+}
+
+function checkReplay(member: MemberReading): Outcome {
+  const rehearsal = started(member);
+  if (rehearsal === undefined) return { seen: "", gaps: dataGaps(member) };
+  const { fromDatabase, fromHistory = fromDatabase } = rehearsal;
+  if (!isKnown(fromDatabase)) return { seen: "", gaps: [fromDatabase.unknown] };
+  if (fromDatabase.ownHash !== fromDatabase.etcdHash) {
+    const summary = `Walnut would serve other data than etcd does. ${describeDifference(fromDatabase)}`;
+    return {
+      seen: "differs",
+      findings: [problem("critical", "hash-differs", summary, "Do not switch until you know the cause")],
+    };
+  }
+  if (!isKnown(fromHistory)) return { seen: "db has etcd's hash", gaps: [fromHistory.unknown] };
+  if (fromHistory.ownHash !== fromHistory.etcdHash) {
+    const summary = `Walnut reads etcd's db correctly, but gets other data from the earlier entries of the log. Either db is damaged, or the two servers apply a request of your clients differently. ${describeDifference(fromHistory)}`;
+    const advice = "Find the cause before Walnut shares a cluster with etcd. `walnut log` shows the entries";
+    const severity = member.cluster.facts.members.length > 1 ? "critical" : "warning";
+    return { seen: "differs", findings: [problem(severity, "replay-differs", summary, advice)] };
+  }
+  const summary =
+    "The log cannot be replayed from the cluster's first write, so only the entries that db did not have yet were replayed.";
+  return {
+    seen: `etcd's hash at revision ${fromHistory.revision}, after ${counted(fromHistory.entries, "entry", "entries")}`,
+    findings:
+      rehearsal.fromHistory === undefined
+        ? [problem("note", "replay-short", summary, "To replay more, give an earlier snapshot with --base")]
+        : [],
+  };
+}
+
+function describeDifference({ revision, etcdHash, ownHash, deniedIndex }: Comparison): string {
+  const own = ownHash === undefined ? "the replay does not reach that state" : `the replay has ${ownHash}`;
+  const denied =
+    deniedIndex === undefined ? "" : ` Entry ${deniedIndex} is the first that Walnut rejects for a missing permission.`;
+  return `At revision ${revision}, etcd has the hash ${etcdHash}, and ${own}.${denied}`;
+}

@@ -1,0 +1,127 @@
+/** The commands that switch a member, and those that go back. They are for a shell of the user who has run the check. No I/O. */
+import { posix } from "node:path";
+import { shellWord } from "../../base/shell-word.js";
+import { VERSION } from "../../host/version.js";
+import { nameOf } from "../../tools/cluster-doctor/cluster-view.js";
+import { type Step, step } from "../../tools/cluster-doctor/finding.js";
+import { type ClusterReport, isKnown, LONG_COMMAND } from "../../tools/cluster-doctor/index.js";
+import { shownValue } from "../given-passwords.js";
+import { flagOfVariable } from "../server/flags.js";
+import type { EtcdProcess } from "./etcd-process.js";
+import type { SwitchFacts } from "./judge-switch.js";
+import type { Unit } from "./service.js";
+
+/** Both are empty while the member must not be switched. */
+export interface Plan {
+  readonly switch: readonly Step[];
+  readonly goBack: readonly Step[];
+}
+
+const IMAGE = `localhost/walnut:${VERSION}`;
+
+/** @param uid the user who runs the commands */
+export function planSwitch(facts: SwitchFacts, { findings }: ClusterReport<string>, uid: number): Plan {
+  const { member } = facts;
+  // One way out of this finding is to stop the clients, which no check can see.
+  const isBlocked = findings.some(
+    ({ severity, code }) => severity === "critical" && code !== "etcd-applies-differently",
+  );
+  if (isBlocked || !isKnown(member) || member.own === undefined) return { switch: [], goBack: [] };
+  const { cluster, own } = member;
+  const contact = own.isLearner ? cluster.contacts().slice(0, 1) : [own];
+  const save = step(
+    "Save a snapshot",
+    cluster.command(["snapshot", "save", `before-walnut-${own.id}.db`], contact, LONG_COMMAND),
+  );
+  const verify = (how: string): Step =>
+    step(
+      `Repeat this until it lists ${nameOf(own)} ${how} a version of Walnut, and all members answer`,
+      cluster.command(["doctor"], contact),
+    );
+  const restart = planRestart(facts, uid);
+  return { switch: [save, ...restart.switch, verify("with")], goBack: [...restart.goBack, verify("without")] };
+}
+
+function planRestart({ etcd, service, program }: SwitchFacts, uid: number): Plan {
+  switch (service.kind) {
+    case "systemd":
+      return planUnit(service, etcd, program);
+    case "static-pod":
+      return planStaticPod(service.manifest, service.image);
+    case "container":
+      return {
+        switch: [
+          step(`Create the container again from the image ${IMAGE}, with the same command, variables and volumes`),
+        ],
+        goBack: [step("Create the container again from the image that it has now")],
+      };
+    case "process":
+      return planProcess(etcd, program, uid);
+  }
+}
+
+function planUnit({ name, startLine, deniesWriteExecute }: Unit, etcd: EtcdProcess, program: readonly string[]): Plan {
+  const folder = `/etc/systemd/system/${name}.d`;
+  const file = shellWord(`${folder}/walnut.conf`);
+  const walnut = program.map(shellWord).join(" ");
+  const lines = [
+    "[Service]",
+    ...(startLine === undefined ? [] : ["ExecStart=", `ExecStart=${startLine.join(walnut.replaceAll("%", "%%"))}`]),
+    ...(deniesWriteExecute ? ["MemoryDenyWriteExecute=no"] : []),
+  ];
+  const write = [`mkdir -p ${shellWord(folder)}`, `printf '%s\\n' ${lines.map(shellWord).join(" ")} > ${file}`];
+  const restart = ["systemctl daemon-reload", `systemctl restart ${shellWord(name)}`];
+  const edit = (from: string, to: string): Step[] =>
+    startLine === undefined
+      ? [step(`In the script or the settings with which ${name} starts etcd, replace ${from} with ${to}`)]
+      : [];
+  return {
+    switch: [
+      ...edit(etcd.program, walnut),
+      step("As root, add a drop-in to the unit, and restart it", ...write, ...restart),
+    ],
+    goBack: [
+      ...edit(walnut, etcd.program),
+      step("As root, remove the drop-in, and restart the unit", `rm ${file}`, ...restart),
+    ],
+  };
+}
+
+function planStaticPod(manifest: string, image: string): Plan {
+  // The kubelet would take a temporary file in its folder for another pod.
+  const edited = posix.join(manifest, "../../etcd.yaml.new");
+  const setImage = (from: string, to: string): Step =>
+    step(
+      "As root, change the image in the manifest. The kubelet then restarts the pod",
+      `sed ${shellWord(`/image:/s|${from}|${to}|`)} ${manifest} > ${edited} && chmod 600 ${edited} && mv ${edited} ${manifest}`,
+    );
+  const load = step(
+    "As root, import Walnut's image from the folder that has its file",
+    `ctr --namespace k8s.io images import walnut-${VERSION}-image.tar`,
+  );
+  return { switch: [load, setImage(image, IMAGE)], goBack: [setImage(IMAGE, image)] };
+}
+
+function planProcess(etcd: EtcdProcess, program: readonly string[], uid: number): Plan {
+  const variables = Object.entries(etcd.environment).flatMap(([variable, value]) => {
+    const flag = flagOfVariable(variable);
+    return flag === undefined ? [] : `${variable}=${shownValue(flag, value)}`;
+  });
+  const args = etcd.args.map((word, at) => {
+    if (!word.startsWith("-")) return shownValue(etcd.args[at - 1] ?? "", word);
+    return word.replace(/^(.*?)=(.*)/s, (_, flag: string, value: string) => `${flag}=${shownValue(flag, value)}`);
+  });
+  const user = uid === etcd.uid ? [] : ["sudo", "-u", `#${etcd.uid}`];
+  const start = (words: readonly string[]): string =>
+    `cd ${shellWord(etcd.folder)} && ${[...user, "env", ...variables, ...words, ...args].map(shellWord).join(" ")}`;
+  return {
+    switch: [
+      step(
+        "Stop etcd. If a supervisor would start it again, change the program in the supervisor's settings instead",
+        `kill ${etcd.pid} && while [ -e /proc/${etcd.pid}/exe ]; do sleep 1; done`,
+      ),
+      step("Start Walnut in a terminal of its own", start(program)),
+    ],
+    goBack: [step("Stop Walnut with Ctrl-C, and start etcd in its terminal", start([etcd.program]))],
+  };
+}

@@ -1,0 +1,86 @@
+/** Reads the flags, variables and configuration file of a running etcd as a start of Walnut would, and makes the start's checks. */
+import { totalmem } from "node:os";
+import { silentLog, type Platform } from "../../base/platform/index.js";
+import { kibibytes } from "../../base/units.js";
+import { checkClientPorts } from "../../host/client-ports.js";
+import { checkPeerPort } from "../../host/peer-port.js";
+import { tlsSettings } from "../../host/tls.js";
+import { loadTls } from "../../net/tls/index.js";
+import { openCredentials } from "../../server/credentials/index.js";
+import { checkOptions } from "../../server/member/options.js";
+import { type Layout, layoutOf } from "../../storage/data-directory/index.js";
+import { withoutEditorMarks } from "../environment.js";
+import { ArgumentError, type GivenFlags, parseArguments, type Warning } from "../server/arguments.js";
+import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
+import { gatherFlags } from "../server/gather-flags.js";
+import { maybeRead, type MemoryLimit, memoryLimitOf } from "../server/memory/limit.js";
+import { directoriesInUse } from "../server/misnamed-directories.js";
+import { type ServerSettings, settingsOf } from "../server/settings.js";
+import { type EtcdProcess, maybeFileId, openFiles, pathOutside, procNumber } from "./etcd-process.js";
+
+/** Settings that Walnut accepts. Their paths are valid in this process. */
+export interface AcceptedSettings {
+  readonly server: ServerSettings;
+  readonly layout: Layout;
+  readonly warnings: readonly Warning[];
+  /** The limit of etcd, or else what the machine has left without etcd. */
+  readonly memory: MemoryLimit;
+}
+
+/** @throws the CodedError with which a start would end */
+export async function readSettings(platform: Platform, etcd: EtcdProcess): Promise<AcceptedSettings> {
+  const commandLine = parseArguments(etcd.args);
+  const asWritten = new Map(commandLine.asWritten);
+  for (const name of ["config-file", "name", "data-dir", "wal-dir"] as const)
+    asWritten.set(name, asWritten.get(name) ?? etcd.environment[variableOf(name)] ?? "");
+  const flags = new Map(commandLine.given);
+  const file = withoutEditorMarks(asWritten.get("config-file")!);
+  if (file !== "") flags.set("config-file", pathOutside(etcd, file));
+  const { given, warnings } = await gatherFlags(flags, etcd.environment);
+  const server = settingsOf(withPathsOutside(etcd, given));
+  await checkAsStart({ ...platform, log: silentLog }, server);
+  const inUse = directoriesInUse(server.member, withPathsOutside(etcd, asWritten), {});
+  const layout = layoutOf(inUse.dataDir, inUse.walDir);
+  if (maybeFileId(layout.dbPath) !== maybeFileId(openFiles(etcd.pid).get("db") ?? "")) {
+    const detail = `--data-dir is now ${layout.dataDir}, but etcd runs on another directory, so a restart would not find its data`;
+    throw new ArgumentError("FLAG_INVALID", detail);
+  }
+  return { server, layout, warnings: [...warnings, ...inUse.warnings], memory: memoryOf(etcd, given) };
+}
+
+function withPathsOutside(etcd: EtcdProcess, given: GivenFlags): GivenFlags {
+  const outside = (path: string): string => path && pathOutside(etcd, path);
+  const dataDir = given.get("data-dir") || `${given.get("name") || flagDescription("name").default}.etcd`;
+  const flags = new Map<FlagName, string>([...given, ["data-dir", dataDir]]);
+  for (const [name, value] of flags) {
+    if (/-(dir|file)$/.test(name)) flags.set(name, outside(value));
+    if (name === "auth-token") flags.set(name, value.replaceAll(/(?<=,(?:pub|priv)-key=)[^,]*/g, outside));
+  }
+  return flags;
+}
+
+/** The checks of a start that bind no port and write no file. */
+async function checkAsStart(platform: Platform, server: ServerSettings): Promise<void> {
+  const { member, listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = server;
+  checkOptions(member);
+  checkClientPorts({ ...server, advertiseClientUrls: member.advertiseClientUrls, servesPeers: true });
+  checkPeerPort(server);
+  await openCredentials(platform, server.auth);
+  const servesTls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls].some((url) =>
+    /^\w+s:/.test(url),
+  );
+  for (const [port, tls] of [
+    ["client", servesTls ? server.clientTls : undefined],
+    ["peer", server.peerTls],
+  ] as const) {
+    if (tls?.certFile === undefined) continue;
+    const own = { dataDir: member.dataDir, port, hosts: [], advertiseUrls: undefined };
+    loadTls(await tlsSettings(tls, own, platform), platform.log);
+  }
+}
+
+function memoryOf({ pid }: EtcdProcess, given: GivenFlags): MemoryLimit {
+  const limit = memoryLimitOf(given, (path) => maybeRead(path.replace("/self/cgroup", `/${pid}/cgroup`)));
+  const bytes = kibibytes(procNumber("meminfo", "MemAvailable") + procNumber(`${pid}/status`, "RssAnon")) || totalmem();
+  return limit !== undefined && limit.bytes < bytes ? limit : { bytes, source: "the free memory of this machine" };
+}

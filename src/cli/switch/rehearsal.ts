@@ -1,0 +1,201 @@
+/** Rehearses the switch on a scratch copy of the data directory: judges it as a start does, replays its log, and compares the hash with etcd's. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { CodedError } from "../../base/errors.js";
+import { type Platform, silentLog } from "../../base/platform/index.js";
+import { decodeWalMetadata } from "../../base/proto/wal.js";
+import { type Client, RpcError, UnreachableError } from "../../client/index.js";
+import { withHeldLog } from "../../recovery/replay/held-log.js";
+import { replay, ReplayError } from "../../recovery/replay/index.js";
+import { describeEnd } from "../../recovery/replay/reach.js";
+import { readV2Content, snapshotHashKv } from "../../recovery/restore/index.js";
+import { judge } from "../../recovery/verdict/judge.js";
+import { readLayout } from "../../recovery/verdict/read-directory.js";
+import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
+import {
+  copyDatabaseFile,
+  type Layout,
+  layoutOf,
+  readDatabasePoint,
+  tableOf,
+  withDatabaseFile,
+} from "../../storage/data-directory/index.js";
+import { scanWal } from "../../storage/wal/index.js";
+import { isKnown, type KeysHash, type Unknown } from "../../tools/cluster-doctor/facts.js";
+import { reasonOf } from "../../tools/cluster-doctor/gather/endpoint-probe.js";
+import { fetchSnapshot } from "../../tools/database-view/server-snapshot.js";
+import { withBar } from "../offline/progress-bar.js";
+import { withTemporaryFolder } from "../temporary-folders.js";
+import { copyAndClose, copyLog, copySnapshots } from "./copy-directory.js";
+
+/** A replay up to the state that etcd has hashed. */
+export interface Comparison {
+  readonly entries: number;
+  readonly revision: number;
+  readonly etcdHash: number;
+  /** Undefined if the same entries did not lead to that revision. */
+  readonly ownHash: number | undefined;
+  /** The first entry that Walnut has rejected for a missing permission. */
+  readonly deniedIndex: number | undefined;
+}
+
+/** What a start would do with the directory. */
+export type Rehearsal =
+  | { readonly kind: "refused"; readonly reason: string }
+  | {
+      readonly kind: "starts";
+      readonly keyCount: number;
+      readonly hasAuth: boolean;
+      readonly hasV2Keys: boolean;
+      /** From etcd's `db`, as in the switch itself. */
+      readonly fromDatabase: Comparison | Unknown;
+      /** From entry 1, or from `--base`; undefined if neither is possible. */
+      readonly fromHistory: Comparison | Unknown | undefined;
+    };
+
+/** The running member. */
+export interface Source {
+  readonly layout: Layout;
+  readonly connection: { readonly client: Client; readonly endpoint: string } | Unknown;
+}
+
+/** A hash of etcd, and a committed entry that is not older than the hashed state. */
+interface Target extends KeysHash {
+  readonly index: number;
+}
+
+/** The ID of the member that writes a log, in hexadecimal. */
+export function maybeMemberId(platform: Platform, walDir: string): Promise<string | undefined> {
+  return withHeldLog(platform, walDir, async (held) => {
+    for await (const record of scanWal(held, walDir, {}))
+      if (record.kind === "metadata") return decodeWalMetadata(record.metadata).nodeId.toString(16);
+    return undefined;
+  });
+}
+
+/** @param base an earlier snapshot of the cluster */
+export function rehearse(platform: Platform, source: Source, base: string | undefined): Promise<Rehearsal | Unknown> {
+  const d = { ...platform, log: silentLog };
+  const work = async (folder: string): Promise<Rehearsal> => {
+    const copy = layoutOf(folder);
+    const target = await withHeldLog(d, source.layout.walDir, (held) => copyMember(held, source, copy));
+    const { refusal } = judge(
+      await withBar("Reading", (show) =>
+        readLayout(d, copy, { onProgress: (_, done, total) => show(done, total || done) }),
+      ),
+    );
+    if (refusal === undefined) return replayCopy(d, copy, target, base);
+    const detail = refusal.detail
+      .replaceAll(copy.walDir, source.layout.walDir)
+      .replaceAll(folder, source.layout.dataDir);
+    return { kind: "refused", reason: `${refusal.code}: ${detail}` };
+  };
+  return withTemporaryFolder(work).catch(asUnknown);
+}
+
+/** The hash is asked for between the two copies, so that `db` is not newer than it, and the log not older. */
+async function copyMember({ disk }: Platform, { layout, connection }: Source, copy: Layout): Promise<Target | Unknown> {
+  for (const folder of [copy.snapDir, copy.walDir]) mkdirSync(folder, { recursive: true });
+  await copySnapshots(disk, layout.snapDir, copy.snapDir);
+  await withBar("Copying db", async (show) => {
+    if (await copyDatabaseFile(disk, layout.dbPath, copy.dbPath, show)) return;
+    if (!isKnown(connection))
+      throw new ReplayError(
+        "REPLAY_BASE_IN_USE",
+        `etcd changes db faster than it can be copied, and ${connection.unknown}`,
+      );
+    const place = { disk, temporaryFolder: copy.dataDir };
+    await copyAndClose(disk, await fetchSnapshot(connection.client, connection.endpoint, place, show), copy.dbPath);
+  });
+  const target = isKnown(connection)
+    ? await askHash(connection.client, connection.endpoint).catch(asUnknown)
+    : connection;
+  await withBar("Copying the log", (show) => copyLog(disk, layout.walDir, copy.walDir, show));
+  return target;
+}
+
+async function askHash(client: Client, endpoint: string): Promise<Target> {
+  const { hash, compactRevision, header } = await client.hashKv(endpoint, 0);
+  const { raftIndex } = await client.status(endpoint);
+  return { value: hash, revision: header?.revision ?? 0, compactRevision, index: raftIndex };
+}
+
+async function replayCopy(
+  d: Platform,
+  copy: Layout,
+  target: Target | Unknown,
+  base: string | undefined,
+): Promise<Rehearsal> {
+  const { comparison: fromDatabase, keyCount } = await compare(d, copy, copy.dbPath, target);
+  const hasAuth = await withDatabaseFile(d, replayedPath(copy), (read) => isAuthEnabledIn(tableOf(read)));
+  let fromHistory: Comparison | Unknown | undefined;
+  try {
+    fromHistory = isKnown(target) ? (await compare(d, copy, base, target)).comparison : target;
+  } catch (error) {
+    // The log has lost its beginning, or has a password in the form of etcd 3.4. A start needs neither of these entries.
+    const isTooOld =
+      error instanceof CodedError && ["REPLAY_BASE_MISSING", "ENTRY_UNKNOWN"].includes(String(error.code));
+    if (base !== undefined || !isTooOld) fromHistory = asUnknown(error);
+  }
+  return {
+    kind: "starts",
+    keyCount,
+    hasAuth,
+    hasV2Keys: (await readV2Content(d, copy.dataDir)).paths.length > 0,
+    fromDatabase,
+    fromHistory,
+  };
+}
+
+const replayedPath = ({ dataDir }: Layout): string => join(dataDir, "replayed.db");
+
+/** Replays the log to its end, and takes the hash when it passes the target. */
+async function compare(
+  d: Platform,
+  copy: Layout,
+  base: string | undefined,
+  target: Target | Unknown,
+): Promise<{ readonly comparison: Comparison | Unknown; readonly keyCount: number }> {
+  const isTarget = ({ revision, compactRevision }: Omit<KeysHash, "value">): boolean =>
+    isKnown(target) &&
+    revision === target.revision &&
+    Math.max(0, compactRevision) === Math.max(0, target.compactRevision);
+  let [entries, keyCount] = [0, 0];
+  let ownHash: number | undefined;
+  let deniedIndex: number | undefined;
+  if (base !== undefined && isTarget(await readDatabasePoint(d, base)))
+    ownHash = (await snapshotHashKv(d, base, 0)).hash;
+  const replayed = await withBar("Replaying", (show) =>
+    replay(d, {
+      walFolder: copy.walDir,
+      database: replayedPath(copy),
+      ...(base === undefined ? {} : { base }),
+      committedTo: isKnown(target) ? target.index : 0,
+      onProgress: ({ bytesDone, bytesTotal }) => show(bytesDone, bytesTotal),
+      onEntry: async ({ entry, refusal, store }) => {
+        if (ownHash !== undefined) return;
+        entries++;
+        if (refusal?.code === "AUTH_PERMISSION_DENIED") deniedIndex ??= entry.index;
+        if (isTarget(store)) ownHash = (await store.hashKv(0)).hash;
+      },
+      onEnd: (store) => Promise.resolve(void (keyCount = store.keyCount)),
+    }),
+  );
+  if (!isKnown(target)) return { keyCount, comparison: target };
+  if (ownHash === undefined && replayed.index < target.index) {
+    // A member that was sent a snapshot lacks the entries in it.
+    if (base === undefined && replayed.end?.kind === "gap")
+      throw new ReplayError("REPLAY_BASE_MISSING", describeEnd(replayed));
+    return { keyCount, comparison: { unknown: describeEnd(replayed) } };
+  }
+  return { keyCount, comparison: { entries, revision: target.revision, etcdHash: target.value, ownHash, deniedIndex } };
+}
+
+/** @throws an error that is a bug */
+function asUnknown(error: unknown): Unknown {
+  if (![CodedError, RpcError, UnreachableError].some((kind) => error instanceof kind)) throw error;
+  const isFull = error instanceof CodedError && error.code === "DISK_FULL";
+  return {
+    unknown: reasonOf(error) + (isFull ? "; set TMPDIR to a folder with room for the log and twice the database" : ""),
+  };
+}

@@ -1,0 +1,122 @@
+/**
+ * `walnut check switch`: whether Walnut can take the place of a running etcd, and with which commands (docs/migrating.md).
+ *
+ * Invariant: it writes only to a temporary folder. A login is the one request that etcd writes to its log.
+ */
+import { existsSync } from "node:fs";
+import { basename, resolve } from "node:path";
+import { CodedError, describeError } from "../../base/errors.js";
+import type { ClientOptions } from "../../client/index.js";
+import { usesGeneratedCertificate } from "../../host/tls.js";
+import { ClusterView } from "../../tools/cluster-doctor/cluster-view.js";
+import { singleClient } from "../../tools/cluster-doctor/gather/endpoint-probe.js";
+import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
+import { isDowngrade, withoutUser } from "../../tools/cluster-doctor/gather/log-in.js";
+import { type Connection, isKnown, judgeCluster } from "../../tools/cluster-doctor/index.js";
+import { connectionOf } from "../cluster-doctor/connection.js";
+import { EXIT_CODES, textOptions } from "../cluster-doctor/run.js";
+import type { CommandContext, Run } from "../commands/command-context.js";
+import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { readTls } from "../commands/tls-files.js";
+import { withClientErrors } from "../offline/client-flags.js";
+import { type NodePlatform, offlinePlatform } from "../offline/offline-command.js";
+import type { ServerSettings } from "../server/settings.js";
+import { fail, findEtcd, openFiles } from "./etcd-process.js";
+import type { SwitchFlags } from "./flags.js";
+import { judgeSwitch, type MemberReading, type SwitchFacts } from "./judge-switch.js";
+import { planSwitch } from "./plan.js";
+import { type AcceptedSettings, readSettings } from "./read-settings.js";
+import { maybeMemberId, rehearse } from "./rehearsal.js";
+import { switchReport, switchText } from "./report.js";
+import { canRun, serviceOf, walnutProgram } from "./service.js";
+
+/** etcd reads its whole database for a hash. */
+const HASH_TIMEOUT_MS = 600_000;
+
+/** `check switch` */
+export const checkSwitch: Run<SwitchFlags> = async (context, words, flags) => {
+  const exitCode = await withClientErrors(ExitCode.error, async () => {
+    if (words.length > 0) fail("check switch takes no arguments: name etcd with --pid or --unit");
+    if (flags.base !== undefined && !existsSync(flags.base)) fail(`--base: there is no file ${flags.base}`);
+    const facts = await readFacts(context, flags);
+    const judged = judgeSwitch(facts);
+    const report = switchReport(facts, judged, planSwitch(facts, judged, process.getuid!()));
+    const isJson = flags.json || context.globals.writeOut === "json";
+    context.io.out(`${isJson ? JSON.stringify(report) : switchText(report, textOptions({ ...flags })).join("\n")}\n`);
+    return EXIT_CODES[judged.verdict];
+  });
+  if (exitCode !== 0) throw new CommandFailure(exitCode, "", { isReported: true });
+};
+
+async function readFacts(context: CommandContext, flags: SwitchFlags): Promise<SwitchFacts> {
+  const etcd = findEtcd(flags);
+  if (!openFiles(etcd.pid).has("db"))
+    fail(`process ${etcd.pid} has no data directory open: name a member of etcd with --pid`);
+  if (/^(node|walnut)/.test(basename(etcd.program)))
+    fail(`process ${etcd.pid} is Walnut already: check it with \`walnut doctor --endpoints\``);
+  const service = serviceOf(etcd);
+  const platform = offlinePlatform();
+  const { environment } = service.kind === "systemd" ? service : etcd;
+  const settings = await readSettings(platform, { ...etcd, environment }).catch((error: unknown) => {
+    if (!(error instanceof CodedError)) throw error;
+    return { unknown: describeError(error) };
+  });
+  const program = walnutProgram();
+  const outOfReach = program.filter((path) => !canRun(etcd, path));
+  const member = isKnown<AcceptedSettings>(settings) ? await readMember(platform, settings, context, flags) : settings;
+  return { etcd, service, program, outOfReach, member };
+}
+
+async function readMember(
+  platform: NodePlatform,
+  settings: AcceptedSettings,
+  context: CommandContext,
+  flags: SwitchFlags,
+): Promise<MemberReading> {
+  const { layout, server } = settings;
+  const { options, connection } = await connect(server, context, flags);
+  // The versions have a check of their own here, and the switch changes nothing about the other two.
+  const facts = await gatherFacts(options, ["versions", "disks", "reclaimable"]);
+  const cluster = new ClusterView(facts, connection);
+  const id = await maybeMemberId(platform, layout.walDir);
+  const own = cluster.answering.find((member) => member.id === id);
+  const endpoint = own?.state.endpoint ?? "";
+  const callTimeoutMs = context.globals.commandTimeoutGiven ? options.callTimeoutMs : HASH_TIMEOUT_MS;
+  const client =
+    own &&
+    singleClient(endpoint, { ...(isDowngrade(endpoint, options) ? withoutUser(options) : options), callTimeoutMs });
+  try {
+    const source = { layout, connection: client ? { client, endpoint } : { unknown: "the member does not answer" } };
+    const rehearsal = await rehearse(platform, source, flags.base && resolve(flags.base));
+    return { settings, cluster, health: judgeCluster(facts, connection), own, rehearsal };
+  } finally {
+    client?.close();
+  }
+}
+
+/** Takes the endpoint and the certificates from the member's settings, unless the user has given them. */
+async function connect(
+  { member, clientTls = {} }: ServerSettings,
+  { globals }: CommandContext,
+  flags: SwitchFlags,
+): Promise<{ readonly options: ClientOptions; readonly connection: Connection }> {
+  const given = connectionOf({ ...flags });
+  const hasEndpoints = "endpoints" in flags || given.variables.includes("endpoints");
+  const endpoints = hasEndpoints ? globals.endpoints : member.advertiseClientUrls.slice(0, 1);
+  const options = { ...globals.client, endpoints };
+  if (options.tls !== undefined || !endpoints.some((url) => /^(https|unixs):/.test(url)))
+    return { options, connection: given };
+  const {
+    trustedCaFile: cacert = "",
+    certFile = "",
+    keyFile = "",
+    clientCertFile: cert = certFile,
+    clientKeyFile: key = keyFile,
+  } = clientTls;
+  // Nobody can verify a generated certificate. The user must still ask for that, because a password may be sent.
+  if (usesGeneratedCertificate(clientTls))
+    fail("etcd has a self-signed certificate: add --insecure-transport=false --insecure-skip-tls-verify");
+  const files = { cacert, cert, key };
+  const tls = await readTls({ files, isOffByDefault: false, anyServer: false, serverName: "" });
+  return { options: { ...options, tls: tls! }, connection: connectionOf({ ...flags, ...files }) };
+}

@@ -1,0 +1,88 @@
+/** Finds out what starts etcd, since the switch is made there. */
+import { spawnSync } from "node:child_process";
+import { realpathSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { maybeRead } from "../server/memory/limit.js";
+import { assignmentsIn, type EtcdProcess, maybeFileId, maybeUnitOf } from "./etcd-process.js";
+import { nextEnvironment, splitStartLine } from "./unit-text.js";
+
+/** A unit of systemd. */
+export interface Unit {
+  readonly kind: "systemd";
+  readonly name: string;
+  /** Its `ExecStart` before and after the path of etcd; undefined if a script starts etcd. */
+  readonly startLine: readonly [before: string, after: string] | undefined;
+  readonly deniesWriteExecute: boolean;
+  /** Whether its files were edited after systemd has read them. */
+  readonly needsReload: boolean;
+  /** The variables of the next start. */
+  readonly environment: EtcdProcess["environment"];
+}
+
+/** What starts etcd. */
+export type Service =
+  | Unit
+  | { readonly kind: "static-pod"; readonly manifest: string; readonly image: string }
+  | { readonly kind: "container" | "process" };
+
+const KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml";
+
+/** Asks systemd, and reads kubeadm's manifest. */
+export function serviceOf(etcd: EtcdProcess): Service {
+  if (maybeFileId(`/proc/${etcd.pid}/root/`) === maybeFileId("/")) return maybeUnit(etcd) ?? { kind: "process" };
+  const text = maybeRead(KUBEADM_MANIFEST) ?? "";
+  const image = /^[ -]*image: *["']?([\w./:@-]+)/m.exec(text)?.[1];
+  const isOfManifest = image !== undefined && etcd.args.length > 0 && etcd.args.every((word) => text.includes(word));
+  return isOfManifest ? { kind: "static-pod", manifest: KUBEADM_MANIFEST, image } : { kind: "container" };
+}
+
+/** The words that start this Walnut without a `PATH`: the executable, or Node and the script. */
+export function walnutProgram(): string[] {
+  const script = process.argv[1] ?? "";
+  const isExecutable = process.getBuiltinModule?.("node:sea").isSea() ?? false;
+  return isExecutable ? [process.execPath] : [process.execPath, realpathSync(script)];
+}
+
+/** Whether etcd's user could run a program, and sees it: a unit may hide `/home` and `/tmp`. */
+export function canRun({ pid, uid }: EtcdProcess, program: string): boolean {
+  if (maybeFileId(`/proc/${pid}/root${program}`) !== maybeFileId(program)) return false;
+  if (uid === 0) return true;
+  const groups = (maybeRead(`/proc/${pid}/status`)?.match(/^(Gid|Groups):.*/gm) ?? []).join(" ").split(/\s+/);
+  for (let path = program; path !== "/"; path = dirname(path)) {
+    const file = statSync(path);
+    const executeBit = file.uid === uid ? 0o100 : groups.includes(String(file.gid)) ? 0o010 : 0o001;
+    if ((file.mode & executeBit) === 0) return false;
+  }
+  return true;
+}
+
+function maybeUnit(etcd: EtcdProcess): Unit | undefined {
+  const name = maybeUnitOf(etcd.pid);
+  if (name === undefined) return undefined;
+  const shown = systemctl("show", name);
+  const properties = assignmentsIn(shown.split("\n"));
+  // A process that was started by hand can be in the group of another service, such as that of SSH.
+  if (![etcd.pid, etcd.parentPid].includes(Number(properties["MainPID"]))) return undefined;
+  const isEtcd = (path: string): boolean =>
+    path === etcd.program || maybeFileId(path) === maybeFileId(`/proc/${etcd.pid}/exe`);
+  const startLine = splitStartLine(systemctl("cat", name), isEtcd);
+  const files = [...shown.matchAll(/^EnvironmentFiles=(.*) \(/gm)].map(([, path]) => maybeRead(path!));
+  // A shell in between may set any variable.
+  const isDirect = startLine?.[0] === "" && files.length > 0 && files.every((text) => text !== undefined);
+  return {
+    kind: "systemd",
+    name,
+    startLine,
+    deniesWriteExecute: properties["MemoryDenyWriteExecute"] === "yes",
+    needsReload: properties["NeedDaemonReload"] === "yes",
+    environment: isDirect
+      ? nextEnvironment(etcd.environment, properties["Environment"] ?? "", files.join("\n"))
+      : etcd.environment,
+  };
+}
+
+/** Empty if systemd does not answer. */
+function systemctl(verb: string, unit: string): string {
+  const { status, stdout } = spawnSync("systemctl", [verb, "--", unit], { encoding: "utf8" });
+  return status === 0 ? stdout : "";
+}

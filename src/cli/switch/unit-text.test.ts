@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { nextEnvironment, splitStartLine } from "./unit-text.js";
+
+const replaced = (text: string): string | undefined => splitStartLine(text, (path) => path === "/bin/etcd")?.join("W");
+
+test("only the path of etcd is replaced, in the last ExecStart", () => {
+  assert.equal(replaced("ExecStart=/bin/etcd $ARGS\n#ExecStart=/bin/etcd --old\n"), "W $ARGS");
+  assert.equal(
+    replaced("ExecStart=/bin/etcd\nExecStart=\nExecStart=-/bin/etcd \\\n# why\n  --name %H\n"),
+    "-W --name %H",
+  );
+  assert.equal(replaced('ExecStart=/bin/sh -c "A=1 /bin/etcd $ARGS"\n'), '/bin/sh -c "A=1 W $ARGS"');
+  assert.equal(replaced("ExecStart=/bin/start-etcd --data-dir /var/lib/etcd\n"), undefined);
+});
+
+test("a restart gets the variables that the files have now", () => {
+  const current = { HOME: "/", ETCD_A: "old", ETCD_GONE: "1", ETCD_C: "one,two" };
+  const next = nextEnvironment(
+    current,
+    'ETCD_A=unit "ETCD_B=x y"',
+    '# ETCD_GONE=1\nETCD_A="new"\r\nETCD_C=one,\\\ntwo\n',
+  );
+  assert.deepEqual(next, { HOME: "/", ETCD_A: "new", ETCD_B: "x y", ETCD_C: "one,two" });
+});

@@ -1,0 +1,34 @@
+/** Reads the texts of a systemd unit. No I/O. */
+
+type Variables = Readonly<Record<string, string>>;
+
+/**
+ * The `ExecStart` that is in effect, before and after the path of etcd. Variables and specifiers stay as they are written.
+ *
+ * @param text the unit, followed by its drop-ins
+ */
+export function splitStartLine(text: string, isEtcd: (path: string) => boolean): [string, string] | undefined {
+  const joined = text.replaceAll(/^\s*[#;].*\n/gm, "").replaceAll(/[ \t]*\\\r?\n[ \t]*/g, " ");
+  const line = [...joined.matchAll(/^\s*ExecStart *= *(.*)/gm)].at(-1)?.[1]?.trim() ?? "";
+  const found = [...line.matchAll(/(?<=^[-+!]*|\s|-c ["'])\/[^\s"']+/g)].find(([path]) => isEtcd(path));
+  return found && [line.slice(0, found.index), line.slice(found.index + found[0].length)];
+}
+
+/**
+ * The variables that a restart would give to a process, since its files may have been edited while it ran.
+ *
+ * @param ofUnit the property `Environment`
+ * @param files the text of each `EnvironmentFile`
+ */
+export function nextEnvironment(current: Variables, ofUnit: string, files: string): Variables {
+  const next = Object.fromEntries(Object.entries(current).filter(([name]) => !name.startsWith("ETCD_")));
+  const words = (ofUnit.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? []).map(unquoted);
+  for (const [, name = "", written = ""] of [...words, files].join("\n").matchAll(/^[ \t]*(\w+) *=(.*)/gm)) {
+    const value = unquoted(written.trim());
+    // Escapes and values of several lines are taken as systemd has read them.
+    next[name] = /["'\\]/.test(value) ? (current[name] ?? value) : value;
+  }
+  return next;
+}
+
+const unquoted = (text: string): string => text.replace(/^(["'])(.*)\1$/, "$2");

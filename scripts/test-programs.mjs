@@ -18,6 +18,7 @@ const PACKAGES = {
   patroni: "command -v patroni",
   postgresql: "ls /usr/lib/postgresql/*/bin/postgres",
   "python3-etcd3": "/usr/bin/python3 -c 'import etcd3'",
+  "python3-etcd3gw": "/usr/bin/python3 -c 'import etcd3gw'",
   "python3-grpcio": "/usr/bin/python3 -c 'import grpc'",
   strace: "command -v strace",
   tmux: "command -v tmux",

@@ -47,6 +47,7 @@ export const SUITES = {
         "patroni",
         "postgresql",
         "python3-etcd3",
+        "python3-etcd3gw",
         "python3-grpcio",
         "strace",
         "tmux",

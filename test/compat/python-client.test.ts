@@ -3,23 +3,16 @@
  * in the script from errors in the server.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import test from "node:test";
 import { AuthAdmin } from "../support/auth.js";
 import { PROJECT, reference, skipReason, underTest } from "../support/binaries.js";
 import { type Server, TestServers } from "../support/servers.js";
-import { run } from "../support/tools.js";
+import { PYTHON, run, skipWithoutPython } from "../support/tools.js";
 
-/** Debian's Python, even if PATH contains another one. */
-const PYTHON = "/usr/bin/python3";
 const SCRIPT = join(PROJECT, "test", "compat", "python-client.py");
 
-function skipWithoutLibrary(): string | false {
-  if (skipReason() !== false) return skipReason();
-  if ((process.env["CI"] ?? "") !== "" || spawnSync(PYTHON, ["-c", "import etcd3"]).status === 0) return false;
-  return "python3-etcd3 is missing: run 'apt-get install python3-etcd3'";
-}
+const skip = skipReason() || skipWithoutPython("etcd3", "python3-etcd3");
 
 async function runScript(server: Server, parts: readonly string[] = []): Promise<string> {
   const { clientPort } = server.memberConfig;
@@ -29,19 +22,15 @@ async function runScript(server: Server, parts: readonly string[] = []): Promise
   return stdout.trim().split("\n").join(" ");
 }
 
-test(
-  "python3-etcd3: keys, transactions, leases, watches, locks, maintenance",
-  { skip: skipWithoutLibrary() },
-  async (t) => {
-    const testServers = TestServers.for(t);
-    for (const binary of [reference(), underTest()]) {
-      const server = await testServers.start(binary, await testServers.memberConfig());
-      assert.equal(await runScript(server), "keys transactions leases watches locks maintenance", binary.name);
-    }
-  },
-);
+test("python3-etcd3: keys, transactions, leases, watches, locks, maintenance", { skip }, async (t) => {
+  const testServers = TestServers.for(t);
+  for (const binary of [reference(), underTest()]) {
+    const server = await testServers.start(binary, await testServers.memberConfig());
+    assert.equal(await runScript(server), "keys transactions leases watches locks maintenance", binary.name);
+  }
+});
 
-test("python3-etcd3: users", { skip: skipWithoutLibrary() }, async (t) => {
+test("python3-etcd3: users", { skip }, async (t) => {
   const testServers = TestServers.for(t);
   for (const binary of [reference(), underTest()]) {
     const server = await testServers.start(binary, await testServers.memberConfig());

@@ -33,3 +33,12 @@ export function skipWithout(tool: string, debianPackage: string): string | false
   const found = spawnSync("sh", ["-c", `command -v "$0"`, tool]).status === 0;
   return found ? false : `${tool} is not there: run 'apt-get install ${debianPackage}'`;
 }
+
+/** Debian's Python, even if PATH contains another one. */
+export const PYTHON = "/usr/bin/python3";
+
+/** Like `skipWithout`, for a module of Python. */
+export function skipWithoutPython(module: string, debianPackage: string): string | false {
+  if ((process.env["CI"] ?? "") !== "" || spawnSync(PYTHON, ["-c", `import ${module}`]).status === 0) return false;
+  return `${module} is not there: run 'apt-get install ${debianPackage}'`;
+}

@@ -7,7 +7,7 @@
  * previous ones were sent.
  */
 import { concatBytes } from "../../base/bytes.js";
-import { BodyTooLarge, type HttpAnswer, type HttpTransport } from "../http/index.js";
+import { BodyTooLarge, type HttpAnswer, type HttpTransport, type BodyPart, withoutChunks } from "../http/index.js";
 import { ErrorCode, type FieldBlock, type OutgoingField, OutgoingFields } from "../http2/index.js";
 import type { CallStream, HttpCallConnection } from "./call-connection.js";
 
@@ -99,12 +99,12 @@ export class HttpCall {
     this.#finish();
   }
 
-  async #sendInParts(answer: HttpAnswer, body: AsyncIterable<Uint8Array>, method: string): Promise<void> {
+  async #sendInParts(answer: HttpAnswer, body: AsyncIterable<BodyPart>, method: string): Promise<void> {
     if (!this.isRunning) return;
     this.#connection.respond(this.stream, headOf(answer));
     this.#connection.flushSoon();
     try {
-      for await (const piece of body) {
+      for await (const piece of withoutChunks(body)) {
         if (this.stream.closed || method === "HEAD") break;
         this.#isFull = !this.#connection.send(this.stream, NO_BYTES, piece);
         this.#connection.flushSoon();

@@ -12,6 +12,9 @@ export {
   type HttpTable,
   type HttpUpgrade,
   movedTo,
+  withoutChunks,
+  type BodyPart,
+  type LongChunk,
   plainAnswer,
   type UpgradeHandler,
 } from "../http/index.js";

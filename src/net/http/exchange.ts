@@ -4,12 +4,20 @@
  */
 import { STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
+import { inChunks } from "./chunks.js";
 import { type BodyFault, BodyReader, type RequestHead, tokensOf } from "./http1/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { BodyStalled, BodyTooLarge } from "./body-errors.js";
 import type { HttpLimits } from "./limits.js";
-import type { ClientSecurity, HttpAnswer, HttpTransport, StreamedAnswer } from "./messages.js";
+import {
+  type ClientSecurity,
+  type HttpAnswer,
+  type HttpTransport,
+  type StreamedAnswer,
+  type BodyPart,
+  withoutChunks,
+} from "./messages.js";
 import { ResponseStream } from "./response-stream.js";
 
 /** Up to this size, an unread body is skipped so that the connection can be reused, as in Go. */
@@ -176,7 +184,7 @@ export class Exchange {
       }
     } else {
       void this.#write(head);
-      await this.#sendInParts(body as AsyncIterable<Uint8Array>, isHead, isChunked);
+      await this.#sendInParts(body as AsyncIterable<BodyPart>, isHead, isChunked);
     }
     this.#pieces = [];
     this.#unread = 0;
@@ -204,22 +212,23 @@ export class Exchange {
     return this.#fault === undefined && !this.#mustContinue && this.#body.leftBytes + this.#unread <= UNREAD_BYTES_MAX;
   }
 
-  async #sendInParts(body: AsyncIterable<Uint8Array>, isHead: boolean, isChunked: boolean): Promise<void> {
+  async #sendInParts(body: AsyncIterable<BodyPart>, isHead: boolean, isChunked: boolean): Promise<void> {
     const { socket } = this.#connection;
-    for await (const piece of body) {
+    // The callback of an earlier write may come after a later one has begun to wait for the client.
+    const onWritten = (): void => {
+      this.#writingSince = socket.writableLength === 0 ? Infinity : this.#host.clock.now();
+    };
+    for await (const part of isChunked ? inChunks(body) : withoutChunks(body)) {
       if (isHead || this.#disconnected.signal.aborted) break;
-      if (piece.length === 0) continue;
+      const pieces = Array.isArray(part) ? part : [part];
+      if (pieces.length === 0) continue;
       this.#writingSince = this.#host.clock.now();
-      if (isChunked) socket.write(`${piece.length.toString(16)}\r\n`, "latin1");
-      const isTaken = this.#isWritten(piece);
-      if (isChunked) socket.write("\r\n", "latin1");
-      if (!isTaken) while (socket.writableNeedDrain && !this.#disconnected.signal.aborted) await this.#event();
+      socket.cork();
+      for (const piece of pieces) socket.write(piece, onWritten);
+      socket.uncork();
+      while (socket.writableNeedDrain && !this.#disconnected.signal.aborted) await this.#event();
     }
     if (isChunked && !isHead) await this.#write(LAST_CHUNK);
-  }
-
-  #isWritten(piece: Uint8Array): boolean {
-    return this.#connection.socket.write(piece, () => (this.#writingSince = Infinity));
   }
 
   /** Resolves when the system has accepted the data. */

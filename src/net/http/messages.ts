@@ -43,7 +43,21 @@ export interface HttpAnswer {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** If it is iterable, the next part is requested when the client can receive it. */
-  readonly body: string | Uint8Array | AsyncIterable<Uint8Array>;
+  readonly body: string | Uint8Array | AsyncIterable<BodyPart>;
+}
+
+/** One chunk of HTTP/1.1, several chunks that are written together, or one long chunk. */
+export type BodyPart = Uint8Array | Uint8Array[] | LongChunk;
+
+/** Generates the pieces of a chunk that is never in memory as a whole. A chunk begins with its size, so this may be called twice. */
+export type LongChunk = () => AsyncIterable<Uint8Array>;
+
+/** The bytes of a body, for a protocol that has no chunks. */
+export async function* withoutChunks(body: AsyncIterable<BodyPart>): AsyncGenerator<Uint8Array> {
+  for await (const part of body) {
+    if (typeof part === "function") yield* part();
+    else yield Array.isArray(part) ? Buffer.concat(part) : part;
+  }
 }
 
 /** An answer that continues until one side closes the connection. Its handler can write at any time. */

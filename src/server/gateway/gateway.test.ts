@@ -188,7 +188,7 @@ test("a generated stream produces its next message only when the client can rece
   await until(() => returned);
 });
 
-test("a large message of a stream is one line, or one message of a websocket, in the right order", async (t) => {
+test("each message of a stream, small or large, is one chunk or one message of a websocket, in the right order", async (t) => {
   const event = { kv: { key: Buffer.alloc(500, "k") } };
   const small = WatchResponse.encode(WatchResponse.create({ watchId: 1 })).finish();
   const some = WatchResponse.fromPartial({ events: Array.from({ length: 100 }, () => event) });
@@ -198,6 +198,7 @@ test("a large message of a stream is one line, or one message of a websocket, in
     handle: (stream) => {
       stream.onMessage = () => {
         const head = small.slice();
+        stream.send(small);
         stream.send(small);
         stream.sendLarge(head, pieces);
         head.fill(0);
@@ -210,7 +211,12 @@ test("a large message of a stream is one line, or one message of a websocket, in
   const { port } = await gateway(t, { [WATCH]: handler });
   const key = Buffer.alloc(500, "k").toString("base64");
   const large = `{"result":{"watch_id":"1","events":[${Array.from({ length: 2_000 }, () => `{"kv":{"key":"${key}"}}`).join(",")}]}}`;
-  const expected = ['{"result":{"watch_id":"1"}}', large, large, '{"result":{"watch_id":"1"}}'];
+  const short = '{"result":{"watch_id":"1"}}';
+  const expected = [short, short, large, large, short];
+  const raw = net.connect(port, "127.0.0.1").setEncoding("latin1");
+  raw.write("POST /v3/watch HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}");
+  const chunks = expected.map((line) => `${(line.length + 1).toString(16)}\r\n${line}\n\r\n`);
+  assert.ok((await raw.toArray()).join("").endsWith(`\r\n\r\n${chunks.join("")}0\r\n\r\n`));
   const answer = await fetch(`http://127.0.0.1:${port}/v3/watch`, { method: "POST", body: "{}" });
   assert.ok((await answer.text()) === `${expected.join("\n")}\n`);
   const socket = new WebSocket(`ws://127.0.0.1:${port}/v3/watch`);
@@ -218,7 +224,7 @@ test("a large message of a stream is one line, or one message of a websocket, in
   socket.on("message", (data: Buffer) => messages.push(data.toString()));
   await once(socket, "open");
   socket.send("{}");
-  await until(() => messages.length === 4);
+  await until(() => messages.length === expected.length);
   assert.ok(messages.every((message, at) => message === expected[at]));
   socket.terminate();
 });

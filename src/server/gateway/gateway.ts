@@ -341,7 +341,7 @@ export class Gateway implements HttpTable {
         if (call.hasEnded) return false;
         observed.onSent(message);
         const more = isLarge(message)
-          ? lines.putLong(this.#longLine(route, [message]), message.length)
+          ? lines.putLong(() => this.#longLine(route, [message]), message.length)
           : lines.put(listOf(jsonOf(route.response, message)));
         begin(SERVED);
         return more;
@@ -351,7 +351,7 @@ export class Gateway implements HttpTable {
         const parts = [head.slice(), ...pieces];
         const size = parts.reduce((sum, { length }) => sum + length, 0);
         observed.onSent({ length: size });
-        const more = lines.putLong(this.#longLine(route, parts), size);
+        const more = lines.putLong(() => this.#longLine(route, parts), size);
         begin(SERVED);
         return more;
       };
@@ -387,14 +387,14 @@ export class Gateway implements HttpTable {
   }
 
   /** Encodes the line of a large message while it is sent. @param parts consecutive parts of the message */
-  async *#longLine(route: GatewayRoute, parts: readonly Uint8Array[]): AsyncGenerator<string> {
+  async *#longLine(route: GatewayRoute, parts: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
-    yield '{"result":';
+    yield Buffer.from('{"result":');
     for (const text of jsonInPieces(route.response, { size, parts: () => parts })) {
-      yield text;
+      yield Buffer.from(text);
       await this.#clock.yield();
     }
-    yield "}\n";
+    yield Buffer.from("}\n");
   }
 
   /** Passes a client's messages to the handler, one at a time. */

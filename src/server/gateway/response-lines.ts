@@ -1,21 +1,23 @@
 /**
- * The lines of a streamed answer: a queue between the handler and the connection.
+ * The lines of a streamed answer: a queue between the handler and the connection. Each line is one HTTP chunk, because
+ * clients such as etcd3gw parse each chunk as one message.
  *
  * Invariant: the queue holds at most its limit plus the lines of one more message. A full queue is reported by `put`,
  * and `onDrain` is called when it has space again.
  */
+import type { BodyPart, LongChunk } from "../../net/grpc/index.js";
 
 /** Default limit of the queue in bytes: that of a gRPC stream. */
 const WAITING_BYTES_MAX = 64 * 1024;
 
 /** A line that is encoded while it is sent, because it may be long. */
 interface LongLine {
-  readonly pieces: AsyncIterable<string>;
+  readonly pieces: LongChunk;
   /** Counted as queued until the line was sent. */
   readonly bytes: number;
 }
 
-export class ResponseLines implements AsyncIterable<Uint8Array> {
+export class ResponseLines implements AsyncIterable<BodyPart> {
   readonly #lines: (Uint8Array | LongLine)[] = [];
   #waitingBytes = 0;
   #markBytes = WAITING_BYTES_MAX;
@@ -34,7 +36,7 @@ export class ResponseLines implements AsyncIterable<Uint8Array> {
   }
 
   /** Adds a long line. @param bytes its approximate size */
-  putLong(pieces: AsyncIterable<string>, bytes: number): boolean {
+  putLong(pieces: LongChunk, bytes: number): boolean {
     return this.#put({ pieces, bytes }, bytes);
   }
 
@@ -66,22 +68,21 @@ export class ResponseLines implements AsyncIterable<Uint8Array> {
   }
 
   /** Yields the first line if it is a long one, otherwise all lines before the next long one. */
-  async *#take(): AsyncGenerator<Uint8Array> {
+  *#take(): Generator<BodyPart> {
     const [first] = this.#lines;
     if (first !== undefined && !(first instanceof Uint8Array)) {
       this.#lines.shift();
-      for await (const piece of first.pieces) yield Buffer.from(piece);
+      yield first.pieces;
       this.#waitingBytes -= first.bytes;
       return;
     }
     const next = this.#lines.findIndex((line) => !(line instanceof Uint8Array));
     const lines = this.#lines.splice(0, next < 0 ? this.#lines.length : next) as Uint8Array[];
-    const joined = Buffer.concat(lines);
-    this.#waitingBytes -= joined.length;
-    yield joined;
+    for (const { length } of lines) this.#waitingBytes -= length;
+    yield lines;
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+  async *[Symbol.asyncIterator](): AsyncGenerator<BodyPart> {
     try {
       for (;;) {
         if (this.#lines.length > 0) {

@@ -12,7 +12,7 @@
 import type { IncomingMessage } from "node:http";
 import { type WebSocket, WebSocketServer } from "ws";
 import { GRPC_LIMITS } from "../../net/grpc/limits.js";
-import type { HttpAnswer, HttpRequest, HttpUpgrade } from "../../net/grpc/index.js";
+import { type HttpAnswer, type HttpRequest, type HttpUpgrade, withoutChunks } from "../../net/grpc/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Gateway } from "./gateway.js";
 
@@ -93,7 +93,7 @@ class GatewaySocket {
       const { body } = await handler(this.#request());
       if (typeof body === "string" || body instanceof Uint8Array) await this.#send(body);
       else {
-        for await (const lines of body) await this.#sendLines(lines);
+        for await (const lines of withoutChunks(body)) await this.#sendLines(lines);
         if (this.#isInLine) await this.#send("");
       }
     } catch {

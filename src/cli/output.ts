@@ -40,11 +40,24 @@ export function writeOutput(data: string | Uint8Array): boolean {
   if (hasFailed) return true;
   const bytes = typeof data === "string" ? Buffer.from(data) : data;
   try {
-    for (let at = 0; at < bytes.length;) at += writeSync(STDOUT, bytes, at);
+    writeToFile(bytes);
   } catch (error) {
     failed(error as NodeJS.ErrnoException);
   }
   return true;
+}
+
+/** Resolves when the system has taken the bytes. Rejects if they are lost, for a command whose output is its whole result. */
+export async function mustWriteOutput(bytes: Uint8Array): Promise<void> {
+  isFile ??= fstatSync(STDOUT).isFile();
+  if (isFile) return writeToFile(bytes);
+  await new Promise<void>((resolve, reject) => {
+    process.stdout.write(bytes, (error) => (error ? reject(error) : resolve()));
+  });
+}
+
+function writeToFile(bytes: Uint8Array): void {
+  for (let at = 0; at < bytes.length;) at += writeSync(STDOUT, bytes, at);
 }
 
 /** Whether output was lost. A command that only prints can stop then. */

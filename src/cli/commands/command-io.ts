@@ -6,7 +6,7 @@ import { cleanEnvironment } from "../environment.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { setEcho, standardInput } from "../hidden-input.js";
 import { isHangupIgnored } from "../ignored-signals.js";
-import { writeOutput } from "../output.js";
+import { mustWriteOutput, writeOutput } from "../output.js";
 import { bytesFromRaw, escapeRawBytes, hasRawBytes, textFromRaw } from "../raw-text.js";
 
 /** All input and output of the commands but the client's connections and files. */
@@ -14,6 +14,8 @@ export interface CommandIo {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stdin: () => AsyncIterable<Uint8Array>;
   readonly out: (data: string | Uint8Array) => void;
+  /** Writes the bytes of a file to stdout at the pace of its reader, and rejects if that fails. Undefined for a terminal. */
+  readonly outBinary?: ((bytes: Uint8Array) => Promise<void>) | undefined;
   readonly err: (text: string) => void;
   /** Turns the echo of the terminal on or off, for the input of passwords. */
   readonly setEcho: (isShown: boolean) => void;
@@ -62,6 +64,7 @@ export function processIo(): CommandIo {
     env: cleanEnvironment(),
     stdin: standardInput,
     out: (data) => void writeOutput(process.stdout.isTTY ? forTerminal(data) : printable(data)),
+    outBinary: process.stdout.isTTY ? undefined : mustWriteOutput,
     setEcho,
     err: (message) => {
       const text = withoutPasswords(message);

@@ -96,3 +96,13 @@ test("no word of a server's command line is taken for a command", () => {
   const lines = ["--name get", "-name get", "-data-dir d", "-wal-dir w", "--pre-vote --name get", "--pre-vote t"];
   for (const line of lines) assert.deepEqual(commandWords(line.split(" ")), [], line);
 });
+
+test("backup, restore and the commands of the v2 API lead to what takes their place", () => {
+  const answerTo = (text: string): string => describeUnknown(unknownCommand(text.split(" "))!);
+  assert.match(
+    answerTo("backup --data-dir a --backup-dir b"),
+    /walnut snapshot save FILE.*--backup-url.*ETCDCTL_API=2/s,
+  );
+  assert.match(answerTo("restore a.db"), /walnut snapshot restore FILE.*walnut recover.*walnut undo/s);
+  assert.match(answerTo("--endpoints a cluster-health"), /v2 API.*"walnut endpoint health --cluster"/);
+});

@@ -92,9 +92,43 @@ export function commandNames(): string[] {
   return [...SINGLE, ...Object.keys(GROUPS), ...Object.keys(OFFLINE_GROUPS), ...OFFLINE_SINGLE, "help"].sort();
 }
 
+const BACKUP_ADVICE = [
+  'To save a snapshot of a running member, run "walnut snapshot save FILE". For a continuous backup, start the members with --backup-url.',
+  'etcd 3.6 has removed "etcdutl backup" and "ETCDCTL_API=2 etcdctl backup", and Walnut lacks them, too. Use "snapshot save" in a script that runs them, or copy the data directory of a stopped member.',
+];
+const RESTORE_ADVICE = [
+  'To make a data directory from a snapshot, run "walnut snapshot restore FILE --data-dir DIR".',
+  'To get a snapshot from a backup, or of an earlier time, see "walnut recover --help". To put deleted keys back, see "walnut undo --help".',
+];
+
+/** The commands that etcdctl had for the v2 API, and what takes their place. */
+const V2_COMMANDS: ReadonlyMap<string, string> = new Map([
+  ["cluster-health", "endpoint health --cluster"],
+  ["exec-watch", "watch KEY -- COMMAND"],
+  ["ls", "get PREFIX --prefix --keys-only"],
+  ["mk", "txn"],
+  ["rm", "del KEY"],
+  ["rmdir", "del PREFIX --prefix"],
+  ...["set", "update"].map((name) => [name, "put KEY VALUE"] as const),
+  ...["mkdir", "setdir", "updatedir"].map((name) => [name, "put PREFIX/KEY VALUE"] as const),
+]);
+
+/** What to do instead, for a word that is no typing error. */
+function adviceFor(word: string): readonly string[] {
+  if (word === "backup" || word === "save") return BACKUP_ADVICE;
+  if (word === "restore") return RESTORE_ADVICE;
+  const instead = V2_COMMANDS.get(word);
+  return instead === undefined
+    ? []
+    : [
+        `"${word}" belongs to the v2 API (ETCDCTL_API=2), which Walnut does not serve. With the v3 API, use "walnut ${instead}".`,
+      ];
+}
+
 /** The error for an unknown command, in the form of etcdctl. */
 export function describeUnknown(word: string): string {
   const similar = similarCommands(word);
   const guess = similar.length === 0 ? "" : `\nDid you mean this?\n${similar.map((name) => `\t${name}\n`).join("")}\n`;
-  return `Error: unknown command ${JSON.stringify(word)} for "walnut"\n${guess}Run 'walnut --help' for usage.\n`;
+  const advice = adviceFor(word).map((line) => `walnut: ${line}\n`);
+  return `Error: unknown command ${JSON.stringify(word)} for "walnut"\n${guess}Run 'walnut --help' for usage.\n${advice.join("")}`;
 }

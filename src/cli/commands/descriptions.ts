@@ -248,7 +248,10 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut sizes --endpoints=http://127.0.0.1:2379 --prefix=/registry/",
   ],
   snapshot: ["Save, restore or describe snapshots"],
-  "snapshot save": ["Save a snapshot of a member's database to a file", "walnut snapshot save backup.db"],
+  "snapshot save": [
+    "Save a snapshot of a member's database to a file, or with - to standard output",
+    "walnut snapshot save backup.db",
+  ],
   "snapshot restore": [
     "Create the data directory of a new member from a snapshot or a backup",
     "walnut snapshot restore backup.db --data-dir=restored.etcd",

@@ -24,7 +24,7 @@ import {
 } from "./kv-requests.js";
 import { alarmName, type EndpointHealth } from "./printer.js";
 import type { AtEndpoint } from "./rows.js";
-import { saveSnapshot } from "./snapshot-save.js";
+import { saveSnapshot, STANDARD_OUTPUT } from "./snapshot-save.js";
 import { rawLines, readTxn } from "./txn-text.js";
 
 /** `put` */
@@ -341,8 +341,9 @@ export const snapshotSave: Run<object> = async ({ io, globals, client }, args) =
   }
   const timeoutMs = globals.commandTimeoutGiven ? globals.commandTimeoutMs : undefined;
   const version = await saveSnapshot(client, endpoint, path, timeoutMs, io);
-  io.out(`Snapshot saved at ${path}\n`);
-  if (version !== "" && globals.behaviour.snapshotShowsVersion) io.out(`Server version ${version}\n`);
+  const report = path === STANDARD_OUTPUT ? io.err : io.out;
+  report(path === STANDARD_OUTPUT ? "Snapshot written to standard output\n" : `Snapshot saved at ${path}\n`);
+  if (version !== "" && globals.behaviour.snapshotShowsVersion) report(`Server version ${version}\n`);
 };
 
 /** The first endpoint that serves a linearizable read, and so has all data; without a quorum, the first of all. */

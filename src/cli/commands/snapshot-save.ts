@@ -9,6 +9,9 @@ import { CommandFailure, ExitCode, localPath } from "./failure.js";
 import { humanBytes } from "./go-text.js";
 import { startProgress } from "./progress.js";
 
+/** The path that stands for standard output. */
+export const STANDARD_OUTPUT = "-";
+
 const SHA256_BYTES = 32;
 
 /** Bytes that are gathered before they are written. */
@@ -27,51 +30,79 @@ export async function saveSnapshot(
   timeoutMs: number | undefined,
   io: CommandIo,
 ): Promise<string> {
-  let version: string | undefined;
-  const final = resolve(localPath("<filename>", path));
-  const temporary = `${final}.part`;
-  const disk = new NodeDisk();
-  const progress = startProgress(io, "snapshot {bar} {percentage}% | {done} of {size}");
+  const receive = (write: Write): Promise<string> => copyVerified(client.snapshot(endpoint, timeoutMs), write, io);
   try {
-    await publishFile(disk, temporary, final, async (file) => {
-      const hash = createHash("sha256");
-      let written = 0;
-      let gathered: Uint8Array[] = [];
-      let gatheredBytes = 0;
-      let digest: Uint8Array | undefined;
-      const flush = async (): Promise<void> => {
-        await file.write(gathered, written);
-        written += gatheredBytes;
-        gathered = [];
-        gatheredBytes = 0;
-      };
-      for await (const part of client.snapshot(endpoint, timeoutMs)) {
-        const { blob, remainingBytes } = part;
-        version ??= part.version;
-        // Both the last part of the file and the checksum have no remaining bytes. The checksum is the last message.
-        if (digest !== undefined) hash.update(digest);
-        digest = undefined;
-        if (remainingBytes === 0 && blob.length === SHA256_BYTES) digest = blob;
-        else hash.update(blob);
-        gathered.push(blob);
-        gatheredBytes += blob.length;
-        if (gatheredBytes >= WRITE_BYTES) await flush();
-        const done = written + gatheredBytes;
-        const total = done + remainingBytes;
-        progress.update(done, total, { done: humanBytes(done), size: humanBytes(total) });
-      }
-      await flush();
-      if (digest === undefined) throw interrupted(`sha256 checksum not found [bytes: ${written}]`);
-      if (!hash.digest().equals(digest))
-        throw interrupted("the SHA-256 does not match the received data: run the command again");
-    });
-    return version ?? "";
+    return await (path === STANDARD_OUTPUT ? receive(outputOf(io)) : saveToFile(path, receive));
   } catch (error) {
-    await disk.removeFile(temporary).catch(() => undefined);
     if (error instanceof CommandFailure) throw error;
     throw new CommandFailure(ExitCode.interrupted, error instanceof Error ? error.message : String(error), {
       cause: error,
     });
+  }
+}
+
+type Write = (parts: Uint8Array[], offset: number) => Promise<void>;
+
+function outputOf({ outBinary }: CommandIo): Write {
+  if (outBinary !== undefined) return (parts) => outBinary(Buffer.concat(parts));
+  throw new CommandFailure(
+    ExitCode.badArguments,
+    "standard output is a terminal, which would damage the snapshot: redirect it to a file, and run kubectl exec or docker exec without -t",
+  );
+}
+
+async function saveToFile(path: string, receive: (write: Write) => Promise<string>): Promise<string> {
+  const final = resolve(localPath("<filename>", path));
+  const temporary = `${final}.part`;
+  const disk = new NodeDisk();
+  let version = "";
+  try {
+    await publishFile(disk, temporary, final, async (file) => {
+      version = await receive((parts, offset) => file.write(parts, offset));
+    });
+    return version;
+  } catch (error) {
+    await disk.removeFile(temporary).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** @returns the storage version */
+async function copyVerified(parts: ReturnType<Client["snapshot"]>, write: Write, io: CommandIo): Promise<string> {
+  let version: string | undefined;
+  const progress = startProgress(io, "snapshot {bar} {percentage}% | {done} of {size}");
+  try {
+    const hash = createHash("sha256");
+    let written = 0;
+    let gathered: Uint8Array[] = [];
+    let gatheredBytes = 0;
+    let digest: Uint8Array | undefined;
+    const flush = async (): Promise<void> => {
+      await write(gathered, written);
+      written += gatheredBytes;
+      gathered = [];
+      gatheredBytes = 0;
+    };
+    for await (const part of parts) {
+      const { blob, remainingBytes } = part;
+      version ??= part.version;
+      // Both the last part of the file and the checksum have no remaining bytes. The checksum is the last message.
+      if (digest !== undefined) hash.update(digest);
+      digest = undefined;
+      if (remainingBytes === 0 && blob.length === SHA256_BYTES) digest = blob;
+      else hash.update(blob);
+      gathered.push(blob);
+      gatheredBytes += blob.length;
+      if (gatheredBytes >= WRITE_BYTES) await flush();
+      const done = written + gatheredBytes;
+      const total = done + remainingBytes;
+      progress.update(done, total, { done: humanBytes(done), size: humanBytes(total) });
+    }
+    await flush();
+    if (digest === undefined) throw interrupted(`sha256 checksum not found [bytes: ${written}]`);
+    if (!hash.digest().equals(digest))
+      throw interrupted("the SHA-256 does not match the received data: run the command again");
+    return version ?? "";
   } finally {
     progress.stop();
   }

@@ -1,0 +1,33 @@
+/** `snapshot save -`, with the real standard output of a process. */
+import assert from "node:assert/strict";
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import test from "node:test";
+import { walnut } from "../support/binaries.js";
+import { TestServers } from "../support/servers.js";
+import { run, type Output } from "../support/tools.js";
+
+test("snapshot save - writes only the snapshot to a pipe or a file, and fails if that is full", async (t) => {
+  const testServers = TestServers.for(t);
+  const { folder } = testServers;
+  const server = await testServers.start(walnut(), await testServers.memberConfig());
+  for (const key of ["a", "b", "c"]) await server.client.put(key, "x".repeat(1_000_000));
+  const shell = (words: string): Promise<Output> =>
+    run("sh", ["-c", `"$@" ${words}`, "sh", ...walnut().command], {
+      cwd: folder,
+      env: { ETCDCTL_ENDPOINTS: server.address },
+    });
+  for (const [name, redirection] of [
+    ["piped", "| cat >"],
+    ["direct", ">"],
+  ] as const) {
+    const saved = await shell(`snapshot save - ${redirection} ${name}.db`);
+    assert.match(`${saved.code} ${saved.stderr}`, /^0 Snapshot written to standard output\n/);
+    assert.ok(statSync(join(folder, `${name}.db`)).size > 3_000_000);
+    const restored = await shell(`snapshot restore ${name}.db --data-dir ${name}`); // verifies the SHA-256
+    assert.equal(restored.code, 0, restored.stderr);
+  }
+  assert.ok(!readdirSync(folder).includes("-"));
+  const full = await shell("snapshot save - > /dev/full");
+  assert.match(`${full.code} ${full.stderr}`, /^5 .*ENOSPC/s);
+});

@@ -14,6 +14,7 @@
  * `Ready`. With `asyncStorageWrites` it may, and there is no `advance()`: writes and applies are requested by messages to `LOCAL_APPEND_THREAD` and
  * `LOCAL_APPLY_THREAD`, which contain the responses to deliver, in order, on completion.
  */
+import { foundingEntries } from "../base/proto/founding-entries.js";
 import { invariant } from "../base/errors.js";
 import {
   ConfChangeType,
@@ -217,11 +218,11 @@ export class RawNode {
 
   /**
    * Starts a new cluster: the log begins with one committed configuration change per peer, at term 1. All initial members must call this with the
-   * same peers.
+   * same peers. With `omitsId` the entries have the bytes of etcd 3.7, which leaves out their request ID.
    *
    * @throws RaftError `RAFT_BOOTSTRAP` without peers, or if the storage has entries
    */
-  bootstrap(peers: readonly BootstrapPeer[]): void {
+  bootstrap(peers: readonly BootstrapPeer[], { omitsId = false }: { readonly omitsId?: boolean } = {}): void {
     const core = this.#core;
     const last = core.log.storage.lastIndex();
     if (peers.length === 0) throw new RaftError("RAFT_BOOTSTRAP", "a cluster needs at least one member");
@@ -230,7 +231,7 @@ export class RawNode {
     this.#hardState = EMPTY_HARD_STATE;
     core.becomeFollower(1, NONE);
     const changes = peers.map(({ id, context }) => ({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context }));
-    core.log.append(changes.map((change, at) => ({ ...confChangeEntry(change), term: 1, index: at + 1 })));
+    core.log.append(foundingEntries(peers, omitsId));
     core.log.commitTo(changes.length);
     // Applied at once, so that the member can campaign. Applying the entries later changes nothing.
     for (const change of changes) core.applyConfChange(asConfChangeV2(change));

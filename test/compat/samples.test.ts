@@ -7,6 +7,8 @@ import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
+import { nodePlatform } from "../../src/base/platform/node/index.js";
+import { readWal } from "../../src/storage/wal/index.js";
 import { SERVERS, type EtcdVersion } from "../../src/base/versions/index.js";
 import { walnutAs } from "../peers/programs.js";
 import { restoreFlags } from "../peers/members.js";
@@ -77,5 +79,38 @@ for (const [file, version, expected] of SNAPSHOTS) {
     const second = await runInProcess({ args: ["snapshot", "restore", snapshot, ...restoreFlags(converted)] });
     assert.equal(second.code, 0, second.stderr);
     await serveInTurn(t, testServers, converted, expected);
+  });
+}
+
+async function firstEntryIn(dataDir: string): Promise<string> {
+  const { entries } = await readWal(nodePlatform({ log: { level: "warn" } }), join(dataDir, "member/wal"), {
+    index: 0,
+    term: 0,
+  });
+  return Buffer.from(entries[0]!.data).toString("hex");
+}
+
+for (const [name, version] of DIRECTORIES.slice(0, 2)) {
+  test(`as ${version}, a new and a restored log begin with the same entry as ${name}`, { skip }, async (t) => {
+    const testServers = TestServers.for(t);
+    const expected = await firstEntryIn(await unpack(testServers, join(PROJECT, SAMPLES), name));
+    const url = "http://127.0.0.1:23021"; // that of the samples; it is only advertised
+    const flags = [
+      "--name=sample",
+      `--initial-cluster=sample=${url}`,
+      `--initial-advertise-peer-urls=${url}`,
+      "--initial-cluster-token=etcd-cluster",
+      `--emulate=${version}`,
+    ];
+    const memberConfig = await testServers.memberConfig("sample");
+    await (await testServers.start(walnutAs(version), memberConfig, { flags })).stop();
+    assert.equal(await firstEntryIn(memberConfig.dataDir), expected);
+
+    const [db, restored] = [join(memberConfig.dataDir, "member/snap/db"), join(testServers.folder, "restored")];
+    const { code, stderr } = await runInProcess({
+      args: ["snapshot", "restore", db, "--skip-hash-check", `--data-dir=${restored}`, ...flags],
+    });
+    assert.equal(code, 0, stderr);
+    assert.equal(await firstEntryIn(restored), expected);
   });
 }

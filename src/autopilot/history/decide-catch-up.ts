@@ -1,6 +1,6 @@
 /** Decides which entries of the backup a member appends to its log. They are committed, so they count like those of a leader. */
 import { equalBytes } from "../../base/bytes.js";
-import { EntryType, type Entry } from "../../base/proto/raft.js";
+import { decodeConfChange, encodeConfChange, EntryType, type Entry } from "../../base/proto/raft.js";
 import type { Member } from "../../server/member/index.js";
 
 const COMPARED_ENTRIES_MAX = 16;
@@ -36,11 +36,17 @@ export function decideCatchUp(
     const own = log.maybeEntry(entry.index);
     if (own === undefined && entry.index <= finalIndex) continue;
     if (own?.term === entry.term) {
-      if (own.data !== undefined && !equalBytes(own.data, entry.data)) return { kind: "forked" };
+      if (own.data !== undefined && !equalBytes(comparable(own.type, own.data), comparable(entry.type, entry.data)))
+        return { kind: "forked" };
       continue;
     }
     if (entry.index <= finalIndex) return { kind: "forked" };
     return at === 0 && entry.index > finalIndex + 1 ? { kind: "gap" } : { kind: "append", entries: entries.slice(at) };
   }
   return { kind: "append", entries: [] };
+}
+
+/** Founders of different versions encode the same first entries differently. */
+function comparable(type: Entry["type"] | undefined, data: Uint8Array): Uint8Array {
+  return type === EntryType.confChange ? encodeConfChange(decodeConfChange(data)) : data;
 }

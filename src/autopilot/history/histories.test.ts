@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { foundingEntries } from "../../base/proto/founding-entries.js";
 import { EntryType, type Entry } from "../../base/proto/raft.js";
 import { BackupError, relate, type History, type Relation } from "../../backup/service/index.js";
 import { decideLastResort, type LastResortFacts } from "../repair/from-backup.js";
@@ -68,6 +69,14 @@ for (const [title, backup, outcome] of CATCH_UPS) {
     assert.equal(decided.kind === "append" ? decided.entries.map(({ index }) => index).join() : decided.kind, outcome);
   });
 }
+
+test("the first entries of a founder of 3.7 and of an older one are the same history", () => {
+  const logOf = (id: bigint, omitsId: boolean): Entry[] =>
+    foundingEntries([{ id, context: Uint8Array.of(1) }], omitsId);
+  const log = { maybeEntry: () => logOf(1n, false)[0] };
+  assert.equal(decideCatchUp(log, 1, logOf(1n, true)).kind, "append");
+  assert.equal(decideCatchUp(log, 1, logOf(2n, true)).kind, "forked");
+});
 
 test("the comparison with the backup begins at the last request, or where the log begins", () => {
   const firstWith = (requestIndex: number, finalIndex: number): number => {

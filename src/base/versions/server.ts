@@ -27,6 +27,8 @@ export interface ServerBehaviour {
   readonly rejectsNeedlessCancel: boolean;
   /** Whether a restored member takes the cluster version from `db`. Otherwise it has none until the leader writes one to the log. */
   readonly keepsRestoredVersion: boolean;
+  /** Whether the first entries of a new log leave out their request ID, which is 0. */
+  readonly omitsFoundingId: boolean;
   /** Whether a member refuses to start in a cluster with more learners than `--max-learners`. */
   readonly checksLearnersAtStart: boolean;
   /** Whether the answer to another member's request for a hash has the field `hash_revision`. */
@@ -43,6 +45,7 @@ const V3_5: ServerBehaviour = {
   shortensDowngradeVersion: false,
   rejectsNeedlessCancel: true,
   keepsRestoredVersion: false,
+  omitsFoundingId: false,
   checksLearnersAtStart: false,
   reportsHashRevisionToPeers: false,
   namesCorruptMembers: false,
@@ -56,12 +59,13 @@ const V3_6: ServerBehaviour = {
   shortensDowngradeVersion: true,
   rejectsNeedlessCancel: false,
   keepsRestoredVersion: true,
+  omitsFoundingId: false,
   checksLearnersAtStart: true,
   reportsHashRevisionToPeers: true,
   namesCorruptMembers: true,
 };
 
-const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1" };
+const V3_7: ServerBehaviour = { ...V3_6, release: "3.7.1", omitsFoundingId: true };
 
 export const SERVERS: Readonly<Record<EtcdVersion, ServerBehaviour>> = { "3.5": V3_5, "3.6": V3_6, "3.7": V3_7 };
 

@@ -30,10 +30,11 @@ import { resolvePeerUrls } from "../../storage/membership/peer-addresses.js";
 import { BUCKETS, mainOf, revisionBytes } from "../../storage/mvcc/index.js";
 import { joinPath, parentPath, type Clock, type Disk, type Log, type Network } from "../../base/platform/index.js";
 import { makeFolders } from "../../base/platform/make-folders.js";
-import { ConfChangeType, encodeConfChange, EntryType, type ConfState, type Entry } from "../../base/proto/raft.js";
+import { foundingEntries } from "../../base/proto/founding-entries.js";
+import type { ConfState } from "../../base/proto/raft.js";
 import { encodeWalMetadata } from "../../base/proto/wal.js";
 import { SnapshotStore, V2Store } from "../../storage/snap/index.js";
-import type { EtcdVersion } from "../../base/versions/index.js";
+import { SERVERS, type EtcdVersion } from "../../base/versions/index.js";
 import { createWal, type WalDependencies } from "../../storage/wal/index.js";
 import { newCluster, urlsToResolve, type ClusterOptions, type NewCluster } from "./cluster.js";
 import { RestoreError } from "./errors.js";
@@ -87,7 +88,7 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
     for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
     await makeDatabase(d, dbPath, cluster, options);
     const log = walFolder === undefined ? walDir : joinPath(walFolder, PART_NAMES.wal);
-    await makeLog(d, log, snapDir, cluster, options.segmentBytes);
+    await makeLog(d, log, snapDir, cluster, options);
     for (const folder of [snapDir, memberDir, dataDir]) await d.disk.syncFolder(folder);
     if (options.walDir !== undefined) {
       await publish(d.disk, log, options.walDir, made);
@@ -203,7 +204,7 @@ async function makeLog(
   walDir: string,
   snapDir: string,
   { clusterId, members, self }: NewCluster,
-  segmentBytes: number | undefined,
+  { segmentBytes, emulate }: RestoreOptions,
 ): Promise<void> {
   const metadata = encodeWalMetadata({ nodeId: self.id, clusterId });
   const wal = await createWal(d, walDir, metadata, {
@@ -212,7 +213,9 @@ async function makeLog(
   });
   try {
     const index = members.length;
-    await wal.save({ term: TERM, vote: members[0]!.id, commit: index }, members.map(entryOf));
+    const founders = members.map((member) => ({ id: member.id, context: encodeMember(member) }));
+    const entries = foundingEntries(founders, emulate !== undefined && SERVERS[emulate].omitsFoundingId);
+    await wal.save({ term: TERM, vote: members[0]!.id, commit: index }, entries);
     const voters = members.map(({ id }) => id);
     const confState: ConfState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
     const store = new V2Store();
@@ -224,9 +227,4 @@ async function makeLog(
   } finally {
     await wal.close();
   }
-}
-
-function entryOf(member: NewCluster["self"], position: number): Entry {
-  const change = { id: 0n, type: ConfChangeType.addNode, nodeId: member.id, context: encodeMember(member) };
-  return { type: EntryType.confChange, term: TERM, index: position + 1, data: encodeConfChange(change) };
 }

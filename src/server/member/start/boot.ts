@@ -242,7 +242,7 @@ async function startMember(
   });
   const storage = new MemoryStorage();
   const node = makeNode(platform, options, memberId, storage);
-  if (founders.length > 0) bootstrap(node, founders);
+  if (founders.length > 0) bootstrap(node, founders, version);
   const snapshotData = new SnapshotData(undefined);
   const membership = new Membership({ clusterId, localId: memberId }, log, options.learnersMax);
   membership.copyChangesTo(snapshotData);
@@ -452,7 +452,7 @@ async function restartMember(
   // A member that joins a cluster starts with an empty log, which the leader fills.
   if (isFirstStart(contents)) {
     // The interrupted first start did not write the first entries. In etcd a member in this state waits for a leader indefinitely.
-    bootstrap(node, initialCluster(options).members);
+    bootstrap(node, initialCluster(options).members, version);
   }
   const appended = forced?.appended ?? [];
   const kept = history.changes.filter(({ index }) => index <= state.hardState.commit - appended.length);
@@ -515,8 +515,9 @@ function checkMadeFor(options: MemberOptions, layout: Layout, { metadata }: WalC
   );
 }
 
-function bootstrap(node: RawNode, members: readonly Member[]): void {
-  node.bootstrap(members.map((member) => ({ id: member.id, context: encodeMember(member) })));
+function bootstrap(node: RawNode, members: readonly Member[], version: EtcdVersion): void {
+  const founders = members.map((member) => ({ id: member.id, context: encodeMember(member) }));
+  node.bootstrap(founders, { omitsId: SERVERS[version].omitsFoundingId });
 }
 
 /** Whether `db` has entries that the log has lost. A follower of etcd applies entries before its log is synced. */

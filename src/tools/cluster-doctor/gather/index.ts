@@ -14,6 +14,7 @@ import {
   type CheckName,
   type ClusterFacts,
   isKnown,
+  type Journal,
   type KeysHash,
   type MemberState,
   type PilotFacts,
@@ -65,7 +66,7 @@ export async function gatherFacts(
     const roster = rosterOf(named);
     const visits = new Map([...named, ...(await visitAll(urlsToVisit(roster, named)))]); // 3
     const firsts = roster.members.map((member) => visitOf(member, roster, visits));
-    const [states, certificates, autopilot] = await Promise.all([
+    const [states, certificates, pilots] = await Promise.all([
       statesOf(firsts, !skipped.includes("hashes") && (roster.members.length > 1 || roster.listProblem !== null)), // 4
       certificatesOf(roster, visits, client, skipped),
       pilotsOf(probes, roster, visits), // also if its check is skipped: the steps of other checks depend on it
@@ -78,10 +79,10 @@ export async function gatherFacts(
       loginProblem: login.problem,
       listProblem: roster.listProblem,
       members: roster.members.map((member, i) => ({ ...member, state: states[i]! })),
-      strayEndpoints: straysAmong(endpoints, roster, visits),
+      strayEndpoints: straysAmong(endpoints, roster, visits, pilots),
       committedBefore: Math.max(0, ...firsts.filter(isKnown).map(({ sample }) => sample.commitIndex)),
       certificates,
-      autopilot,
+      autopilot: distinctPilots(pilots),
     };
   } finally {
     for (const probe of probes) probe.close();
@@ -179,14 +180,26 @@ function stateOf({ first, latest }: Sampled, alarms: MemberState["alarms"], hash
   };
 }
 
-/** Each member once, although it may have answered at several endpoints. A process that waits with a copy of its files is another one. */
 async function pilotsOf(probes: readonly EndpointProbe[], roster: Roster, visits: Visits): Promise<PilotFacts[]> {
   const journals = await Promise.all(probes.map((probe) => probe.journal()));
-  const pilots = probes.flatMap(({ endpoint }, i) => {
-    const [journal, member] = [journals[i], memberAt(endpoint, roster, visits)];
+  const members = probes.map(({ endpoint }, i) => memberAt(endpoint, roster, visits, journals[i]?.name));
+  return probes.flatMap(({ endpoint }, i) => {
+    const journal = journals[i];
     if (journal === undefined) return [];
+    const member =
+      members[i] ?? members.find((each, at) => each !== undefined && isSameWaitingProcess(journal, journals[at]));
     return [{ ...journal, name: journal.name ?? (member?.name || null), endpoint, memberId: member?.id ?? null }];
   });
+}
+
+/** A process may hide its name from a stranger, but the millisecond at which a wait began tells it from the others. */
+function isSameWaitingProcess(a: Journal, b: Journal | undefined): boolean {
+  if (b === undefined || a.isServing || b.isServing || a.name !== b.name) return false;
+  return a.waits.some(({ at, name }) => b.waits.some((wait) => wait.at === at && wait.name === name));
+}
+
+/** Each member once, although it may have answered at several endpoints. A process that waits with a copy of its files is another one. */
+function distinctPilots(pilots: readonly PilotFacts[]): PilotFacts[] {
   return pilots.filter(
     ({ memberId, isServing }, i) =>
       memberId === null || pilots.findIndex((each) => each.memberId === memberId && each.isServing === isServing) === i,

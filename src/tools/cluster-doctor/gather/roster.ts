@@ -1,6 +1,6 @@
 /** Decides which endpoint belongs to which member: by the ID that it answers with, since a member has many addresses. No I/O. */
 import { parseEndpoint } from "../../../client/index.js";
-import { isKnown, type MemberFacts, type StrayEndpoint, type Unknown } from "../facts.js";
+import { isKnown, type MemberFacts, type PilotFacts, type StrayEndpoint, type Unknown } from "../facts.js";
 import type { Visit } from "./endpoint-probe.js";
 
 /** What each endpoint has answered. */
@@ -63,23 +63,48 @@ export function visitOf(member: Listed, roster: Roster, visits: Visits): Visit |
   return { unknown: reasons.join("; ") || "it has no client URL" };
 }
 
-/** Those of the endpoints that neither answer as a member nor are the client URL of one. */
-export function straysAmong(endpoints: readonly string[], roster: Roster, visits: Visits): StrayEndpoint[] {
+/** Those of the endpoints that neither answer as a member nor are an address of a silent one. */
+export function straysAmong(
+  endpoints: readonly string[],
+  roster: Roster,
+  visits: Visits,
+  pilots: readonly PilotFacts[],
+): StrayEndpoint[] {
   return endpoints.flatMap((endpoint): StrayEndpoint[] => {
     const visit = visits.get(endpoint)!;
-    if (memberAt(endpoint, roster, visits) !== undefined) return [];
+    const pilot = pilots.find((each) => each.endpoint === endpoint);
+    if (memberAt(endpoint, roster, visits, pilot?.name) !== undefined) return [];
     return [{ endpoint, answer: isKnown(visit) ? { id: visit.sample.id, clusterId: clusterIdOf(visit) } : visit }];
   });
 }
 
-/** The member that answers at an endpoint, or else the silent one that has advertised it. */
-export function memberAt(endpoint: string, roster: Roster, visits: Visits): Listed | undefined {
+/**
+ * The member that answers at an endpoint, or else the silent one that is meant by it.
+ *
+ * @param pilotName the name that autopilot reports there, if it does
+ */
+export function memberAt(
+  endpoint: string,
+  roster: Roster,
+  visits: Visits,
+  pilotName?: string | null,
+): Listed | undefined {
   const visit = visits.get(endpoint)!;
   if (isKnown(visit)) return roster.members.find((member) => isVisitOf(member, roster, visit));
-  return roster.members.find(
-    (member) =>
-      !isKnown(visitOf(member, roster, visits)) && member.clientUrls.some((url) => isSameAddress(url, endpoint)),
+  const isSilent = (member: Listed): boolean => !isKnown(visitOf(member, roster, visits));
+  const advertising = roster.members.filter(({ clientUrls }) => clientUrls.some((url) => isSameAddress(url, endpoint)));
+  if (advertising.length > 0) return advertising.find(isSilent);
+  const meant = roster.members.filter(({ name, clientUrls }) =>
+    pilotName ? name === pilotName : clientUrls.some((url) => isShortFor(endpoint, url) || isShortFor(url, endpoint)),
   );
+  return meant.length === 1 ? meant.find(isSilent) : undefined;
+}
+
+/** As `db-0.db:2379` is for `db-0.db.default.svc:2379`. DNS cannot tell, since the name of a pod that is down has no address. */
+function isShortFor(short: string, full: string): boolean {
+  const [, host, port] = /^(.+)(:\d+)$/.exec(parseEndpoint(short).target) ?? [];
+  const { target } = parseEndpoint(full);
+  return port !== undefined && target.startsWith(`${host}.`) && target.endsWith(port);
 }
 
 function isVisitOf(member: Listed, { clusterId }: Roster, visit: Visit): boolean {

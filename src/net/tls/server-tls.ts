@@ -170,7 +170,7 @@ function whyNotFrom(certificate: X509Certificate, socket: TLSSocket): ReturnType
  * has usually canceled its dial, so this is a warning only then.
  */
 export function logRejectedConnection(
-  log: Log,
+  log: Pick<Log, "warn" | "debug">,
   message: string,
   socket: TLSSocket,
   error: Error | string,

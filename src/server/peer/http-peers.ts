@@ -15,6 +15,7 @@
  * Invariants: no call blocks its caller; failures are reported to the receiver at the end of the turn, never during a
  * call; after `stop()` no socket, timer or promise is left.
  */
+import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
 import { invariant } from "../../base/errors.js";
 import { PEER_CONNECTIONS_MAX, PEER_MESSAGE_BYTES_MAX, PEER_REMOTES_MAX } from "../../base/limits.js";
 import type { ResponseStream } from "../../net/http/index.js";
@@ -90,7 +91,7 @@ export class HttpPeers implements PeerTransport {
   readonly #port: PeerPort;
   readonly #dialer: Dialer;
   readonly #client: PeerClient;
-  readonly #context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify">;
+  readonly #context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify" | "warnings">;
   #transport: ConnectedPeers | undefined;
 
   private constructor(port: PeerPort, options: HttpPeersOptions, dependencies: HttpPeersDependencies) {
@@ -246,7 +247,7 @@ class RemotePeer {
         : (channel === "append stream" ? append : general).add(message);
     if (sent) return;
     const to = memberIdText(this.#id);
-    this.#context.log.warn("dropped internal Raft message since sending buffer is full (overloaded network)", {
+    this.#context.warnings.warn("dropped internal Raft message since sending buffer is full (overloaded network)", {
       "message-type": message.type,
       "remote-peer-id": to,
       "remote-peer-name": channel,
@@ -320,7 +321,7 @@ class ConnectedPeers implements Peers {
   #stopped: Promise<void> | undefined;
 
   constructor(
-    context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify">,
+    context: Omit<TransportContext, "local" | "versions" | "receiver" | "notify" | "warnings">,
     client: PeerClient,
     local: LocalIdentity,
     receiver: PeerReceiver,
@@ -328,9 +329,11 @@ class ConnectedPeers implements Peers {
   ) {
     this.#client = client;
     this.#closePorts = closePorts;
+    const log = context.log.with({ "local-member-id": memberIdText(local.memberId) });
     this.#context = {
       ...context,
-      log: context.log.with({ "local-member-id": memberIdText(local.memberId) }),
+      log,
+      warnings: new RepeatedWarnings(log, context.clock),
       local,
       versions: {
         get server(): string {

@@ -7,6 +7,7 @@
  */
 import * as net from "node:net";
 import * as tls from "node:tls";
+import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
 import { listeningHost, remoteHost } from "../../base/addresses.js";
 import {
   PEER_BODY_BYTES_MAX,
@@ -193,9 +194,10 @@ export class PeerPort {
       secure.refresh(server);
     });
     let failuresInARow = 0;
+    const warnings = new RepeatedWarnings(this.#options.log, this.#options.clock);
     const refuse = (socket: tls.TLSSocket, why: Error | string): void => {
       this.#count(remoteHost(socket));
-      logRejectedConnection(this.#options.log, REFUSED, socket, why, ++failuresInARow > CANCELED_DIALS_MAX);
+      logRejectedConnection(warnings, REFUSED, socket, why, ++failuresInARow > CANCELED_DIALS_MAX);
       socket.destroy();
     };
     const admit = (socket: tls.TLSSocket, why: string | undefined): void => {

@@ -150,7 +150,7 @@ export class Routes {
     }
     const { status, message, json } = refused;
     this.#context.metrics.count("etcd_network_peer_received_failures_total", 1, { From: hostOf(peer) });
-    this.#context.log.warn("rejected request on peer endpoint", {
+    this.#context.warnings.warn("rejected request on peer endpoint", {
       "remote-addr": peer,
       path: path.slice(0, 100),
       status,

@@ -175,7 +175,7 @@ export class StreamReader {
       throw new PeerError("PEER_REFUSED", `member ${peer} reports that this member was removed from the cluster`);
     }
     if (response.statusCode === 412 && (text === INCOMPATIBLE_VERSION || text === CLUSTER_ID_MISMATCH)) {
-      this.#context.log.warn(`request sent was ignored by remote peer due to ${text}`, this.#fields());
+      this.#context.warnings.warn(`request sent was ignored by remote peer due to ${text}`, this.#fields());
     } else if (!supportsStreams(typeof version === "string" ? version : undefined)) {
       throw new PeerError("PEER_REFUSED", `member ${peer} of version ${String(version)} does not support this stream`);
     }

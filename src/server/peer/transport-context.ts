@@ -14,6 +14,8 @@ export interface TransportContext {
   readonly messageBytesMax: number;
   readonly clock: Clock;
   readonly log: Log;
+  /** For faults that recur with each request or message. */
+  readonly warnings: Pick<Log, "warn">;
   readonly metrics: PeerMetrics;
   readonly dialer: Dialer;
   readonly receiver: PeerReceiver;

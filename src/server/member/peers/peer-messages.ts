@@ -1,4 +1,6 @@
 /** Handles what other members send: raft messages, snapshots, and requests between members. */
+import type { Clock } from "../../../base/platform/clock.js";
+import { RepeatedWarnings } from "../../../base/platform/repeated-warnings.js";
 import { memberIdText } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
 import type { Log } from "../../../base/platform/log.js";
@@ -31,6 +33,7 @@ export interface PeerMessagesDependencies extends ApplyBacklogDependencies {
   readonly dataDir: string;
   readonly node: RawNode;
   readonly log: Log;
+  readonly clock: Clock;
   readonly membership: Membership;
   readonly own: OwnVersion;
   readonly lifecycle: Lifecycle;
@@ -55,9 +58,11 @@ export class PeerMessages implements PeerReceiver {
   /** Undefined without a memory limit. */
   readonly #backlog: ApplyBacklog | undefined;
   readonly #proposals = new RepeatedProposals();
+  readonly #warnings: RepeatedWarnings;
 
   constructor(d: PeerMessagesDependencies) {
     this.#d = d;
+    this.#warnings = new RepeatedWarnings(d.log, d.clock);
     const { workBytes } = d.options;
     this.#backlog =
       workBytes === undefined ? undefined : new ApplyBacklog(d, workBytes, (message) => this.#receive(message));
@@ -68,9 +73,11 @@ export class PeerMessages implements PeerReceiver {
   }
 
   #receive(message: Message): void {
-    const { membership, log, abstention, leadership, handover, node } = this.#d;
+    const { membership, abstention, leadership, handover, node } = this.#d;
     if (membership.isRemoved(message.from)) {
-      log.warn("rejected Raft message from removed member", { "removed-member-id": memberIdText(message.from) });
+      this.#warnings.warn("rejected Raft message from removed member", {
+        "removed-member-id": memberIdText(message.from),
+      });
       return;
     }
     if (!abstention.mayReceive(message)) return;
@@ -88,7 +95,7 @@ export class PeerMessages implements PeerReceiver {
       this.#d.links.notices.onRequest(message.from);
     const why = invalidProposalReason(message);
     if (why !== undefined) {
-      log.warn("dropped an invalid proposal from another member", {
+      this.#warnings.warn("dropped an invalid proposal from another member", {
         "remote-peer-id": memberIdText(message.from),
         error: why,
       });

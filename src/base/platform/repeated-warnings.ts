@@ -1,0 +1,47 @@
+/** Keeps a fault that recurs many times a second, such as the requests of a member of another cluster, from flooding the log. */
+import type { Clock } from "./clock.js";
+import type { Log, LogFields } from "./log.js";
+
+const INTERVAL_MS = 60_000;
+/** Beyond this number of different warnings in an interval, only their messages tell them apart. */
+const CAUSES_MAX = 100;
+
+/** Logs a warning once a minute for each sender and error, and its repetitions at the level `debug`. */
+export class RepeatedWarnings implements Pick<Log, "warn" | "debug"> {
+  readonly #log: Log;
+  readonly #clock: Pick<Clock, "now">;
+  #since = -Infinity;
+  /** The repetitions of each warning in this interval, and in the one before it. */
+  #counts = new Map<string, number>();
+  #earlierCounts = new Map<string, number>();
+
+  constructor(log: Log, clock: Pick<Clock, "now">) {
+    this.#log = log;
+    this.#clock = clock;
+  }
+
+  warn(message: string, fields: LogFields = {}): void {
+    const now = this.#clock.now();
+    if (now - this.#since >= INTERVAL_MS) {
+      this.#since = now;
+      this.#earlierCounts = this.#counts;
+      this.#counts = new Map();
+    }
+    const cause = causeOf(message, fields);
+    const key = this.#counts.has(cause) || this.#counts.size < CAUSES_MAX ? cause : message;
+    const count = this.#counts.get(key);
+    this.#counts.set(key, count === undefined ? 0 : count + 1);
+    const omitted = this.#earlierCounts.get(key) ?? 0;
+    if (count !== undefined) this.debug(message, fields);
+    else this.#log.warn(message, omitted === 0 ? fields : { ...fields, "omitted-repetitions": omitted });
+  }
+
+  debug(message: string, fields?: LogFields): void {
+    this.#log.debug(message, fields);
+  }
+}
+
+function causeOf(message: string, fields: LogFields): string {
+  const host = String(fields["remote-addr"]).replace(/:\d+$/, ""); // each connection has another port
+  return [message, host, fields["remote-peer-id"], fields["removed-member-id"], fields["error"]].map(String).join("\n");
+}

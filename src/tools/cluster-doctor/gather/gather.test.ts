@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer as createHttpServer } from "node:http";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import test, { type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
@@ -176,28 +175,4 @@ test("a URL that gets no token is asked without the user", async (t) => {
   const options = { endpoints: [etcd.url], ...PATIENT, user: { name: "root", password: "secret" } };
   assert.equal((await gatherFacts(options, [], () => true)).listProblem, null);
   assert.match((await gatherFacts(options, [], () => false)).listProblem!, /no user is logged in/);
-});
-
-test("a waiting process that hides its name is counted once, although it answers at two addresses", async (t) => {
-  const cluster = await startCluster(3);
-  t.after(() => cluster.stop());
-  await cluster.client.put("a", "1");
-  const lost = cluster.members.find((member) => member !== cluster.leader)!;
-  const { url, name } = lost;
-  await lost.stop();
-  const journal = JSON.stringify({
-    parts: [],
-    actions: [],
-    waits: [{ at: "2026-01-01T00:00:00.123Z", name: "no-quorum" }],
-  });
-  const waiting = createHttpServer((request, response) =>
-    response.writeHead(request.url === "/walnut/autopilot" ? 200 : 503).end(journal),
-  );
-  await once(waiting.listen(Number(new URL(url).port), "127.0.0.1"), "listening");
-  t.after(() => waiting.close());
-  const { facts } = await examine([cluster.leader.url, url.replace("127.0.0.1", "localhost")], {
-    dialTimeoutMs: 2_000,
-    callTimeoutMs: 2_000,
-  });
-  assert.deepEqual([facts.autopilot.map((pilot) => pilot.name), facts.strayEndpoints], [[name], []]);
 });

@@ -1,6 +1,6 @@
 /**
  * Walnut beside etcd with millions of keys and gigabytes of values: restarts, maintenance, stalls, and how the cost per item grows.
- * `npm run bench -- scale [--size 0.1 --parts kill,keys,values --write]`; `--write` puts the tables into `docs/performance.md`.
+ * `npm run bench -- scale [--size 0.1 --parts kill,keys,values --write]`; `--write` puts the tables into `docs/reference/performance.md`.
  *
  * `--size` is a fraction of the full size, which needs 17 GB in the folder for temporary files, and as much memory to cache them.
  */
@@ -15,7 +15,7 @@ import { placeReport } from "./report.js";
 import { PARTS, runScale } from "./scale/run.js";
 import { scaleTables } from "./scale/tables.js";
 
-const PAGE = join(PROJECT, "docs/performance.md");
+const PAGE = join(PROJECT, "docs/reference/performance.md");
 const MARKS = {
   begin: "<!-- scale: what follows is written by `npm run bench -- scale --write` -->",
   end: "<!-- scale: end -->",

@@ -1,6 +1,6 @@
 /**
  * What the start of a server and of a command costs, for Walnut and etcd in turns.
- * `npm run bench -- start [--rounds 9 --write]`; `--write` puts the table into `docs/performance.md`.
+ * `npm run bench -- start [--rounds 9 --write]`; `--write` puts the table into `docs/reference/performance.md`.
  *
  * The first round is not counted: in it Walnut keeps its compiled code, and files get into the system's memory.
  */
@@ -15,7 +15,7 @@ import { describeMachine, readable, spread } from "./figures.js";
 import { placeReport } from "./report.js";
 import { cpuMsOf, measureStart, START_LABELS, type StartFigures, versionCommands } from "./start-figures.js";
 
-const PAGE = join(PROJECT, "docs/performance.md");
+const PAGE = join(PROJECT, "docs/reference/performance.md");
 const MARKS = {
   begin: "<!-- start: what follows is written by `npm run bench -- start --write` -->",
   end: "<!-- start: end -->",

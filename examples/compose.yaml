@@ -1,4 +1,4 @@
-# Three members with autopilot on one machine (docs/packages.md#compose).
+# Three members with autopilot on one machine (docs/start/packages.md#compose).
 #
 #   docker compose up --detach --wait
 #   etcdctl --endpoints=127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 endpoint health
@@ -10,7 +10,7 @@ x-member: &member
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
-  # The server sizes its caches for it (docs/memory-limit.md).
+  # The server sizes its caches for it (docs/operate/memory-limit.md).
   mem_limit: 1g
   healthcheck:
     # CMD, because the image has no shell.

@@ -17,7 +17,7 @@ import { scanWal } from "walnut/wal";
 const directory = resolve(process.argv[2] ?? "default.etcd");
 const platform = nodePlatform();
 
-// `db` is a bbolt file. The formats of its buckets are in docs/formats/db.md.
+// `db` is a bbolt file. The formats of its buckets are in docs/internals/formats/db.md.
 const db = await openBolt(platform, join(directory, "member/snap/db"), { readOnly: true });
 const read = db.beginRead();
 read.bucket(Buffer.from("members")).forEach(undefined, undefined, (_id, value) => {

@@ -78,7 +78,7 @@ function flagsPage() {
     "# Flags and commands",
     NOTE,
     "## Flags of the server",
-    "`walnut` without a command starts a server. Each flag can also be set by its variable, or in etcd's configuration file ([how](../configuration.md)). A flag without a default is empty by default.",
+    "`walnut` without a command starts a server. Each flag can also be set by its variable, or in etcd's configuration file ([how](../operate/configuration.md)). A flag without a default is empty by default.",
     ...groups,
     "### Accepted and ignored",
     "Where ignoring a flag makes a difference, a warning in the log says why it has no effect.",
@@ -87,7 +87,7 @@ function flagsPage() {
     UNSUPPORTED_FLAGS_TEXT,
     withReasons(UNSUPPORTED_FLAGS),
     "## Commands",
-    "How they differ from those of `etcdctl` is in [The command as a client](../command.md). All commands but `wal` and `db` have these flags:",
+    "How they differ from those of `etcdctl` is in [The command as a client](command.md). All commands but `wal` and `db` have these flags:",
     table(
       ["flag", "variable", "default", "meaning"],
       GLOBAL_FLAGS.map(({ name, short, initial, help, variable }) => [
@@ -141,7 +141,7 @@ function exportsPage() {
   return [
     "# Exported names",
     NOTE,
-    "What programs can import, by entry point. [Embedding](../embedding.md) shows how to use it; the types contain the full documentation.",
+    "What programs can import, by entry point. [Embedding](../develop/embedding.md) shows how to use it; the types contain the full documentation.",
     ...sections,
   ].join("\n\n");
 }

@@ -83,7 +83,7 @@ function printTimes(results) {
 }
 
 function printOtherCommands(all) {
-  console.log("\nleft to other commands (docs/testing.md):");
+  console.log("\nleft to other commands (docs/internals/testing.md):");
   for (const [name, { command, about }] of Object.entries(SUITES).reverse()) {
     const count = all.filter(({ suite }) => suite === name).length;
     if (name !== "basic") console.log(`  ${command.padEnd(COMMAND_WIDTH)}${count} files: ${about}`);

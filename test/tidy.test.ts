@@ -199,7 +199,7 @@ test("every module is listed in docs/architecture.md", () => {
   expectNone(found, "add the module to the table there, with its responsibility");
 });
 
-test("docs/errors.md lists every error code, and no others", () => {
+test("docs/reference/errors.md lists every error code, and no others", () => {
   const codes = collectCodes(PROJECT);
   const page = catalogued(PROJECT);
   const missing = [...codes].filter(([code]) => !page.has(code)).map(([code, where]) => `${code} (${where})`);

@@ -1,4 +1,4 @@
-# Runs the checks that are too long for CI, with fresh seeds (docs/testing.md).
+# Runs the checks that are too long for CI, with fresh seeds (docs/internals/testing.md).
 name: Nightly
 
 on:

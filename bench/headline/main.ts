@@ -111,7 +111,7 @@ const remarks = remarksOf(sides[0]!.figures, sides[1]!.figures);
 const method = `${machine}. ${rounds === 1 ? "One round" : `Medians of ${rounds} rounds`}, with ${seconds} s for each load and ${pods} pods.`;
 console.log(`${method}\n\n${table}\n\n${remarks}`);
 if (values.write) {
-  writeFileSync(join(PROJECT, "docs/bench.svg"), drawBarChart(rows, reference().name));
-  place("docs/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n\n${remarks}\n`);
+  writeFileSync(join(PROJECT, "docs/reference/bench.svg"), drawBarChart(rows, reference().name));
+  place("docs/reference/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n\n${remarks}\n`);
   place("README.md", `${table}\n`);
 }

@@ -1,5 +1,5 @@
 /**
- * Checks that no client read or wrote anything without permission, given users and roles that are as new as guaranteed (docs/authentication.md).
+ * Checks that no client read or wrote anything without permission, given users and roles that are as new as guaranteed (docs/operate/authentication.md).
  *
  * - a read was allowed by the users and roles at some time between its call and its response: those that the member had applied, and for a linearizable
  *   read, all that were committed before;

@@ -48,7 +48,7 @@ const SET_ASIDE = /-\d{8}T\d{6}Z/;
 
 /**
  * Number of sectors in a page of `db`. The last one is never corrupted, because it contains the page's seal: a page of a large value without its seal
- * is treated like one written by bbolt (`docs/formats/bolt.md`), and its corruption is detected later, by comparing hashes.
+ * is treated like one written by bbolt (`docs/internals/formats/bolt.md`), and its corruption is detected later, by comparing hashes.
  */
 const SECTORS_OF_PAGE = 4096 / SECTOR_BYTES;
 

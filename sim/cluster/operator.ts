@@ -110,7 +110,7 @@ export class Operator {
       return false;
     machine.mayBeRemoved = true;
     const members = await this.#ask((member) => member.cluster.memberRemove(memberId).then((answer) => answer.members));
-    // The last voter may still need the removed one, which is left to end by itself (docs/cluster.md).
+    // The last voter may still need the removed one, which is left to end by itself (docs/operate/cluster.md).
     const isNeeded = members?.filter(({ isLearner }) => !isLearner).length === 1;
     if (members === undefined || isNeeded || members.some(({ id }) => id === memberId)) {
       this.#unanswered = true;

@@ -1,4 +1,4 @@
-/** Autopilot: a member that does by itself what a careful operator would do (docs/autopilot.md). */
+/** Autopilot: a member that does by itself what a careful operator would do (docs/operate/autopilot.md). */
 export { Autopilot } from "./autopilot.js";
 export { AutopilotError } from "./errors.js";
 export { AUTOPILOT_METRICS, Journal, type JournalContent, type JournalRow } from "./journal.js";

@@ -1,5 +1,5 @@
 /**
- * What members with autopilot ask and tell each other, as JSON (docs/formats/peer.md). A question changes nothing in the cluster: the leader
+ * What members with autopilot ask and tell each other, as JSON (docs/internals/formats/peer.md). A question changes nothing in the cluster: the leader
  * itself asks at the URLs of its list who is there, and decides on that.
  *
  * IDs are hexadecimal strings. Unknown fields are ignored, so that later versions can add some.

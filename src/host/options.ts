@@ -10,7 +10,7 @@ import type { ClientLimits } from "./client-ports.js";
 import type { PeerTimeouts } from "./peer-port.js";
 import type { ClientTls, PeerTls } from "./tls.js";
 
-/** What autopilot looks after, and how (docs/autopilot.md). */
+/** What autopilot looks after, and how (docs/operate/autopilot.md). */
 export interface AutopilotOptions {
   /** All by default. */
   readonly parts?: readonly AutopilotPart[] | undefined;
@@ -60,7 +60,7 @@ export interface ServerOptions {
   readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log };
   /** Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's `--unsafe-no-fsync`). For tests. */
   readonly unsafeNoFsync?: boolean;
-  /** Path of a file or named pipe that gets a JSON line for each request (docs/request-log.md). */
+  /** Path of a file or named pipe that gets a JSON line for each request (docs/operate/request-log.md). */
   readonly requestLog?: string | undefined;
   /** Serve profiles of this process below `/debug/pprof/` on the client URLs (etcd's `--enable-pprof`). */
   readonly enablePprof?: boolean;

@@ -1,5 +1,5 @@
 /**
- * The file of the request log (docs/request-log.md).
+ * The file of the request log (docs/operate/request-log.md).
  *
  * Invariants:
  * - Adding a line never waits. One write runs at a time, so a file that hangs takes one thread of the pool at most.

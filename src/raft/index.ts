@@ -1,4 +1,4 @@
-/** The public API of `raft`; `docs/raft.md` describes how to use it. */
+/** The public API of `raft`; `docs/internals/raft.md` describes how to use it. */
 export { RawNode, type BootstrapPeer } from "./raw-node.js";
 export type { Ready } from "./ready.js";
 export type { RaftConfig } from "./config.js";

@@ -10,7 +10,7 @@ import { runCampaign } from "./mishaps/campaign.js";
 import { recipeOf } from "./mishaps/origins.js";
 import type { CaseReport } from "./mishaps/worker.js";
 
-/** The same mishaps in every run: a new seed is for the campaign (docs/testing.md). */
+/** The same mishaps in every run: a new seed is for the campaign (docs/internals/testing.md). */
 const SEED = "1";
 const MISHAPS = 64;
 const CLUSTER_MISHAPS = 4;

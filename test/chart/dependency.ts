@@ -70,7 +70,7 @@ test("a value for Bitnami's chart that protects the data is not ignored", async 
 });
 
 test("each recipe of the manual gives the Services that the parents address", async (t) => {
-  const page = readFileSync(join(PROJECT, "docs/how-to/chart-as-dependency.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/operate/chart-as-dependency.md"), "utf8");
   const recipes = [...page.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, text]) => parse(text!) as object);
   assert.equal(recipes.length, 3);
   for (const recipe of recipes) {

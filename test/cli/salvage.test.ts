@@ -1,4 +1,4 @@
-/** The commands on a database with a zeroed page (docs/tools/salvage.md). */
+/** The commands on a database with a zeroed page (docs/recover/salvage.md). */
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

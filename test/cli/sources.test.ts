@@ -1,5 +1,5 @@
 /**
- * Each kind of source, given to each command that reads one (docs/inspecting.md, "Sources").
+ * Each kind of source, given to each command that reads one (docs/recover/inspecting.md, "Sources").
  *
  * All sources have the key `color`: `green` at revision 2, `blue` at revision 3. The archive's snapshot is of revision 2; its log has both.
  */

@@ -1,4 +1,4 @@
-/** A running cluster moves from http to a cluster directory, and one of its members from there to etcd (docs/secure-cluster.md). */
+/** A running cluster moves from http to a cluster directory, and one of its members from there to etcd (docs/start/secure-cluster.md). */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -49,7 +49,7 @@ for (const former of ["etcd", "Walnut with autopilot"]) {
       await round();
       assert.match((await site.findings()).join("\n"), /^authentication-disabled: [^\n]*$/);
       await site.must(
-        /^walnut user add root.*\n.*/m.exec(readFileSync(join(PROJECT, "docs/secure-cluster.md"), "utf8"))![0],
+        /^walnut user add root.*\n.*/m.exec(readFileSync(join(PROJECT, "docs/start/secure-cluster.md"), "utf8"))![0],
       );
       assert.deepEqual(await site.findings(), []);
       await assert.rejects(site.client("shop").get("/other"), /permission denied/);

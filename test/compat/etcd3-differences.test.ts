@@ -1,5 +1,5 @@
 /**
- * Where `walnut/etcd3` does something else than npm `etcd3` on purpose: the table in docs/etcd3.md. Each row runs with
+ * Where `walnut/etcd3` does something else than npm `etcd3` on purpose: the table in docs/develop/etcd3.md. Each row runs with
  * both, so that the page is right about both.
  */
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
 /**
- * Which locks and elections exclude each other, as docs/locks.md says: those of npm `etcd3` and `walnut/etcd3` on one
+ * Which locks and elections exclude each other, as docs/develop/locks.md says: those of npm `etcd3` and `walnut/etcd3` on one
  * side, the queues of the Lock and Election services, `walnut lock` and `walnut/client` on the other.
  */
 import assert from "node:assert/strict";

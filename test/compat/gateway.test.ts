@@ -191,7 +191,7 @@ test("websockets get the same answers as from etcd", { skip: skipReason() }, asy
     { path: "/v3/watch", frames: [create], headers: { cookie: "token=abc" }, closeAfter: 1 },
     { path: "/v3/watch", frames: [create], headers: { authorization: "abc", "grpc-timeout": "1" }, closeAfter: 1 },
     { path: "/v3/lease/keepalive", frames: ['{"ID":1}', '{"ID":2}'], closeAfter: 2 },
-    // etcd 3.7 never answers this one (docs/versions.md).
+    // etcd 3.7 never answers this one (docs/reference/versions.md).
     ...(reference().version.startsWith("3.7.") ? [] : [{ path: "/v3/kv/range", frames: ['{"key":"Zm9v"}'] }]),
     { path: "/v3/kv/range", frames: ['{"key":5}'] },
     { path: "/v3/nothing", frames: [] },

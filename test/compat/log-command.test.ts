@@ -185,8 +185,8 @@ test(
   },
 );
 
-test("the commands of docs/tools/log.md print what the page shows", { skip: skipReason() }, async () => {
-  await runPages(["docs/tools/log.md"]);
+test("the commands of docs/recover/log.md print what the page shows", { skip: skipReason() }, async () => {
+  await runPages(["docs/recover/log.md"]);
 });
 
 const fromBase64 = (text: string): string => Buffer.from(text, "base64").toString("latin1");

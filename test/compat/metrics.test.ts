@@ -1,6 +1,6 @@
 /**
  * The metrics pages of etcd and Walnut have the same names, types, labels and buckets, idle and under load, and the same values.
- * docs/metrics.md lists the differences, with reasons.
+ * docs/reference/metrics.md lists the differences, with reasons.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -16,13 +16,13 @@ import { type Server, TestServers } from "../support/servers.js";
 import { ROWS } from "./auth-table.js";
 
 const skip = skipReason();
-const DOCS = readFileSync(join(PROJECT, "docs", "metrics.md"), "utf8");
+const DOCS = readFileSync(join(PROJECT, "docs/reference/metrics.md"), "utf8");
 const WITHIN_MS = 20_000;
 
-/** The names in the first column of a table of docs/metrics.md; `go_*` matches all names with this prefix. */
+/** The names in the first column of a table of docs/reference/metrics.md; `go_*` matches all names with this prefix. */
 function listed(heading: string): (name: string) => boolean {
   const section = DOCS.split(/^## /m).find((part) => part.startsWith(`${heading}\n`));
-  assert.ok(section !== undefined, `docs/metrics.md has a section "${heading}"`);
+  assert.ok(section !== undefined, `docs/reference/metrics.md has a section "${heading}"`);
   const names = [...section.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name!);
   assert.ok(names.length > 0, `the section "${heading}" has a table`);
   return (name) => names.some((each) => (each.endsWith("*") ? name.startsWith(each.slice(0, -1)) : name === each));
@@ -37,7 +37,7 @@ const masked = (key: string): string =>
     .replaceAll(/"(?:go|node)[\d.]+"/g, '"RUNTIME"')
     .replaceAll(/"127\.0\.0\.1:\d+"/g, '"ADDRESS"');
 
-/** Walnut publishes a member's attributes in the format of 3.6, which 3.5 also accepts: see docs/metrics.md. */
+/** Walnut publishes a member's attributes in the format of 3.6, which 3.5 also accepts: see docs/reference/metrics.md. */
 const IS_ANNOUNCEMENT =
   /^etcd_server_apply_duration_seconds\w*\{.*op="(?:PUT"[^}]*version="v2"|ClusterMemberAttrSet"|ClusterVersionSet")/;
 
@@ -128,7 +128,7 @@ async function load(client: EtcdClient): Promise<void> {
   await client.call("LeaseRevoke", { ID: 9 });
 }
 
-/** Metrics whose values differ between servers, such as times and file sizes. docs/metrics.md explains them. */
+/** Metrics whose values differ between servers, such as times and file sizes. docs/reference/metrics.md explains them. */
 const INCOMPARABLE =
   /^(?:go_|nodejs_|process_|promhttp_|os_fd_|etcd_disk_wal_write_bytes_total|etcd_debugging_mvcc_db_compaction_last|\w+_disk_backend_commit_)/;
 /** Streams that the client cancels: etcd counts them with varying codes. */

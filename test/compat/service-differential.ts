@@ -224,7 +224,7 @@ class ComparisonRun {
   async #useStreams(): Promise<void> {
     const random = this.#random;
     const first = key(random);
-    // Not for a range without an end, for which etcd 3.5.30 checks only the permission for the first key (docs/authentication.md).
+    // Not for a range without an end, for which etcd 3.5.30 checks only the permission for the first key (docs/operate/authentication.md).
     const end = rangeEnd(random, first);
     const creation = {
       key: first,
@@ -428,7 +428,7 @@ const UNORDERED = new Set(["leases", "keys", "members"]);
 
 function maskedJson(body: unknown, ignoresBody: boolean): string {
   if (typeof body === "object" && body !== null && "code" in body) {
-    // Debian's gateway omits `error`, which that of etcd's releases has (docs/gateway.md).
+    // Debian's gateway omits `error`, which that of etcd's releases has (docs/develop/gateway.md).
     const { error: _error, ...rest } = body as Record<string, unknown>;
     return JSON.stringify(rest);
   }

@@ -1,4 +1,4 @@
-/** The examples of docs/client.md are one program, which prints what the page says. */
+/** The examples of docs/develop/client.md are one program, which prints what the page says. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,14 +10,14 @@ import { run } from "../support/tools.js";
 
 const PAGE_URL = "http://127.0.0.1:2379";
 
-test("the program of docs/client.md prints what the page says", async (t) => {
+test("the program of docs/develop/client.md prints what the page says", async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), "walnut-page-"));
   const walnut = await Walnut.start({ dataDir });
   t.after(async () => {
     await walnut.stop();
     rmSync(dataDir, { recursive: true });
   });
-  const page = readFileSync(join(PROJECT, "docs", "client.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/develop/client.md"), "utf8");
   const blocks = (language: string): string =>
     [...page.matchAll(new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "gm"))].map(([, code]) => code).join("");
   const program = blocks("js").replace(PAGE_URL, walnut.clientUrls[0]!);

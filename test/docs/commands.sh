@@ -221,7 +221,7 @@ start_unit() {
   start_server "$MACHINE-$1" env "${environment[@]}" "${words[@]}"
 }
 
-# What the pages assume: the unit `walnut` of docs/production.md on each machine, and etcd as a service with some keys.
+# What the pages assume: the unit `walnut` of docs/operate/production.md on each machine, and etcd as a service with some keys.
 cat >"$STAGE/walnut.service" <<END
 [Service]
 EnvironmentFile=$STAGE/etc/default/walnut

@@ -1,4 +1,4 @@
-/** `docs/walnut.conf.yml` matches its comments: a server starts with it, and its values are the defaults. */
+/** `docs/reference/walnut.conf.yml` matches its comments: a server starts with it, and its values are the defaults. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { parseDuration } from "../../src/cli/server/go-values.js";
 import { PROJECT, underTest } from "../support/binaries.js";
 import { TestServers } from "../support/servers.js";
 
-const PATH = "docs/walnut.conf.yml";
+const PATH = "docs/reference/walnut.conf.yml";
 const sample = readFileSync(join(PROJECT, PATH), "utf8");
 const SETTING = /^( *)# ([a-z-]+: .*)$/gm;
 

@@ -1,4 +1,4 @@
-/** The examples of `walnut/testing`. Those of docs/testing-with-etcd.md are one program, which prints what the page says. */
+/** The examples of `walnut/testing`. Those of docs/develop/testing-with-etcd.md are one program, which prints what the page says. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,8 +6,8 @@ import test from "node:test";
 import { PROJECT } from "../support/binaries.js";
 import { run } from "../support/tools.js";
 
-test("the program of docs/testing-with-etcd.md prints what the page says", async () => {
-  const page = readFileSync(join(PROJECT, "docs", "testing-with-etcd.md"), "utf8");
+test("the program of docs/develop/testing-with-etcd.md prints what the page says", async () => {
+  const page = readFileSync(join(PROJECT, "docs/develop/testing-with-etcd.md"), "utf8");
   const blocks = (language: string): string =>
     [...page.matchAll(new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "gm"))].map(([, code]) => code).join("");
   // A program in the project's folder finds `walnut` by its own name.

@@ -8,7 +8,7 @@ import { PROJECT } from "../support/binaries.js";
 import { run } from "../support/tools.js";
 
 /** The `js` blocks of these pages are one program. All other blocks stand alone. */
-const PROGRAMS = ["docs/client.md", "docs/testing-with-etcd.md"];
+const PROGRAMS = ["docs/develop/client.md", "docs/develop/testing-with-etcd.md"];
 
 /** What a block may use without declaring it, and the packages that this project does not install. */
 const CONTEXT = `

@@ -1,4 +1,4 @@
-/** Walnut embedded in a program: the published package, the examples of the README and of `docs/embedding.md`, and members in this process. */
+/** Walnut embedded in a program: the published package, the examples of the README and of `docs/develop/embedding.md`, and members in this process. */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -38,7 +38,7 @@ interface Example {
 }
 
 function examples(): Example[] {
-  const page = readFileSync(join(PROJECT, "docs", "embedding.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/develop/embedding.md"), "utf8");
   return page
     .split(/^## /m)
     .slice(1)
@@ -96,7 +96,7 @@ test("the package as it is published has every export, its types and its command
     assert.ok(code.includes(`from "${path}"`), `the documentation has no example of ${path}`);
   }
   for (const [i, example] of all.entries()) {
-    await t.test(`docs/embedding.md: ${example.title}`, () => {
+    await t.test(`docs/develop/embedding.md: ${example.title}`, () => {
       const cwd = join(folder, `example-${i}`);
       mkdirSync(cwd);
       const file = join(folder, `example-${i}.mjs`);

@@ -1,4 +1,4 @@
-/** Published packages that depend on npm `etcd3`, with the adapter put in its place by the files that docs/etcd3.md shows. */
+/** Published packages that depend on npm `etcd3`, with the adapter put in its place by the files that docs/develop/etcd3.md shows. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -16,9 +16,9 @@ const PINNED = { "@keyv/etcd": "2.1.1", keyv: "5.6.0", moleculer: "0.14.36" };
 
 /** The code block of the manual after the line that ends with the name of the file. */
 function shownFile(name: string): string {
-  const page = readFileSync(join(PROJECT, "docs", "etcd3.md"), "utf8");
+  const page = readFileSync(join(PROJECT, "docs/develop/etcd3.md"), "utf8");
   const block = page.split(`\`${name}\`:\n\n\`\`\``)[1];
-  assert.ok(block !== undefined, `docs/etcd3.md does not show ${name}`);
+  assert.ok(block !== undefined, `docs/develop/etcd3.md does not show ${name}`);
   return block.slice(block.indexOf("\n") + 1, block.indexOf("```"));
 }
 

@@ -1,7 +1,7 @@
 /**
  * Makes the picture of the Cluster view in the manual: three members with autopilot and a backup, under load, one of which has lost its disk.
  *
- *     node dist/test/page/picture.js                                   writes docs/tools/open-cluster.png
+ *     node dist/test/page/picture.js                                   writes docs/operate/open-cluster.png
  *     WALNUT_SCREENSHOTS=pictures node dist/test/page/picture.js       also every live view, light and dark, wide and narrow, and with a member down
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -120,7 +120,7 @@ await TestServers.with(async (servers) => {
     const page = await browser.open(open.url);
     await page.show(1280, "light");
     await sleep(LOAD_MS);
-    writeFileSync(join(PROJECT, "docs", "tools", "open-cluster.png"), await page.picture());
+    writeFileSync(join(PROJECT, "docs/operate/open-cluster.png"), await page.picture());
     await saveAll(page, "cluster");
     if (pictures !== undefined) await saveOthers(page, cluster, endLoad);
   } finally {

@@ -1,6 +1,6 @@
 /**
  * Each command and option of `etcdctl` 3.6 and 3.7 is run three times: etcdctl on etcd, `walnut` on etcd, and etcdctl on Walnut. Output and exit
- * code are the same. docs/command.md lists what differs on purpose.
+ * code are the same. docs/reference/command.md lists what differs on purpose.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

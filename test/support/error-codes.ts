@@ -1,5 +1,5 @@
 /**
- * The error codes that the source can throw, and those that docs/errors.md describes.
+ * The error codes that the source can throw, and those that docs/reference/errors.md describes.
  *
  *   node dist/test/support/error-codes.js      prints the codes that are missing on the page, with their source file
  */
@@ -51,10 +51,10 @@ export interface Row {
   readonly advice: string;
 }
 
-/** The rows of docs/errors.md: `| `CODE` | meaning | what to do |`. */
+/** The rows of docs/reference/errors.md: `| `CODE` | meaning | what to do |`. */
 export function catalogued(project: string): Map<string, Row> {
   const rows = new Map<string, Row>();
-  for (const line of readFileSync(join(project, "docs", "errors.md"), "utf8").split("\n")) {
+  for (const line of readFileSync(join(project, "docs/reference/errors.md"), "utf8").split("\n")) {
     const match = /^\| `([A-Z0-9_]+)` +\| (.+?) +\| (.+?) +\|$/.exec(line);
     if (match !== null) rows.set(match[1]!, { meaning: match[2]!, advice: match[3]! });
   }

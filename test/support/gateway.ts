@@ -91,7 +91,7 @@ const ADDED = new Set(["hash_revision", "storageVersion", "dbSizeQuota", "downgr
 
 /**
  * Formats a response for comparison: its status, the headers above, and its JSON with the original order of fields. Documented differences
- * (`docs/gateway.md`) are removed: spaces, and the field `error` of an error, which must equal `message`.
+ * (`docs/develop/gateway.md`) are removed: spaces, and the field `error` of an error, which must equal `message`.
  *
  * @param masked additional fields of which only the presence is compared
  */

@@ -1,4 +1,4 @@
-# docs/kubernetes.md describes each value.
+# docs/operate/kubernetes.md describes each value.
 
 image:
   registry: "" # for a repository that names none
@@ -88,11 +88,11 @@ dashboard:
   labels:
     grafana_dashboard: "1"
 
-# To take over the StatefulSet of another chart: docs/how-to/from-bitnami.md.
+# To take over the StatefulSet of another chart: docs/operate/from-bitnami.md.
 fullnameOverride: ""
 selectorLabels: {}
 
-# For a dependency of another chart: docs/how-to/chart-as-dependency.md.
+# For a dependency of another chart: docs/operate/chart-as-dependency.md.
 nameOverride: ""
 otherStatefulSets: []
 

@@ -1,5 +1,5 @@
 /**
- * Checks the laws of autopilot (docs/autopilot.md) from outside: by what is on the disks, which messages have arrived, and which actions the
+ * Checks the laws of autopilot (docs/operate/autopilot.md) from outside: by what is on the disks, which messages have arrived, and which actions the
  * members announce in their logs.
  */
 import { describeError } from "../../../src/base/errors.js";

@@ -1,4 +1,4 @@
-/** Reads the objects of a bucket as docs/formats/backup.md describes them. It shares no code with the product's reader. */
+/** Reads the objects of a bucket as docs/internals/formats/backup.md describes them. It shares no code with the product's reader. */
 import { createHash } from "node:crypto";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { Codec } from "../../../src/backup/continuous/index.js";

@@ -1,4 +1,4 @@
-/** Continuous backup to a bucket or a folder (docs/backup.md). `format/` has the objects, `writing/` the writer, `reading/` the readers. */
+/** Continuous backup to a bucket or a folder (docs/operate/backup.md). `format/` has the objects, `writing/` the writer, `reading/` the readers. */
 export { Backup } from "./backup.js";
 export type { Codec } from "./codec.js";
 export type { BackupDependencies } from "./dependencies.js";

@@ -204,7 +204,7 @@ export interface BackupService {
   close(): Promise<void>;
 }
 
-/** Where a member is backed up to, and how (docs/backup.md). */
+/** Where a member is backed up to, and how (docs/operate/backup.md). */
 export interface BackupOptions {
   /** `s3://bucket/prefix` or `file:///path`: the same on all members, and one for each cluster. */
   readonly url: string;

@@ -1,4 +1,4 @@
-/** A member's side of its continuous backup (docs/backup.md). `backup/continuous` does the work. */
+/** A member's side of its continuous backup (docs/operate/backup.md). `backup/continuous` does the work. */
 export type * from "./contract.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export { isContained, relate, type History, type Relation } from "./histories.js";

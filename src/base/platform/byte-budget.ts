@@ -1,5 +1,5 @@
 /**
- * A budget of bytes for the calls in progress (docs/memory-limit.md). Each large call has a room in it. The call waits once for the bytes that it
+ * A budget of bytes for the calls in progress (docs/operate/memory-limit.md). Each large call has a room in it. The call waits once for the bytes that it
  * cannot do without, and may keep further bytes as long as the budget is half empty.
  *
  * Invariants:

@@ -1,4 +1,4 @@
-/** Divides the memory for calls in progress, so that reads, writes and watchers never wait for each other (docs/memory-limit.md). */
+/** Divides the memory for calls in progress, so that reads, writes and watchers never wait for each other (docs/operate/memory-limit.md). */
 import { kibibytes } from "../units.js";
 import { ByteBudget, type Room } from "./byte-budget.js";
 import type { Clock } from "./clock.js";

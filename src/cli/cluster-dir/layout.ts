@@ -1,4 +1,4 @@
-/** The files of a cluster directory, and how a command names one (docs/secure-cluster.md). It loads nothing else. */
+/** The files of a cluster directory, and how a command names one (docs/start/secure-cluster.md). It loads nothing else. */
 import { CodedError } from "../../base/errors.js";
 import type { Environment } from "../environment.js";
 

@@ -84,6 +84,6 @@ export function rejectHttpCluster({ steering }: Member, given: GivenFlags, dataD
     "CLUSTER_DIR_INVALID",
     `${dataDir} has the data of a cluster that uses http (${plain.join(", ")}). For a new cluster, give an empty --data-dir. ` +
       "To move this cluster to TLS, restart its members one at a time with --allow-http=all, then with --allow-http=clients, " +
-      "and then without that flag (docs/secure-cluster.md)",
+      "and then without that flag (docs/start/secure-cluster.md)",
   );
 }

@@ -1,4 +1,4 @@
-/** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/tools/doctor-endpoints.md). */
+/** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/operate/doctor-endpoints.md). */
 import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
 import { type ClusterVerdict, judgeCluster } from "../../tools/cluster-doctor/index.js";
 import { cleanEnvironment } from "../environment.js";

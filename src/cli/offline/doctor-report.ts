@@ -1,4 +1,4 @@
-/** The verdict on a directory as text and as JSON (docs/tools/doctor.md). Pure. */
+/** The verdict on a directory as text and as JSON (docs/recover/doctor.md). Pure. */
 import type { Condition } from "../../recovery/verdict/conditions.js";
 import type { IndexRange } from "../../storage/wal/index.js";
 import {

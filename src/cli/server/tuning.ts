@@ -1,4 +1,4 @@
-/** Tunes the process of a server (docs/performance.md). A program that embeds a member keeps its own settings. */
+/** Tunes the process of a server (docs/reference/performance.md). A program that embeds a member keeps its own settings. */
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { shrinkHeap } from "../../base/platform/node/garbage.js";
 import {

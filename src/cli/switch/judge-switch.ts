@@ -36,7 +36,7 @@ export interface SwitchFacts {
   readonly member: MemberReading | Unknown;
 }
 
-/** The resident memory of a member that has just started (docs/memory-limit.md). */
+/** The resident memory of a member that has just started (docs/operate/memory-limit.md). */
 const EMPTY_MEMBER_BYTES = mebibytes(100);
 const BYTES_PER_KEY = 150;
 

@@ -1,4 +1,4 @@
-/** The flags of `walnut top` (docs/tools/top.md). In a file of their own, so that they load little. */
+/** The flags of `walnut top` (docs/operate/top.md). In a file of their own, so that they load little. */
 import { type Command, InvalidArgumentError } from "commander";
 import { parseTime } from "../../base/typed-values.js";
 import { USAGE_SECONDS_MAX } from "../../server/usage/report.js";

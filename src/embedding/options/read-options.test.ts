@@ -93,7 +93,7 @@ test("an unknown name is ignored, with a warning that names the nearest option",
   }
   const { server, warnings } = read({ toString: 1 });
   assert.deepEqual(server, { dataDir: "data", member: {} });
-  assert.deepEqual(warnings, ['the unknown option "toString" is ignored; docs/embedding.md lists the options']);
+  assert.deepEqual(warnings, ['the unknown option "toString" is ignored; docs/develop/embedding.md lists the options']);
 });
 
 test("other mistakes that a release accepted are warnings, and have the effect that they had", () => {

@@ -46,7 +46,7 @@ export class ValueReader {
 
   #warnOfName(name: string, table: Table, prefix: string): void {
     const meant = nearest(name, table, prefix, this.#root);
-    const advice = meant === undefined ? "docs/embedding.md lists the options" : `did you mean "${meant}"?`;
+    const advice = meant === undefined ? "docs/develop/embedding.md lists the options" : `did you mean "${meant}"?`;
     this.warnings.push(`the unknown option ${JSON.stringify(prefix + name)} is ignored; ${advice}`);
   }
 }

@@ -1,4 +1,4 @@
-/** Compares the limits and the example in `docs/formats/http2.md` with the code. */
+/** Compares the limits and the example in `docs/internals/formats/http2.md` with the code. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { FRAME_HEADER_BYTES } from "./frames.js";
 import { HTTP2_LIMITS } from "./limits.js";
 import { hex, TestPeer } from "./testing/peer.js";
 
-const page = readFileSync(join(import.meta.dirname, "..", "..", "..", "..", "docs", "formats", "http2.md"), "utf8");
+const page = readFileSync(join(import.meta.dirname, "..", "..", "..", "..", "docs/internals/formats/http2.md"), "utf8");
 
 test("the page lists every limit with its value", () => {
   for (const [name, value] of Object.entries(HTTP2_LIMITS)) {

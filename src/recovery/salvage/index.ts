@@ -1,5 +1,5 @@
 /**
- * Saves what is left of a damaged `db` or snapshot (docs/tools/salvage.md).
+ * Saves what is left of a damaged `db` or snapshot (docs/recover/salvage.md).
  *
  *   const report = await withSalvage(platform, { path, log, sources }, async (salvage) => {
  *     if (salvage.report.loss === null) await salvage.write(target);

@@ -1,4 +1,4 @@
-/** Under a memory limit, the body of a large request is read only when the budget has room for it (docs/memory-limit.md). */
+/** Under a memory limit, the body of a large request is read only when the budget has room for it (docs/operate/memory-limit.md). */
 import type { Room } from "../../base/platform/byte-budget.js";
 import { SMALL_REQUEST_BYTES, type WorkMemory } from "../../base/platform/work-memory.js";
 import { kibibytes } from "../../base/units.js";

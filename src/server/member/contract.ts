@@ -64,7 +64,7 @@ export interface CallContext {
   readonly receivedAt?: number | undefined;
 }
 
-/** A client's share of the member's thread (docs/fairness.md). It runs the steps of a long read in the client's turns. */
+/** A client's share of the member's thread (docs/operate/fairness.md). It runs the steps of a long read in the client's turns. */
 export interface ClientShare extends StepRunner {
   /** The same for all calls of the client. */
   readonly client: string;

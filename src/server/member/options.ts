@@ -69,7 +69,7 @@ export interface MemberOptions {
   readonly keptEntryBytes: number | undefined;
   /** Size of the cache of `db`'s pages; undefined selects 256 MiB. */
   readonly cacheBytes: number | undefined;
-  /** Size of the budget for work in progress, beyond which large calls wait or go in parts (docs/memory-limit.md); undefined for no limit. */
+  /** Size of the budget for work in progress, beyond which large calls wait or go in parts (docs/operate/memory-limit.md); undefined for no limit. */
   readonly workBytes: number | undefined;
   /** Number of files to keep when old ones are purged; 0 keeps all. */
   readonly snapshotsKept: number;
@@ -136,7 +136,7 @@ export interface MemberOptions {
   readonly leaseCheckpointPersist: boolean;
   /** Maximum number of expired leases revoked per second; 0 disables the limit. etcd's limit is 1,000. */
   readonly leaseRevocationsPerSecond: number;
-  /** Whether the time of leases stops while the leader's disk is stalled or its process does not run (docs/leases.md). */
+  /** Whether the time of leases stops while the leader's disk is stalled or its process does not run (docs/internals/leases.md). */
   readonly leasesPauseInStalls: boolean;
   /**
    * Whether a log write may block the event loop when every pending request waits for that write. That is a little faster, but a disk that hangs

@@ -1,6 +1,6 @@
 /**
  * The stream of append messages (etcd's `msgappv2`). The first byte of a frame is its type; numbers are 8 bytes,
- * big-endian (docs/formats/peer.md):
+ * big-endian (docs/internals/formats/peer.md):
  *
  *   0 link heartbeat
  *   1 an append that continues the last one in the same term: number of entries, length and bytes of each entry,

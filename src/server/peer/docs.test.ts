@@ -1,4 +1,4 @@
-/** The examples in docs/formats/peer.md, checked with the codecs. */
+/** The examples in docs/internals/formats/peer.md, checked with the codecs. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,9 +16,9 @@ import {
 import { REPOSITORY } from "./testing/golden.js";
 
 function example(name: string): Uint8Array {
-  const page = readFileSync(join(REPOSITORY, "docs/formats/peer.md"), "utf8");
+  const page = readFileSync(join(REPOSITORY, "docs/internals/formats/peer.md"), "utf8");
   const block = new RegExp(`\`\`\`hex ${name}\n([^\`]+)\`\`\``).exec(page)?.[1];
-  assert.ok(block !== undefined, `docs/formats/peer.md has an example "${name}"`);
+  assert.ok(block !== undefined, `docs/internals/formats/peer.md has an example "${name}"`);
   const digits = block.replaceAll(/#.*/g, "").replaceAll(/\s/g, "");
   return Uint8Array.from(digits.match(/../g)!, (pair) => Number.parseInt(pair, 16));
 }

@@ -1,5 +1,5 @@
 /**
- * A member's peer port and its connections to the other members: etcd 3.5's protocol (docs/formats/peer.md) over
+ * A member's peer port and its connections to the other members: etcd 3.5's protocol (docs/internals/formats/peer.md) over
  * HTTP/1.1.
  *
  * Everything here runs on the member's event loop, and heartbeats must not be delayed. A raft heartbeat is a few

@@ -1,5 +1,5 @@
 /**
- * Shares the member's thread among the clients that read much (docs/fairness.md).
+ * Shares the member's thread among the clients that read much (docs/operate/fairness.md).
  *
  * Small calls, writes, leases and health checks never come here. The long work of reads does: a turn of the event loop runs one slice of it, and
  * clients take turns, however many reads each has. A client that keeps using more than `FREE_SHARE` of the thread is greedy. While there are

@@ -1,4 +1,4 @@
-/** The page `/walnut/usage`: who has used a member in the last seconds (docs/tools/top.md). */
+/** The page `/walnut/usage`: who has used a member in the last seconds (docs/operate/top.md). */
 
 /** Where a member serves its report; `?seconds=N` selects the period. */
 export const USAGE_PATH = "/walnut/usage";

@@ -1,4 +1,4 @@
-/** A line of the request log (docs/request-log.md). Of a request it shows only keys and the name of a user who has logged in. */
+/** A line of the request log (docs/operate/request-log.md). Of a request it shows only keys and the name of a user who has logged in. */
 import { escapeLine } from "../../base/control-characters.js";
 import { keyText } from "./key-prefix.js";
 import { methodOf } from "./recent-usage.js";

@@ -10,9 +10,9 @@ import { parsePage } from "./page.js";
 import { bytesOf } from "./testing/model-bucket.js";
 
 const PAGE_BYTES = 1024;
-const DOCUMENT = join(import.meta.dirname, "../../../../docs/formats/bolt.md");
+const DOCUMENT = join(import.meta.dirname, "../../../../docs/internals/formats/bolt.md");
 
-/** The bytes of an example in docs/formats/bolt.md, after "```hex NAME". */
+/** The bytes of an example in docs/internals/formats/bolt.md, after "```hex NAME". */
 function example(name: string): Uint8Array {
   const found = new RegExp(`\`\`\`hex ${name}\n([0-9a-f \n]+)\`\`\``).exec(readFileSync(DOCUMENT, "utf8"));
   assert.ok(found !== null, `no example ${name}`);
@@ -33,7 +33,7 @@ const origin = (id: number): { path: string; pageSize: number; id: number; offse
   offset: id * PAGE_BYTES,
 });
 
-test("the meta page in docs/formats/bolt.md is decoded as documented, and encoded to the same bytes", () => {
+test("the meta page in docs/internals/formats/bolt.md is decoded as documented, and encoded to the same bytes", () => {
   const decoded = decodeMeta(example("meta"));
   const meta = { pageSize: 1024, root: 4, sequence: { low: 0, high: 0 }, freeList: 5, highWater: 6, txid: 2 };
   assert.deepEqual(decoded, { kind: "meta", meta });
@@ -42,7 +42,7 @@ test("the meta page in docs/formats/bolt.md is decoded as documented, and encode
   assert.deepEqual(page.subarray(0, 80), example("meta"));
 });
 
-test("the leaf page in docs/formats/bolt.md is decoded as documented, and its seal is valid", () => {
+test("the leaf page in docs/internals/formats/bolt.md is decoded as documented, and its seal is valid", () => {
   const bytes = pageOf("leaf", true);
   assert.equal(readSeal(bytes, 4), "whole");
   const leaf = parsePage(origin(4), bytes, 6);
@@ -61,7 +61,7 @@ test("the leaf page in docs/formats/bolt.md is decoded as documented, and its se
   assert.deepEqual(bucket.get(bytesOf("term")), Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2));
 });
 
-test("the free list in docs/formats/bolt.md is decoded as documented, and encoded to the same bytes", () => {
+test("the free list in docs/internals/formats/bolt.md is decoded as documented, and encoded to the same bytes", () => {
   const bytes = pageOf("free list", false);
   const set = parseFreeList(origin(5), bytes, 2, 6);
   assert.deepEqual([...set], [2, 3]);

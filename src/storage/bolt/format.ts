@@ -1,6 +1,6 @@
 /**
  * bbolt's file format, version 2: constants, page header, meta page and bucket header. All integers are little endian.
- * `docs/formats/bolt.md` has the byte tables and a worked example.
+ * `docs/internals/formats/bolt.md` has the byte tables and a worked example.
  *
  * Page ids, transaction ids and sequences are 64 bits wide on disk. `readWide` converts them to a `number`, which is exact up to
  * 2^53; larger ones stay larger, so that every comparison with a limit rejects them.

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { bytesFromLatin1 } from "../../base/text.js";
 import { storeFixture } from "./testing/fixture.js";
 
-const DOCUMENT = join(import.meta.dirname, "../../../../docs/formats/db.md");
+const DOCUMENT = join(import.meta.dirname, "../../../../docs/internals/formats/db.md");
 
-/** The rows of the example in docs/formats/db.md: bucket, key, value, in hexadecimal. */
+/** The rows of the example in docs/internals/formats/db.md: bucket, key, value, in hexadecimal. */
 function documentedRows(): string[] {
   const block = /```db\n([^`]*)```/.exec(readFileSync(DOCUMENT, "utf8"))![1]!;
   return block
@@ -26,7 +26,7 @@ function documentedRows(): string[] {
     });
 }
 
-test("the store writes the example of docs/formats/db.md byte for byte", async (t) => {
+test("the store writes the example of docs/internals/formats/db.md byte for byte", async (t) => {
   const leases = { has: () => true, hasAttachedKeys: false, attach: () => true, detach: () => undefined };
   const s = await storeFixture(t, { store: { leases } });
   s.put("a", "1");

@@ -1,4 +1,4 @@
-/** The keys of the bucket `meta`, with etcd's names. docs/formats/db.md describes their values. */
+/** The keys of the bucket `meta`, with etcd's names. docs/internals/formats/db.md describes their values. */
 import { bytesFromLatin1 } from "../../base/text.js";
 
 /** The bucket in which a `db` describes itself. */

@@ -114,8 +114,8 @@ test("file names contain term and index; other names are not parsed", () => {
   assert.equal(parseDatabaseName("16.snap.db"), undefined);
 });
 
-test("the hex example in docs/formats/snap.md is read and encoded as documented", () => {
-  const page = readFileSync(join(REPOSITORY, "docs/formats/snap.md"), "utf8");
+test("the hex example in docs/internals/formats/snap.md is read and encoded as documented", () => {
+  const page = readFileSync(join(REPOSITORY, "docs/internals/formats/snap.md"), "utf8");
   const dump = /```hex\n([^`]+)```/.exec(page)![1]!;
   const bytes = Uint8Array.from(
     dump

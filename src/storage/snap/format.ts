@@ -1,5 +1,5 @@
 /**
- * The `.snap` file: an envelope with a checksum and the bytes of a raft snapshot (docs/formats/snap.md).
+ * The `.snap` file: an envelope with a checksum and the bytes of a raft snapshot (docs/internals/formats/snap.md).
  *
  * Decoding is strict: it accepts only what a writer produces. The checksum covers the snapshot but not the envelope around it, so
  * the envelope must be identical to a newly encoded one. Every changed bit and every truncation is rejected with an error code.

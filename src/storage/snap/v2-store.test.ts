@@ -138,8 +138,8 @@ test("keys written with the v2 API are kept", () => {
   assert.equal(text(V2Store.decode(new TextEncoder().encode(changed)).encode()), changed);
 });
 
-test("the example in docs/formats/v2-store.md is decoded and encoded as documented", () => {
-  const page = readFileSync(join(REPOSITORY, "docs/formats/v2-store.md"), "utf8");
+test("the example in docs/internals/formats/v2-store.md is decoded and encoded as documented", () => {
+  const page = readFileSync(join(REPOSITORY, "docs/internals/formats/v2-store.md"), "utf8");
   const example = /```json\n([^`]+)```/.exec(page)![1]!;
   const nulls = Array.from({ length: 997 }, () => "null").join(",");
   const written = example.replace(/\s*\n\s*/g, "").replace("null ×997", nulls);

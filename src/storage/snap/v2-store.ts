@@ -1,5 +1,5 @@
 /**
- * The v2 store: the JSON that etcd 3.5 stores as the data of a `.snap` file (docs/formats/v2-store.md).
+ * The v2 store: the JSON that etcd 3.5 stores as the data of a `.snap` file (docs/internals/formats/v2-store.md).
  *
  * The v2 API is not served any more; the store still contains the membership, which a 3.5 member reads from a snapshot:
  *

@@ -7,14 +7,14 @@ import { scanWal, segmentName, type ScannedRecord } from "./index.js";
 import { entry, FOLDER, ORIGIN, state, texts, WalFixture } from "./testing/fixture.js";
 
 function exampleBytes(): Uint8Array {
-  const page = readFileSync(new URL("../../../../docs/formats/wal.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../docs/internals/formats/wal.md", import.meta.url), "utf8");
   const block = /```hex\n([^`]+)```/.exec(page)?.[1];
-  assert.ok(block !== undefined, "docs/formats/wal.md has a hex block");
+  assert.ok(block !== undefined, "docs/internals/formats/wal.md has a hex block");
   const digits = block.replaceAll(/#.*/g, "").replaceAll(/\s/g, "");
   return Uint8Array.from(digits.match(/../g)!, (pair) => Number.parseInt(pair, 16));
 }
 
-test("the example in docs/formats/wal.md is read as documented", async () => {
+test("the example in docs/internals/formats/wal.md is read as documented", async () => {
   const fixture = new WalFixture();
   const bytes = new Uint8Array(4096);
   bytes.set(exampleBytes());
@@ -29,7 +29,7 @@ test("the example in docs/formats/wal.md is read as documented", async () => {
   assert.deepEqual(kinds, ["crc", "metadata", "snapshot", "entry", "state"]);
 });
 
-test("the encoder writes the example in docs/formats/wal.md", () => {
+test("the encoder writes the example in docs/internals/formats/wal.md", () => {
   const encoder = new RecordEncoder(0);
   encoder.crcRecord();
   encoder.metadata(encodeWalMetadata({ nodeId: 0x1234n, clusterId: 0xabcdn }));

@@ -1,4 +1,4 @@
-/** etcd's write-ahead log: create, open, append, read, verify, repair. `docs/formats/wal.md` describes the format. */
+/** etcd's write-ahead log: create, open, append, read, verify, repair. `docs/internals/formats/wal.md` describes the format. */
 export { judgeLogEnd, type EndVerdict, type LogEndFacts } from "./end-verdict.js";
 export { WalError, type WalErrorCode, type WalPlace } from "./errors.js";
 export { type IndexRange } from "./index-ranges.js";

@@ -1,5 +1,5 @@
 /**
- * Judges the facts of a running cluster (docs/tools/doctor-endpoints.md). Pure: `gather/` reads the facts.
+ * Judges the facts of a running cluster (docs/operate/doctor-endpoints.md). Pure: `gather/` reads the facts.
  *
  * To add a check, name it in `CHECK_NAMES`, and write a function from a `ClusterView` to an `Outcome` in `checks/`.
  */

@@ -1,5 +1,5 @@
 /**
- * What a command was given to read (docs/inspecting.md, "Sources"). Every command finds the kind with `findSource`, and then asks
+ * What a command was given to read (docs/recover/inspecting.md, "Sources"). Every command finds the kind with `findSource`, and then asks
  * `source-parts.ts` for the part that it needs.
  */
 import { listSnapshots, listTimes, SNAPSHOTS_FOLDER, STATE_FILE, TIMES_FOLDER } from "../../backup/archive/layout.js";

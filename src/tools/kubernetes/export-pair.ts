@@ -31,7 +31,7 @@ export interface ExportOptions extends ShownOptions {
  */
 const MASKED_ANNOTATION = "masked by walnut, export with --show-secrets to apply";
 
-/** One line without its end. Each has one of `object`, `value` and `valueBase64`; `docs/tools/export.md` describes the fields. */
+/** One line without its end. Each has one of `object`, `value` and `valueBase64`; `docs/recover/export.md` describes the fields. */
 export function jsonLine(pair: ExportedPair, options: ExportOptions = {}): string {
   const { key, createRevision, modRevision, version, lease } = pair;
   const name = decodeText(key);

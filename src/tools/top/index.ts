@@ -1,4 +1,4 @@
-/** Reads the load of running members: from Walnut's own report, or else from etcd's metrics and a watch (docs/tools/top.md). It only reads. */
+/** Reads the load of running members: from Walnut's own report, or else from etcd's metrics and a watch (docs/operate/top.md). It only reads. */
 import { monotonicNow, wallNow } from "../../base/platform/node/real-time.js";
 import { fetchPage } from "../../client/http-page.js";
 import type { ClientOptions } from "../../client/index.js";

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/how-to/from-bitnami.md on three members of real etcd with authentication: there, and back. */
+/** Runs the commands of docs/operate/from-bitnami.md on three members of real etcd with authentication: there, and back. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { DOMAIN } from "../stand-in/objects.js";
 import { commandsOf, type Site } from "./site.js";
 import { Workload, type Access } from "./workload.js";
 
-const PAGE = "docs/how-to/from-bitnami.md";
+const PAGE = "docs/operate/from-bitnami.md";
 const ROOT = { name: "root", password: "root-of-etcd" };
 const USER = { name: "shop", password: "password-of-shop" };
 const BITNAMI_USER = 1001;

@@ -9,7 +9,7 @@ import { DOMAIN } from "../stand-in/objects.js";
 import { commandsOf, NEXT_TAG, REPOSITORY, type Site } from "./site.js";
 import { PATIENCE, Workload, type Access } from "./workload.js";
 
-const PAGE = "docs/kubernetes.md";
+const PAGE = "docs/operate/kubernetes.md";
 const ROOT = { name: "root", password: "open-sesame" };
 const ROLLOUT = "kubectl rollout status statefulset/walnut --timeout=3m";
 const INSTALL = `helm install walnut packaging/chart/walnut --set image.repository=${REPOSITORY},auth.rootPasswordSecretName=password`;

@@ -1,5 +1,5 @@
 /**
- * The names of a backup's objects (docs/formats/backup.md). Numbers are decimal, and padded where listings must be in their order. Names come
+ * The names of a backup's objects (docs/internals/formats/backup.md). Numbers are decimal, and padded where listings must be in their order. Names come
  * from the store, so each parser accepts only what its counterpart writes.
  */
 

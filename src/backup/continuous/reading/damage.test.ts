@@ -231,7 +231,7 @@ for (const [kind, [pattern, nth, otherNth]] of Object.entries(KINDS)) {
       damage(objects, key, other, keysOf(foreign, pattern).at(nth)!);
       const isSwap = title.includes("swapped");
       if (kind === "the newest frame" && title === "is missing") {
-        // Nothing shows that it ever existed (docs/formats/backup.md). The restore reports the entry that it has reached.
+        // Nothing shows that it ever existed (docs/internals/formats/backup.md). The restore reports the entry that it has reached.
         const [timeline, index] = own.newest.split("/");
         assert.equal((await rebuildOnly(objects)).point, `${timeline}/${Number(index) - 1}`);
       } else if (/^(log|merged)/.test(key) || (isSwap && key.startsWith("snapshots/"))) {

@@ -1,4 +1,4 @@
-/** Fits a server process into its memory limit (docs/memory-limit.md). */
+/** Fits a server process into its memory limit (docs/operate/memory-limit.md). */
 import type { Log } from "../../../base/platform/index.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
 import { releaseGarbage } from "../../../base/platform/node/garbage.js";

@@ -1,4 +1,4 @@
-/** Divides a memory limit among the parts of a server (docs/memory-limit.md). */
+/** Divides a memory limit among the parts of a server (docs/operate/memory-limit.md). */
 import { mebibytes } from "../../../base/units.js";
 import { CACHE_BYTES_DEFAULT } from "../../../storage/bolt/index.js";
 

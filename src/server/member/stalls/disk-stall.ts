@@ -3,7 +3,7 @@
  * file system, or a thread pool that is busy with something else.
  *
  * etcd's leader sends no heartbeats while its disk hangs, so the others elect a new one. Walnut's does, because it writes in the background. A
- * stall must therefore be noticed and acted on (docs/stalled-disk.md).
+ * stall must therefore be noticed and acted on (docs/recover/stalled-disk.md).
  */
 import { Callbacks } from "../../../base/callbacks.js";
 import { formatDuration } from "../../../base/go-duration.js";

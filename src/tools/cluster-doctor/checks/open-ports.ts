@@ -14,7 +14,7 @@ export function openPortProblems({ facts }: ClusterView, port: "client" | "peer"
   if (open.length === 0) return [];
   const urls = [...new Set(open.flatMap((member) => openUrls(member, port)))].join(", ");
   const summary = `The ${port} port of ${namesOf(open)} is open to the network (${urls}). Anybody who can reach it can read and change all keys.`;
-  const steps = [step(`${WAYS_OUT[port]}. docs/secure-cluster.md shows how to move a running cluster to TLS`)];
+  const steps = [step(`${WAYS_OUT[port]}. docs/start/secure-cluster.md shows how to move a running cluster to TLS`)];
   return [{ code: `${port}-port-open`, severity: "note", members: idsOf(open), summary, steps }];
 }
 

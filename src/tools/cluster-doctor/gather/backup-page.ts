@@ -1,4 +1,4 @@
-/** Reads the page `/walnut/backup` (docs/backup.md). No I/O. */
+/** Reads the page `/walnut/backup` (docs/operate/backup.md). No I/O. */
 import type { BackupPage } from "../facts.js";
 import { fieldsOf, parseJson, textOf } from "./journal.js";
 

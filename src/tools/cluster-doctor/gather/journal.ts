@@ -1,4 +1,4 @@
-/** Reads the page `/walnut/autopilot` (docs/autopilot.md). No I/O. */
+/** Reads the page `/walnut/autopilot` (docs/operate/autopilot.md). No I/O. */
 import type { Journal, JournalRow, PilotChoice } from "../facts.js";
 
 /** Undefined for any other page, such as that of a proxy. */

@@ -1,4 +1,4 @@
-/** Finds the pages of a sound `db` (docs/formats/bolt.md), without the code under test. */
+/** Finds the pages of a sound `db` (docs/internals/formats/bolt.md), without the code under test. */
 import { readFileSync } from "node:fs";
 
 export const PAGE_BYTES = 4096;

@@ -3,7 +3,7 @@
  *
  *     npm run bench -- headline [--rounds 3] [--seconds 3] [--pods 300] [--write]
  *
- * The servers take turns in every round. `--write` puts the table and the picture into the manual and the README; it fails
+ * The servers take turns in every round. `--write` puts the table and the picture into the manual, and some rows into the README; it fails
  * if other programs use the machine before or after any load.
  */
 import { execFileSync } from "node:child_process";
@@ -21,7 +21,7 @@ import { drawBarChart } from "./bar-chart.js";
 import { isMachineIdle } from "./idle-machine.js";
 import { measureBusyHost, measureFailover, measureList, measurePuts, measureRest, type Setting } from "./loads.js";
 import { measurePlane, type PlaneSetting } from "./plane.js";
-import { remarksOf, rowsOf, tableOf, type Figures } from "./rows.js";
+import { headlinesOf, remarksOf, rowsOf, tableOf, type Figures } from "./rows.js";
 
 const MARKS = {
   begin: "<!-- bench: what follows is written by `npm run bench -- --write` -->",
@@ -112,6 +112,9 @@ const method = `${machine}. ${rounds === 1 ? "One round" : `Medians of ${rounds}
 console.log(`${method}\n\n${table}\n\n${remarks}`);
 if (values.write) {
   writeFileSync(join(PROJECT, "docs/reference/bench.svg"), drawBarChart(rows, reference().name));
-  place("docs/reference/performance.md", `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n\n${remarks}\n`);
-  place("README.md", `${table}\n`);
+  place(
+    "docs/reference/performance.md",
+    `${method}\n\n![Walnut compared with etcd](bench.svg)\n\n${table}\n\n${remarks}\n`,
+  );
+  place("README.md", `${tableOf(headlinesOf(rows), reference().name)}\n`);
 }

@@ -75,6 +75,17 @@ export function rowsOf(etcd: readonly Figures[], walnut: readonly Figures[]): Ro
   }));
 }
 
+const HEADLINES = new Set([
+  "leader killed: the longest call",
+  "control plane, one member: CPU",
+  "three members on a busy host, one put in flight",
+  "three members, 16 puts of 2 KB in flight",
+  "at rest: memory",
+]);
+
+/** The rows for the README, which include those where etcd is better. */
+export const headlinesOf = (rows: readonly Row[]): Row[] => rows.filter(({ title }) => HEADLINES.has(title));
+
 /** The figures that are no ratio to etcd. */
 export function remarksOf(etcd: readonly Figures[], walnut: readonly Figures[]): string {
   const failed = (rounds: readonly Figures[]): number =>

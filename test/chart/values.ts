@@ -103,7 +103,9 @@ test("the rules have each alert that the backup's page recommends", async () => 
       .spec.groups.flatMap(({ rules }) => rules.map(({ expr }) => expr))
       .join("\n");
   };
-  const table = readFileSync(join(PROJECT, "docs/operate/backup.md"), "utf8").split("\n## Metrics")[1]!.split("\n## ")[0]!;
+  const table = readFileSync(join(PROJECT, "docs/operate/backup.md"), "utf8")
+    .split("\n## Metrics")[1]!
+    .split("\n## ")[0]!;
   const recommended = [...table.matchAll(/^\| `(\w+)` +\|[^|]+\| \S/gm)].map(([, name]) => name!);
   assert.ok(recommended.includes("conditional_writes"), recommended.join());
   const rules = await rulesWith("");

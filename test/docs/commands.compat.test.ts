@@ -6,27 +6,47 @@ import test from "node:test";
 import { PROJECT, skipReason } from "../support/binaries.js";
 import { hasCommands, runPages, stepsOf } from "./page.js";
 
+const pathsOf = (...names: readonly string[]): string[] => names.map((name) => `docs/${name}.md`);
+
 /** Pages whose commands need a running server. They share one; the last of them enables authentication. */
-const ON_ONE_SERVER = ["metrics", "gateway", "inspecting", "command", "authentication"].map(
-  (name) => `docs/${name}.md`,
+const ON_ONE_SERVER = pathsOf(
+  "reference/metrics",
+  "develop/gateway",
+  "recover/inspecting",
+  "reference/command",
+  "operate/authentication",
 );
 
 /** Pages for a mishap each, on a directory with that mishap. They share the folder and the shell. */
-const HOW_TO = readdirSync(join(PROJECT, "docs/how-to")).map((name) => `docs/how-to/${name}`);
-
-/** Pages on tools that make the data they show. */
-const ON_TOOLS = ["log", "recover", "undo", "doctor-endpoints"].map((name) => `docs/tools/${name}.md`);
+const HOW_TO = pathsOf(
+  "recover/back-to-a-moment",
+  "recover/database-is-full",
+  "recover/key-is-gone",
+  "recover/member-does-not-start",
+  "recover/quorum-is-lost",
+  "recover/who-did-this",
+);
 
 /** Pages on tools that read a directory. They share one, with copies and a snapshot. */
-const ON_ONE_DIRECTORY = ["sizes", "diff", "export", "open", "doctor", "archive"].map(
-  (name) => `docs/tools/${name}.md`,
+const ON_ONE_DIRECTORY = pathsOf(
+  "operate/sizes",
+  "recover/diff",
+  "recover/export",
+  "operate/open",
+  "recover/doctor",
+  "operate/archive",
 );
 
-const pages = ["README.md", ...readdirSync(join(PROJECT, "docs")).map((name) => `docs/${name}`), ...ON_TOOLS].filter(
-  (path) => path.endsWith(".md") && hasCommands(readFileSync(join(PROJECT, path), "utf8")),
+/** `tutorial.compat.test.ts` and `examples.test.ts` run these. */
+const RUN_ELSEWHERE = pathsOf("start/tutorial", "reference/flags");
+
+const manual = readdirSync(join(PROJECT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`);
+const grouped = new Set([...ON_ONE_SERVER, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RUN_ELSEWHERE]);
+const pages = ["README.md", ...manual].filter(
+  (path) => path.endsWith(".md") && !grouped.has(path) && hasCommands(readFileSync(join(PROJECT, path), "utf8")),
 );
 
-for (const page of pages.filter((path) => !ON_ONE_SERVER.includes(path))) {
+for (const page of pages) {
   test(`the commands of ${page} succeed and print what the page shows`, { skip: skipReason() }, async (t) => {
     t.diagnostic(`${await runPages([page])} blocks`);
   });

@@ -65,13 +65,36 @@ test("every relative link leads to a file, and to a heading if it names one", ()
   assert.deepEqual(broken, []);
 });
 
-test("every page that a comment or a message names exists", () => {
-  const broken = sources
-    .filter((path) => /\.(ts|mjs|sh)$/.test(path))
+test("every page that a comment, a message or an alert names exists", () => {
+  const broken = [...sources, ...filesIn("examples", "docs", ".github")]
+    .filter((path) => /\.(ts|mjs|sh|ya?ml|tpl|txt|service|html)$/.test(path) && !path.includes("node_modules"))
     .flatMap((path) =>
       [...read(path).matchAll(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g)]
         .filter(([mention]) => !resolves(".", mention))
         .map(([mention]) => `${path}: ${mention}`),
     );
   assert.deepEqual(broken, []);
+});
+
+test("the paths that released messages and files name still lead to their pages", () => {
+  const released = [
+    "embedding.md",
+    "how-to/from-bitnami.md",
+    "kubernetes.md",
+    "memory-limit.md",
+    "packages.md#compose",
+  ];
+  assert.deepEqual(
+    released.filter((link) => !resolves("docs/README.md", link)),
+    [],
+  );
+});
+
+test("the index of the manual names each page of its folders", () => {
+  const named = linksOf(read("docs/README.md")).map((link) => fileOf("docs/README.md", link));
+  const inFolders = pages.filter((path) => /^docs\/(start|operate|recover|develop|reference|internals)\//.test(path));
+  assert.deepEqual(
+    inFolders.filter((path) => !named.includes(path)),
+    [],
+  );
 });

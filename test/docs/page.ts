@@ -58,7 +58,7 @@ export function stepsOf(page: string, path: string): Step[] {
 const SECONDS_MAX = "150";
 
 /** Printed after each step. A command that ends in `&` only starts a server. */
-const END_OF_STEP = "---- end of step ----";
+export const END_OF_STEP = "---- end of step ----";
 
 /**
  * Runs the commands of pages, one page after the other, on servers started by `before` or by the pages themselves.
@@ -110,7 +110,7 @@ export async function runPages(paths: readonly string[], before = ""): Promise<n
 }
 
 /** Commands for a shell that ends at the first failure. */
-function expecting(exitCode: number, commands: string): string {
+export function expecting(exitCode: number, commands: string): string {
   if (exitCode === 0) return commands;
   return `set +e\n${commands}\ncode=$?\nset -e\n[ $code = ${exitCode} ] || { echo "exit code $code" >&2; exit 1; }`;
 }

@@ -1,4 +1,4 @@
-/** Walnut embedded in a program: the published package, the examples of the README and of `docs/develop/embedding.md`, and members in this process. */
+/** Walnut embedded in a program: the published package, the examples of `docs/develop/embedding.md`, and members in this process. */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -49,14 +49,6 @@ function examples(): Example[] {
     }));
 }
 
-/** The program of the README, with `dataDir` as its data directory. */
-function readmeExample(dataDir: string): string {
-  const [, code = ""] = /```ts\n([^]*?)```/.exec(readFileSync(join(PROJECT, "README.md"), "utf8")) ?? [];
-  const here = code.replace(/(?<=dataDir: )"[^"]*"/, JSON.stringify(dataDir));
-  assert.notEqual(here, code, "the example must contain a data directory");
-  return here;
-}
-
 test("the package as it is published has every export, its types and its command; the examples run on it", async (t) => {
   const folder = folderFor(t);
   const { exports, bin } = installPacked(folder, ["@grpc/grpc-js", "@types"]);
@@ -75,21 +67,23 @@ test("the package as it is published has every export, its types and its command
   });
   assert.match(version.stdout, /^etcd Version: 3\.6\.14\n/);
 
-  await t.test("README.md: the program compiles with strict types, and runs", () => {
-    writeFileSync(join(folder, "readme.mts"), readmeExample(join(folder, "readme.etcd")));
+  await t.test("the first example compiles with strict types, and runs", () => {
+    const { code, output } = examples()[0]!;
+    writeFileSync(join(folder, "first.mts"), code);
     const settings = ["--strict", "--module", "nodenext", "--types", "node"];
-    const tsc = [join(PROJECT, "node_modules/typescript/bin/tsc"), ...settings, "readme.mts"];
-    for (const args of [tsc, ["readme.mjs"]]) {
+    const tsc = [join(PROJECT, "node_modules/typescript/bin/tsc"), ...settings, "first.mts"];
+    for (const args of [tsc, ["first.mjs"]]) {
       const run = spawnSync(process.execPath, args, { cwd: folder, encoding: "utf8", timeout: 60_000 });
-      const printed = args === tsc ? /^$/ : /^\[ 'http:\/\/127\.0\.0\.1:\d+' \]\n$/;
       assert.deepEqual([run.status, run.stderr], [0, ""], run.stdout);
-      assert.match(run.stdout, printed);
+      assert.equal(run.stdout, args === tsc ? "" : output);
     }
   });
 
   const all = examples();
   // These have pages of their own, whose examples other tests run.
-  const pages = ["testing-with-etcd.md", "etcd3.md"].map((page) => readFileSync(join(PROJECT, "docs", page), "utf8"));
+  const pages = ["testing-with-etcd.md", "etcd3.md"].map((page) =>
+    readFileSync(join(PROJECT, "docs/develop", page), "utf8"),
+  );
   const code = [...all.map((example) => example.code), ...pages].join("\n");
   for (const name of Object.keys(exports)) {
     const path = name.replace(/^\./, "walnut");

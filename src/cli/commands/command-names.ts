@@ -20,7 +20,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
 export const OFFLINE_GROUPS: Readonly<Record<string, readonly string[]>> = {
   archive: ["run", "hand-over", "verify", "fetch"],
   authority: ["add", "switch", "remove"],
-  autopilot: ["continue", "set-aside"],
+  autopilot: ["continue", "restore", "set-aside"],
   db: ["check", "stats", "salvage"],
   wal: ["verify", "dump", "repair"],
 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { judgeCluster } from "../../tools/cluster-doctor/index.js";
-import { sampleFacts } from "../../tools/cluster-doctor/testing/sample-facts.js";
+import { sampleFacts, samplePilot } from "../../tools/cluster-doctor/testing/sample-facts.js";
 import { reportText } from "./report.js";
 
 const CONNECTION = { flags: {}, variables: [] };
@@ -35,5 +35,16 @@ test("the name of a member cannot begin a line, or control the terminal", () => 
   assert.deepEqual(
     lines.filter((line) => /^\s*(walnut del|answer)|\p{Cc}/u.test(line)),
     [],
+  );
+});
+
+test("autopilot's rows are sentences", () => {
+  const row = { at: "2030-06-01T00:00:00.000Z", part: "members" };
+  const actions = [{ ...row, name: "found", reason: null }];
+  const waits = [{ ...row, name: "no-answer", reason: "no answer from m3", needsPerson: false }];
+  const facts = sampleFacts([{}, {}, "down"], { autopilot: [samplePilot(1, { actions, waits })] });
+  assert.deepEqual(
+    reportText(facts, judgeCluster(facts, CONNECTION), { width: Infinity }).filter((line) => line.includes("2030")),
+    ["  - 2030-06-01T00:00:00Z m1 bootstrapped a new cluster.", "  - 2030-06-01T00:00:00Z m1 cannot reach m3."],
   );
 });

@@ -10,7 +10,8 @@ export {
   type MemberFacts,
   type PilotFacts,
 } from "./facts.js";
-export { pilotName } from "./cluster-view.js";
+export { namesOf, pilotName } from "./cluster-view.js";
 export type { Finding, Severity } from "./finding.js";
 export { type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";
 export { whyStepIsUnsafe } from "./checks/authorities.js";
+export { actionSentence, waitSentence } from "./pilot-sentences.js";

@@ -55,7 +55,7 @@ export const lostQuorum: Scenario = (options) =>
     await assertKept(fleet, machines);
     const after = await fleet.doctor(machines);
     options.print(after.stdout);
-    assert.match(after.stdout, /Autopilot did lately:.* m1, promote: m\d /s);
+    assert.match(after.stdout, /Autopilot did lately:.* m1 promoted a learner to a voter: m\d /s);
   });
 
 /** One founder has another list; later a second process takes the name of a member. */

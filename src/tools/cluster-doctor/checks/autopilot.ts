@@ -2,6 +2,7 @@
 import { type ClusterView, counted, pilotName } from "../cluster-view.js";
 import type { PilotChoice, PilotFacts } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
+import { waitSentence } from "../pilot-sentences.js";
 
 const KEEP_THIS_SIDE: Step = {
   title:
@@ -35,7 +36,10 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
       code: `autopilot-${name}`,
       severity: "warning",
       members: waiting.flatMap(({ memberId }) => memberId ?? []),
-      summary: reason === null ? `${start} (${name}).` : `${start}: ${reason}.`,
+      summary:
+        reason === null
+          ? `${start}: ${waitSentence(waiting.length === 1 ? "the member" : "each member", same[0]!).lead}.`
+          : `${start}: ${reason}.`,
       steps:
         reason === null
           ? [step('The reason and the way out are in the log there, at "autopilot waits"'), ...steps]

@@ -2,7 +2,7 @@
  * Measures the page of `walnut open` in Chromium, against three members of Walnut and of real etcd with many keys: when each view opens, a new key
  * appears, a killed member shows, and the page recovers.
  *
- *     npm run bench -- page [KEYS]      1,000,000 keys by default; a multiple of 125
+ *     npm run bench -- page [KEYS] [walnut]      1,000,000 keys by default, a multiple of 125; `walnut` leaves etcd out
  */
 import { Chromium, type Page } from "../test/page/chromium.js";
 import { has, idOf } from "../test/page/expressions.js";
@@ -15,6 +15,7 @@ import { LoadGenerator } from "./load/generator.js";
 import { BENCH_FLAGS, loadKeys } from "./load-runner.js";
 
 const KEYS = Number(process.argv[2] ?? 1_000_000);
+const BINARIES = process.argv[3] === "walnut" ? [walnut()] : [walnut(), reference()];
 const NEW_KEYS = 5;
 const ANSWERING = "document.querySelectorAll('.members .size .meter').length";
 const any = (selector: string): string => `document.querySelector(${JSON.stringify(selector)})`;
@@ -22,7 +23,8 @@ const any = (selector: string): string => `document.querySelector(${JSON.stringi
 /** The address of each view, and when it counts as open. */
 const VIEWS = {
   Cluster: ["cluster", `${ANSWERING} === 3`],
-  Keys: ["browse", any(".listing a")],
+  Keys: ["browse", has(".preview", "first")],
+  "a value beside the list": [`browse?open=${idOf("!0")}`, any("#value pre")],
   "a key": [`versions?key=${idOf("!0")}`, any("article")],
   Leases: ["leases", any("main .card")],
   "search, first step": ["search?text=absent", has(".lead", "match")],
@@ -100,7 +102,7 @@ async function measure(servers: TestServers, browser: Chromium, binary: ServerBi
 
 const browser = Chromium.start();
 try {
-  for (const binary of [walnut(), reference()]) await TestServers.with((servers) => measure(servers, browser, binary));
+  for (const binary of BINARIES) await TestServers.with((servers) => measure(servers, browser, binary));
 } finally {
   await browser.close();
 }

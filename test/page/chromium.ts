@@ -189,9 +189,9 @@ export class Page {
   }
 
   /** A picture of the whole page as PNG. */
-  async picture(): Promise<Buffer> {
+  async picture(heightMax = 3_000): Promise<Buffer> {
     const [width, height] = await this.evaluate<[number, number]>(
-      "[innerWidth, Math.min(3000, document.documentElement.scrollHeight)]",
+      `[innerWidth, Math.min(${heightMax}, document.documentElement.scrollHeight)]`,
     );
     const clip = { x: 0, y: 0, width, height, scale: 1 };
     const { data } = await this.send("Page.captureScreenshot", { captureBeyondViewport: true, clip });

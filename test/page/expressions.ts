@@ -25,8 +25,18 @@ const BROKEN_FLAGS = `[...document.querySelectorAll(".commands pre")].flatMap((c
   return broken;
 })`;
 
-/** The view is not wider than the window, and its commands can be read. */
+/** An expression: the labels in Sizes that reach beyond their areas. It waits two frames, in which the areas follow the window. */
+const CUT_LABELS = `new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))).then(() =>
+  [...document.querySelectorAll(".tile .label")].filter((label) => {
+    const range = new Range();
+    range.selectNodeContents(label);
+    const area = label.parentNode.getBoundingClientRect();
+    return [...range.getClientRects()].some(({ right, bottom }) => right > area.right || bottom > area.bottom);
+  }).map((label) => label.textContent))`;
+
+/** The view is not wider than the window, and its commands and labels can be read. */
 export async function checkFits(page: Page, view: string, width: number): Promise<void> {
+  assert.deepEqual(await page.evaluate(CUT_LABELS), [], `${view} in a window of ${width}`);
   const found = await page.evaluate<number>("document.documentElement.scrollWidth");
   assert.ok(found <= width, `${view} is ${found} pixels wide in a window of ${width}`);
   assert.deepEqual(await page.evaluate(BROKEN_FLAGS), [], `${view} in a window of ${width}`);

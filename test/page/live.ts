@@ -5,6 +5,7 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 import { shellWord } from "../../src/base/shell-word.js";
 import { CREDENTIAL, HTML } from "../../src/tools/explorer/testing/sample-keys.js";
+import { readSamples } from "../../src/tools/kubernetes/testing/samples.js";
 import { reference, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
 import { freePort } from "../support/ports.js";
@@ -17,6 +18,7 @@ const browser = Chromium.start();
 after(() => browser.close());
 
 const ANSWERING = "document.querySelectorAll('.members .size .meter').length";
+const NO_DOUBT = "!document.querySelector('.checks .neutral')";
 
 for (const binary of [walnut(), reference()]) {
   test(`${binary.name}: a new key appears, a killed member shows, and the page recovers when it returns`, async (t) => {
@@ -27,9 +29,7 @@ for (const binary of [walnut(), reference()]) {
     t.after(() => open.stop());
     const page = await browser.open(open.url);
     await page.until(`${ANSWERING} === 3 && ${has(".members .badge", "leader")} && ${has(".checks li", "quorum")}`);
-    await page.until(
-      binary.name === reference().name ? has("main", "no figures by client") : has(".clients", "127.0.0.1:"),
-    );
+    await page.until(has("main", binary.name === reference().name ? "no figures by client" : "No other client"));
     await checkWidths(page, "cluster");
 
     await page.tabTo('a[href="#/browse"]');
@@ -39,7 +39,8 @@ for (const binary of [walnut(), reference()]) {
     await page.until(`${has(".listing a", "first")} && ${has(".feed li", "created")}`);
     await page.tabTo(".listing a");
     await other!.client.put(HTML, HTML);
-    await page.until(has(".listing a", "<script>"));
+    await other!.client.put("first", HTML);
+    await page.until(`${has(".listing a", "<script>")} && ${has(".preview", HTML)}`);
     assert.equal(await page.evaluate("document.activeElement.textContent"), "first", "the focus stays on its row");
 
     await named!.kill();
@@ -49,6 +50,7 @@ for (const binary of [walnut(), reference()]) {
     await page.evaluate(`location.hash = "#/cluster"`);
     await page.until(`${has("h1", `${named!.name} does not answer`)} && ${has(".finding", named!.name)}`);
     assert.equal(await page.evaluate(ANSWERING), 2);
+    await page.until(`${has(".scope", `${named!.name} could not be checked`)} && ${NO_DOUBT}`);
     await checkWidths(page, "cluster with a finding");
     await cluster.restart(named!);
     await page.until(`${ANSWERING} === 3 && !document.querySelector('.down') && !${has(".finding", "not answer")}`);
@@ -103,7 +105,10 @@ test("with TLS and client certificates, the page has all members of a mixed clus
   );
   t.after(() => open.stop());
   const page = await browser.open(open.url);
-  await page.until(`${ANSWERING} === 3 && ${has(".checks li", "quorum")} && ${has(".clients", "127.0.0.1:")}`);
+  await page.until(`${ANSWERING} === 3 && ${has(".checks li", "quorum")}`);
+  const writers = [cluster.members[0]!, cluster.members[2]!];
+  for (const { client } of writers) await client.call("DeleteRange", { key: Buffer.from("absent") });
+  await page.until(has(".clients", "127.0.0.1:"));
   await page.evaluate(`location.hash = "#/browse"`);
   await page.until(has("main", "There are no keys here."));
   await (await cluster.leader()).client.put("first", "1");
@@ -111,6 +116,10 @@ test("with TLS and client certificates, the page has all members of a mixed clus
   await page.evaluate(`location.hash = "#/keys"`);
   await page.until(`document.querySelector("a.tile") && ${has("#as-of", "Copy as of")}`);
   await checkWidths(page, "sizes");
+  const [killed] = cluster.others(await cluster.leader());
+  await killed!.kill();
+  await page.evaluate(`location.hash = "#/cluster"`);
+  await page.until(`${has(".scope", `${killed!.name} could not be checked`)} && ${NO_DOUBT}`);
   await checkHarmless(page, open.url);
 });
 
@@ -144,5 +153,49 @@ test("a member that hangs delays no other row, and the undo command of a deletio
   const script = `walnut() { ${walnut().command.map(shellWord).join(" ")} "$@"; }\n${commands}`;
   await promisify(execFile)("sh", ["-ec", script], { cwd: servers.folder });
   await page.until(`${has("article:first-child h2", "created")} && ${has("article:first-child pre", "old")}`);
+  await checkHarmless(page, open.url);
+});
+
+test("Kubernetes' objects have previews and whole labels, a value opens beside its list, and autopilot has sentences", async (t) => {
+  const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut(), walnut()], { flags: ["--autopilot"] });
+  const leader = await cluster.leader();
+  const { client } = leader;
+  await client.call("LeaseGrant", { ID: 7n, TTL: 3000 });
+  for (const { key, value } of readSamples()) await client.call("Put", { key: Buffer.from(key), value, lease: 7n });
+  await client.put("/other/prefix/key", "1");
+  const pods = "/registry/pods/shop/";
+  await client.put(`${pods}large`, "x".repeat(1_000_000));
+  const open = await startOpen(`--endpoints=http://${leader.address}`);
+  t.after(() => open.stop());
+  const page = await browser.open(`${open.url}#/browse?key=${idOf(pods)}`);
+  await page.show(1280, "light");
+  await page.until(["Pod Running", "xxx…", "1.0 MB", " left"].map((text) => has(".listing td", text)).join(" && "));
+
+  await page.tabTo(".listing a");
+  await page.press("Enter");
+  await page.until(`${has("#value pre", "xxx")} && document.activeElement.matches(".listing a[aria-current]")`);
+  await checkWidths(page, "a value beside its list");
+  await client.put(`${pods}large`, JSON.stringify({ data: { token: CREDENTIAL }, kind: "Secret", apiVersion: "v1" }));
+  await page.until(`${has("#value", "credentials are masked")} && ${has(".preview", "Secret 1 entry")}`);
+  assert.ok(!(await page.evaluate<string>("document.body.innerHTML")).includes(CREDENTIAL));
+  await client.call("DeleteRange", { key: Buffer.from(`${pods}large`) });
+  await page.until(has("#value", "There is no such key now"));
+  await page.press("Escape");
+  await page.until(`document.querySelector("#value:empty") && ${has("h1", pods)}`);
+
+  await client.call("Compact", { revision: await client.put("/other/prefix/key", "2"), physical: true });
+  await page.evaluate(`location.hash = "#/keys"`);
+  await page.until(`${has(".tile:not(.unlabelled) .label", "deployments/")} && !${has(".tile .label", "/registry")}`);
+  await checkWidths(page, "sizes");
+
+  // The page has just read keys and a snapshot, but the only client is this test.
+  await page.evaluate(`location.hash = "#/cluster"`);
+  await client.put("last", "1");
+  await page.until("document.querySelector('.clients')");
+  assert.equal(await page.evaluate("document.querySelectorAll('.clients tbody tr').length"), 1);
+  const [killed] = cluster.others(leader);
+  await page.until(has(".journal li", " bootstrapped a new cluster: "));
+  await killed!.kill();
+  await page.until(has(".journal li", ` cannot reach ${killed!.name}. `));
   await checkHarmless(page, open.url);
 });

@@ -19,7 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
+import { CREDENTIAL, HTML, startMember, writeSampleKeys } from "../../src/tools/explorer/testing/sample-keys.js";
 import { fingerprint } from "../support/tree.js";
 import { Chromium } from "./chromium.js";
 import { checkFits, checkHarmless, has, idOf } from "./expressions.js";
@@ -90,6 +90,23 @@ test("every view can be reached and used with the keyboard, and keys and values 
   await checkHarmless(page, open.url);
   assert.equal(await open.stop(), 0, "Ctrl-C ends the command");
   assert.deepEqual(fingerprint(healthy), before, "the directory is unchanged");
+});
+
+test("the keys of a directory have previews, and a value opens beside them", async (t) => {
+  const open = await startOpen(healthy);
+  t.after(() => open.stop());
+  const page = await browser.open(`${open.url}#/keys?key=${idOf("app/")}`);
+  await page.show(1280, "light");
+  await page.until(`${has(".preview", '{"color":"blue","size":4}')} && ${has(".preview", "deleted")}`);
+  await page.tabTo("a[data-key]");
+  await page.press("Enter");
+  await page.until(`${has("#value pre", '"size": 4')} && ${title("app/")}`);
+  await page.evaluate(
+    `location.hash = "#/keys?key=${idOf("/registry/secrets/")}&open=${idOf("/registry/secrets/default/token")}"`,
+  );
+  await page.until(`${has(".preview", "Secret 1 entry")} && ${has("#value", "credentials are masked")}`);
+  assert.ok(!(await page.evaluate<string>("document.body.innerHTML")).includes(CREDENTIAL));
+  await checkHarmless(page, open.url);
 });
 
 test("no view is wider than the window, light or dark, from 400 to 1280 pixels", async (t) => {

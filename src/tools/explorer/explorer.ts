@@ -5,13 +5,14 @@
 import { CodedError, describeError } from "../../base/errors.js";
 import { shellWord } from "../../base/shell-word.js";
 import { BufferCollector } from "../database-view/buffer-collector.js";
+import type { DatabaseFile } from "../database-view/index.js";
 import { RpcError } from "../../client/index.js";
 import { SourceError } from "../inspect/source-parts.js";
 import { NoLogError } from "./timeline/no-log-error.js";
 import { DataSource } from "./data-source.js";
 import type { ExplorerDependencies, ExplorerPlace, OnProgress } from "./dependencies.js";
 import { KeyCatalog } from "./key-catalog.js";
-import { type KeysMode, readFileSizes, readKeys } from "./keys-view.js";
+import { type KeysMode, readFileSizes, readKeys, readNewest } from "./keys-view.js";
 import { bytesOfId } from "./name.js";
 import { Timeline } from "./timeline/timeline.js";
 import { searchCatalog, searchRequestOf } from "./search-view.js";
@@ -133,8 +134,13 @@ export class Explorer {
       case "keys": {
         const mode = MODES.find((each) => each === (parameters.get("mode") ?? "largest"));
         if (key === undefined || mode === undefined) return undefined;
-        return async (onProgress) => readKeys(this.#d.wording, await this.#readCatalog(onProgress), key, mode);
+        return (onProgress) =>
+          this.#withKeys(onProgress, (catalog, database) => readKeys(this.#d.wording, catalog, database, key, mode));
       }
+      case "value":
+        if (key === undefined || key.length === 0) return undefined;
+        return (onProgress) =>
+          this.#withKeys(onProgress, (catalog, database) => readNewest(this.#d.wording, catalog, database, key));
       case "file":
         return (onProgress) => this.#file(onProgress);
       case "search": {
@@ -168,10 +174,17 @@ export class Explorer {
     return this.#catalog;
   }
 
-  async #file(onProgress: OnProgress): Promise<unknown> {
-    const { place, view } = this.#source;
+  async #withKeys<View>(
+    onProgress: OnProgress,
+    read: (catalog: KeyCatalog, database: DatabaseFile) => Promise<View>,
+  ): Promise<View> {
     const catalog = await this.#readCatalog(onProgress);
-    return this.#source.withDatabase(onProgress, (database) => {
+    return this.#source.withDatabase(onProgress, (database) => read(catalog, database));
+  }
+
+  #file(onProgress: OnProgress): Promise<unknown> {
+    const { place, view } = this.#source;
+    return this.#withKeys(onProgress, (catalog, database) => {
       const isStopped = view.kind === "directory" && !this.#source.isInUse;
       const target = {
         endpointFlag: "client" in place ? `--endpoints=${shellWord(place.endpoint)}` : "",

@@ -1,4 +1,7 @@
 /** What fills a database: the keys below a prefix, and the whole file. */
+import { equalBytes } from "../../base/bytes.js";
+import { signedLeaseText } from "../../base/lease-text.js";
+import { mebibytes } from "../../base/units.js";
 import {
   type Advice,
   type AdviceTarget,
@@ -13,7 +16,9 @@ import { PrefixSizes } from "../database-view/prefix-sizes.js";
 import type { OnProgress, Wording } from "./dependencies.js";
 import type { KeyCatalog } from "./key-catalog.js";
 import { nameOf, namesAbove, nextSlash } from "./name.js";
-import type { FileView, KeySizeView, KeysView } from "./views.js";
+import { valueText } from "./shown-value.js";
+import { previewOf, skippedPreview } from "./value-preview.js";
+import type { FileView, KeySizeView, KeysView, ValueView } from "./views.js";
 
 /** `directly` has only keys without a further `/`, `each` more prefixes than `largest`. */
 export type KeysMode = "largest" | "directly" | "each";
@@ -24,10 +29,13 @@ const KEYS_MAX = 100;
 /** Numbers of `/` at which the keys below a prefix can be divided. */
 const LEVELS = [1, 2, 3];
 const SHARE_MAX = 0.95;
+/** The values that are read for the previews of one view have at most this size together. */
+const PREVIEWED_BYTES_MAX = mebibytes(8);
 
 export async function readKeys(
   wording: Wording,
   catalog: KeyCatalog,
+  database: DatabaseFile,
   prefix: Uint8Array,
   mode: KeysMode,
 ): Promise<KeysView> {
@@ -54,7 +62,7 @@ export async function readKeys(
       ...part,
       prefix: nameOf(wording, below),
     })),
-    keys: largest.keys().map((history) => keySize(wording, history)),
+    keys: keySizes(wording, database, largest.keys()),
   };
 }
 
@@ -68,10 +76,42 @@ function divide(levels: readonly PrefixSizes[], partsMax: number): readonly Pref
   return divisions.find(isTelling) ?? divisions[0]!;
 }
 
-function keySize(wording: Wording, { key, versions, isDeletion, newestBytes, totalBytes }: KeyHistory): KeySizeView {
-  const liveBytes = isDeletion ? 0 : newestBytes;
-  const historyBytes = totalBytes - liveBytes;
-  return { key: nameOf(wording, key), versions, isDeleted: isDeletion, liveBytes, historyBytes };
+function keySizes(wording: Wording, database: DatabaseFile, histories: readonly KeyHistory[]): KeySizeView[] {
+  let bytesLeft = PREVIEWED_BYTES_MAX;
+  return histories.map((history): KeySizeView => {
+    const { key, versions, isDeletion, newestBytes, valueBytes, totalBytes } = history;
+    const liveBytes = isDeletion ? 0 : newestBytes;
+    const sizes = {
+      key: nameOf(wording, key),
+      versions,
+      isDeleted: isDeletion,
+      liveBytes,
+      historyBytes: totalBytes - liveBytes,
+    };
+    if (isDeletion) return { ...sizes, preview: { bytes: null, form: "note", text: "deleted" } };
+    const pair = valueBytes > bytesLeft ? undefined : database.newest(history);
+    if (pair === undefined || !equalBytes(pair.key, key)) return { ...sizes, preview: skippedPreview(valueBytes) };
+    bytesLeft -= valueBytes;
+    return {
+      ...sizes,
+      preview: previewOf(key, pair.value),
+      lease: pair.lease === 0n ? null : signedLeaseText(pair.lease),
+    };
+  });
+}
+
+/** The newest value of a key. Unlike its versions, it needs no pass over the database or the log. */
+export async function readNewest(
+  wording: Wording,
+  catalog: KeyCatalog,
+  database: DatabaseFile,
+  key: Uint8Array,
+): Promise<ValueView> {
+  const first = await catalog.histories({ prefix: key }).next();
+  const pair = first.done === true ? undefined : database.newest(first.value[0]!);
+  if (pair === undefined || !equalBytes(pair.key, key)) return { key: nameOf(wording, key), newest: null };
+  const text = valueText(Buffer.from(key).toString(), pair.value);
+  return { key: nameOf(wording, key), newest: { ...text, revision: pair.modRevision, valueBytes: pair.value.length } };
 }
 
 class LargestKeys {

@@ -57,7 +57,30 @@ export interface PartView extends AmountView {
   readonly prefixes: number;
 }
 
+/** A value in one short line, without credentials. */
+export interface PreviewView {
+  /** The size of the whole value; null if it could not be read. */
+  readonly bytes: number | null;
+  /** `text` is the `beginning` of the value, the `state` of a Kubernetes object, or a `note` on why neither is shown. */
+  readonly form: "beginning" | "state" | "note";
+  readonly text: string;
+  /** The kind of a Kubernetes object. */
+  readonly kind?: string;
+}
+
+/** A value as it is shown in full. */
+export type ShownVersion = Pick<VersionView, "revision" | "value" | "valueBytes" | "syntax" | "isMasked" | "isCut">;
+
+/** A key with its newest value, if it exists. */
+export interface ValueView {
+  readonly key: Name;
+  readonly newest: ShownVersion | null;
+}
+
 export interface KeySizeView {
+  readonly preview: PreviewView;
+  /** The ID of its lease; null without one, and missing if the value was not read. */
+  readonly lease?: string | null;
   readonly key: Name;
   readonly versions: number;
   readonly isDeleted: boolean;

@@ -16,10 +16,12 @@ import type { OnBug } from "./activity.js";
 import { Checkup } from "./cluster/checkup.js";
 import { HeaviestClients } from "./cluster/heaviest-clients.js";
 import { MemberMonitor } from "./cluster/member-monitor.js";
+import { OwnConnections } from "./cluster/own-connections.js";
 import { type Followed, Follower } from "./keys/follower.js";
 import { KeyVersions, type VersionsEnd, type VersionsStart } from "./keys/key-versions.js";
 import { Leases } from "./keys/leases.js";
 import { Listing } from "./keys/listing.js";
+import { Previews } from "./keys/previews.js";
 import { searchServer } from "./keys/search.js";
 import type { BrowseView, ClusterView, LeasesView, LiveKeyView } from "./views.js";
 
@@ -52,6 +54,8 @@ export class LiveCluster {
   readonly #checkup: Checkup;
   readonly #clients: HeaviestClients;
   readonly #leases: Leases;
+  readonly #previews: Previews;
+  readonly #own = new OwnConnections();
   /** By their parameters, the latest use last. */
   readonly #listings = new Map<string, Follower<Listing>>();
   readonly #keys = new Map<string, Follower<KeyVersions>>();
@@ -65,7 +69,8 @@ export class LiveCluster {
     this.#access = new ClusterAccess(client);
     this.#monitor = new MemberMonitor(this.#access, onBug);
     this.#checkup = new Checkup(this.#access, this.#monitor, connection, onBug);
-    this.#clients = new HeaviestClients(this.#access, this.#monitor, onBug);
+    this.#clients = new HeaviestClients(this.#access, this.#monitor, this.#own, onBug);
+    this.#previews = new Previews(this.#access, onBug);
     this.#leases = new Leases(wording, this.#access, onBug);
     this.#firstEndpoint = this.#access.named[0]!;
   }
@@ -133,7 +138,9 @@ export class LiveCluster {
   close(): void {
     const parts = [this.#monitor, this.#checkup, this.#clients, ...this.#listings.values(), ...this.#keys.values()];
     for (const { activity } of parts) activity.close();
+    this.#previews.activity.close();
     this.#leases.close();
+    this.#own.close();
     this.#access.close();
   }
 
@@ -155,7 +162,11 @@ export class LiveCluster {
   #browse(prefix: Uint8Array, from: Uint8Array): BrowseView {
     const name = [prefix, from].map(textOf).join(" ");
     const { model, view } = this.#follow(this.#listings, name, () => new Listing(this.#options.wording, prefix, from));
-    return { following: view, ...model.view((id) => this.#leases.lease(id)) };
+    const listed = model.view(
+      (id) => this.#leases.lease(id),
+      (key, revision) => this.#previews.preview(key, revision),
+    );
+    return { following: view, ...listed };
   }
 
   #key(key: Uint8Array, start: VersionsStart, knownStamp: string | null): LiveKeyView {

@@ -1,5 +1,5 @@
 /** What the page shows of a running cluster: the JSON of each live view. Times are milliseconds since 1970. */
-import type { CommandsView, Name, VersionsView } from "../views.js";
+import type { CommandsView, Name, PreviewView, VersionsView } from "../views.js";
 
 /** A member, whether it answers or not. */
 export interface MemberView {
@@ -58,6 +58,9 @@ export interface PilotRowView {
   readonly member: string;
   readonly name: string;
   readonly reason: string | null;
+  /** What the member did or waits for. With `rest` appended, it is one or more sentences. */
+  readonly lead: string;
+  readonly rest: string;
   readonly isWait: boolean;
 }
 
@@ -67,6 +70,8 @@ export interface CheckupView {
   readonly verdict: "healthy" | "incomplete" | "warning" | "critical";
   readonly findings: readonly FindingView[];
   readonly checks: readonly { readonly name: string; readonly result: string; readonly seen: string }[];
+  /** A sentence on which members `checks` cover; null if all answer. */
+  readonly scope: string | null;
   /** What could not be checked, with the reasons. */
   readonly gaps: readonly string[];
   /** Runs all checks, also those that are too expensive to repeat. */
@@ -133,6 +138,8 @@ export type RowView =
       readonly version: number;
       readonly revision: number;
       readonly lease: LeaseView | null;
+      /** Null until the value has been read. */
+      readonly preview: PreviewView | null;
       /** Null unless the change was watched. */
       readonly changedAt: number | null;
     };

@@ -6,6 +6,7 @@ import { element, on, place } from "./dom.js";
 import { countText, sizeText } from "./format.js";
 import { shorten, trail } from "./trail.js";
 import { type Tile, treemap } from "./treemap.js";
+import { previewLine, valueLink, withValuePanel } from "./value-panel.js";
 
 /** Rows of a table that are shown at first. */
 const ROWS_SHOWN = 20;
@@ -13,17 +14,16 @@ const ROWS_SHOWN = 20;
 export function keysPage(view: KeysView): HTMLElement[] {
   const { prefix, above, total, parts, keys } = view;
   const isDivided = parts.length > 1;
-  const shared = sharedPrefix(parts, prefix);
-  const tiles = isDivided ? parts.map((part) => partTile(part, prefix, shared)) : keyTiles(view);
+  const tiles = isDivided ? parts.map((part) => partTile(part, prefix)) : keyTiles(view);
   const isRoot = prefix.id === "";
   return [
     ...(isRoot ? [] : [trail(above)]),
     element("h1", { tabindex: "-1", class: isRoot ? undefined : "key" }, isRoot ? "All keys" : prefix.text),
     ...(tiles.length === 0
       ? [element("p", {}, "There are no keys here.")]
-      : [element("p", { class: "lead" }, amountText(total), ...below(shared, parts)), legend(), treemap(tiles)]),
+      : [element("p", { class: "lead" }, amountText(total)), ...treemap(tiles)]),
     ...(isDivided ? [partTable(parts, prefix)] : []),
-    ...(keys.length === 0 ? [] : [keyTable(view)]),
+    ...(keys.length === 0 ? [] : [withValuePanel(keyTable(view), false)]),
   ];
 }
 
@@ -34,36 +34,12 @@ function amountText(amount: AmountView): string {
   return `${countText(keys, "key")}, ${countText(versions, "version")}, ${sizeText(bytesOf(amount))}`;
 }
 
-function legend(): HTMLElement {
-  return element(
-    "p",
-    { class: "legend" },
-    element("span", { class: "newest" }, "newest values"),
-    element("span", { class: "older" }, "older versions and deleted keys"),
-  );
-}
-
-/** What the names of all prefixes begin with, such as `/registry/`: the areas have no room for it. */
-function sharedPrefix(parts: readonly PartView[], within: Name): string {
-  const names = parts.filter(({ kind }) => kind === "all").map((part) => partName(part, within));
-  const [first = ""] = names;
-  const shared = first.slice(0, first.lastIndexOf("/", first.length - 2) + 1);
-  return names.length > 1 && shared.length > 1 && names.every((name) => name.startsWith(shared)) ? shared : "";
-}
-
-function below(prefix: string, parts: readonly PartView[]): HTMLElement[] {
-  if (prefix === "") return [];
-  const share = parts.every(({ kind }) => kind === "all") ? "all" : "nearly all";
-  return [element("span", {}, `, ${share} below `, element("code", {}, prefix))];
-}
-
-function partTile(part: PartView, within: Name, shared: string): Tile {
+function partTile(part: PartView, within: Name): Tile {
   const name = partName(part, within);
   const { keys, historyBytes } = part;
   const bytes = bytesOf(part);
   const description = `${name}: ${sizeText(bytes)}, ${countText(keys, "key")}`;
-  const label = name.startsWith(shared) ? name.slice(shared.length) : name;
-  return { label, description, bytes, historyBytes, link: partLink(part) };
+  return { label: name, description, bytes, historyBytes, link: partLink(part) };
 }
 
 function partName({ prefix, kind, prefixes }: PartView, within: Name): string {
@@ -113,31 +89,52 @@ function partTable(parts: readonly PartView[], within: Name): HTMLElement {
     const link = element("a", { href: partLink(part), class: isName ? undefined : "text" }, partName(part, within));
     return row(link, part, part.keys.toLocaleString("en"));
   });
-  return table("By prefix", "Prefix", "Keys", rows);
+  return table("By prefix", [heading("Prefix")], "Keys", rows);
 }
 
 function keyTable({ keys, total, prefix }: KeysView): HTMLElement {
   const rows = keys.map((key) => {
-    const link = element("a", { href: keyLink(key) }, shorten(key.key, prefix));
-    const name = element("span", {}, link, key.isDeleted ? " (deleted)" : undefined);
-    return row(name, key, key.versions.toLocaleString("en"));
+    const name = shorten(key.key, prefix);
+    const link = key.isDeleted ? element("a", { href: keyLink(key) }, name) : valueLink(key.key, name);
+    const lease = element("td", { class: "wide lease-cell note" }, key.lease === null ? "none" : key.lease);
+    return row(
+      link,
+      key,
+      key.versions.toLocaleString("en"),
+      element("td", { class: "contents" }, previewLine(key.preview)),
+      lease,
+    );
   });
-  return table(keys.length < total.keys ? "Largest keys" : "Keys", "Key", "Versions", rows);
+  const headings = [heading("Key"), heading("Contents", "contents"), heading("Lease", "wide lease-cell")];
+  return table(keys.length < total.keys ? "Largest keys" : "Keys", headings, "Versions", rows);
 }
 
-function row(name: HTMLElement, amount: AmountView | KeySizeView, figure: string): HTMLElement {
+function row(
+  name: HTMLElement,
+  amount: AmountView | KeySizeView,
+  figure: string,
+  ...cells: readonly HTMLElement[]
+): HTMLElement {
   return element(
     "tr",
     {},
     element("th", { scope: "row", class: "key" }, name),
+    ...cells,
     element("td", {}, sizeText(bytesOf(amount))),
     element("td", { class: "wide" }, sizeText(amount.historyBytes)),
     element("td", { class: "wide" }, figure),
   );
 }
 
-function table(caption: string, what: string, figure: string, rows: readonly HTMLElement[]): HTMLElement {
-  const heading = (text: string, style?: string): HTMLElement => element("th", { scope: "col", class: style }, text);
+const heading = (text: string, style?: string): HTMLElement => element("th", { scope: "col", class: style }, text);
+
+/** @param first the headings before those of the sizes */
+function table(
+  caption: string,
+  first: readonly HTMLElement[],
+  figure: string,
+  rows: readonly HTMLElement[],
+): HTMLElement {
   const body = element("tbody", {}, ...rows.slice(0, ROWS_SHOWN));
   const made = element(
     "table",
@@ -146,7 +143,7 @@ function table(caption: string, what: string, figure: string, rows: readonly HTM
     element(
       "thead",
       {},
-      element("tr", {}, heading(what), heading("Size"), heading("Old versions", "wide"), heading(figure, "wide")),
+      element("tr", {}, ...first, heading("Size"), heading("Old versions", "wide"), heading(figure, "wide")),
     ),
     body,
   );

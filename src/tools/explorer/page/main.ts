@@ -12,6 +12,7 @@ import { showLeases } from "./live/leases.js";
 import { showSearch } from "./search.js";
 import { hasTimeline, showTimeline } from "./timeline.js";
 import { goUp } from "./trail.js";
+import { closeValue, showValue } from "./value-panel.js";
 import { verdictPage } from "./verdict.js";
 import { versionsPage } from "./versions.js";
 
@@ -47,6 +48,7 @@ async function show(): Promise<void> {
   reading = new AbortController();
   const { signal } = reading;
   const { view: named, parameters } = addressOf(location.hash);
+  parameters.delete("open"); // only the value beside the list depends on it
   const view = named === "" ? views()[0]![0] : named;
   const tab = view === "versions" || view === "search" ? keysView() : view;
   markView(tab);
@@ -87,6 +89,7 @@ function replace(elements: readonly HTMLElement[]): void {
   document.title = `${title?.textContent ?? ""} · Walnut`;
   title?.focus({ preventScroll: true });
   scrollTo(0, 0);
+  showValue();
 }
 
 /** `find` is the text that the user has entered: if it names no key, it is searched for. */
@@ -145,7 +148,7 @@ function start(): void {
   addEventListener("keydown", (event) => {
     if (event.key !== "Escape" || event.defaultPrevented) return;
     if (document.activeElement instanceof HTMLInputElement) main.focus();
-    else goUp();
+    else if (!closeValue()) goUp();
   });
   addEventListener("hashchange", () => void show());
 }

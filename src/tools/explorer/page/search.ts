@@ -6,6 +6,7 @@ import { showAsOf } from "./currency.js";
 import { type Child, element, on } from "./dom.js";
 import { countText } from "./format.js";
 import type { Shown } from "./live/follow.js";
+import { valueLink, withValuePanel } from "./value-panel.js";
 
 /** Reads the first step, and shows it. */
 export async function showSearch({ parameters, signal, replace }: Shown, isLive: boolean): Promise<void> {
@@ -22,7 +23,10 @@ export async function showSearch({ parameters, signal, replace }: Shown, isLive:
     time ??= view.time;
     if (time !== null) showAsOf({ how: "read", time, revision: null });
     for (const { key, isDeleted } of view.keys) {
-      const link = element("a", { href: linkTo("versions", { key: key.id }), class: "key" }, ...marked(key.text, text));
+      const name = marked(key.text, text);
+      const link = isDeleted
+        ? element("a", { href: linkTo("versions", { key: key.id }), class: "key" }, ...name)
+        : valueLink(key, ...name);
       list.append(element("li", {}, link, isDeleted ? " (deleted)" : undefined));
     }
     summary.textContent = summaryOf(list.childElementCount, searched, view);
@@ -40,7 +44,7 @@ export async function showSearch({ parameters, signal, replace }: Shown, isLive:
   replace([
     element("h1", { tabindex: "-1" }, "Keys that contain ", element("code", {}, text)),
     summary,
-    list,
+    withValuePanel(list, isLive),
     more,
     ...(isLive ? [element("p", { class: "note" }, exact, " to see it appear, or to look for deleted versions.")] : []),
   ]);

@@ -14,17 +14,16 @@ export interface Tile {
   readonly link: string | undefined;
 }
 
-/** Pixels below which an area has no label. */
-const LABEL_WIDTH_MIN = 60;
-const LABEL_HEIGHT_MIN = 22;
-const SIZE_HEIGHT_MIN = 40;
+/** The styles that are tried in turn until a label fits. No label is cut: an area that is too small has only its tooltip. */
+const FITS = ["", "small", "small low", "small upright", "small broken", "small broken low", "unlabelled"];
 const FORWARD = ["ArrowRight", "ArrowDown"];
 const BACK = ["ArrowLeft", "ArrowUp"];
 
-/** @param tiles the largest first */
-export function treemap(tiles: readonly Tile[]): HTMLElement {
+/** The legend and the areas. @param tiles the largest first */
+export function treemap(tiles: readonly Tile[]): HTMLElement[] {
   const shown = tiles.filter(({ bytes }) => bytes > 0);
-  const made = shown.map(tileOf);
+  const shared = sharedPrefix(shown);
+  const made = shown.map((tile) => tileOf(tile, shared));
   const map = element("div", { class: "treemap", role: "group", "aria-label": "Sizes, the largest first" }, ...made);
   const links = made.filter((tile) => tile.hasAttribute("href"));
   links.forEach((link, i) => (link.tabIndex = i === 0 ? 0 : -1));
@@ -39,14 +38,39 @@ export function treemap(tiles: readonly Tile[]): HTMLElement {
     next.focus();
   });
   new ResizeObserver(() => arrange(map, shown, made)).observe(map);
-  return map;
+  return [legend(shared), map];
 }
 
-function tileOf({ label, description, bytes, historyBytes, link }: Tile): HTMLElement {
+function legend(shared: string): HTMLElement {
+  return element(
+    "p",
+    { class: "legend" },
+    element("span", { class: "newest" }, "newest values"),
+    element("span", { class: "older" }, "older versions and deleted keys"),
+    shared === "" ? undefined : element("span", {}, "The labels leave out ", element("code", {}, shared), "."),
+  );
+}
+
+/** The longest prefix that several labels share and that covers most of the map, such as `/registry/`. */
+function sharedPrefix(tiles: readonly Tile[]): string {
+  const bytesOf = (some: readonly Tile[]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
+  const named = tiles.filter(({ label }) => label.includes("/"));
+  const parents = new Set(named.map(({ label }) => label.slice(0, label.lastIndexOf("/", label.length - 2) + 1)));
+  const covering = [...parents].filter((prefix) => {
+    const below = named.filter(({ label }) => label.startsWith(prefix));
+    return prefix.length > 1 && below.length > 1 && 2 * bytesOf(below) > bytesOf(named);
+  });
+  return covering.sort((a, b) => b.length - a.length)[0] ?? "";
+}
+
+function tileOf({ label, description, bytes, historyBytes, link }: Tile, shared: string): HTMLElement {
+  const name = (label.startsWith(shared) && label.slice(shared.length)) || label;
+  // A line may break after punctuation, and inside a word as long as a hash.
+  const words = name.split(/(?<=[/.:_])|(\w{24})/).flatMap((word) => (word ? [word, element("wbr", {})] : []));
   const tile = element(
     link === undefined ? "div" : "a",
     { class: "tile", href: link, title: description, "aria-label": description },
-    element("span", { class: "label" }, label),
+    element("span", { class: "label" }, ...words),
     element("span", { class: "size" }, sizeText(bytes)),
   );
   return place(tile, { "--old": `${Math.round((historyBytes / bytes) * 100)}%` });
@@ -61,7 +85,11 @@ function arrange(map: HTMLElement, tiles: readonly Tile[], made: readonly HTMLEl
   for (const [i, { left, top, width, height }] of areas.entries()) {
     const tile = made[i]!;
     place(tile, { left: `${left}px`, top: `${top}px`, width: `${width}px`, height: `${height}px` });
-    tile.classList.toggle("unlabelled", width < LABEL_WIDTH_MIN || height < LABEL_HEIGHT_MIN);
-    tile.classList.toggle("low", height < SIZE_HEIGHT_MIN);
+  }
+  // All areas are changed before any is measured, so that each style costs one layout.
+  let tooSmall = made;
+  for (const fit of FITS) {
+    for (const tile of tooSmall) tile.className = `tile ${fit}`;
+    tooSmall = tooSmall.filter((tile) => tile.scrollWidth > tile.clientWidth || tile.scrollHeight > tile.clientHeight);
   }
 }

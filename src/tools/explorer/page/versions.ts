@@ -1,5 +1,5 @@
 /** The view of a key: its versions with their differences, the newest first. */
-import type { Name, RequestView, VersionsView, VersionView } from "../views.js";
+import type { Name, RequestView, ShownVersion, VersionsView, VersionView } from "../views.js";
 import { linkTo } from "./address.js";
 import { commandsOf, copyable } from "./commands.js";
 import { element } from "./dom.js";
@@ -109,12 +109,17 @@ function managersOf(managers: readonly string[]): HTMLElement {
   );
 }
 
-function valueOf({ valueBytes, isCut, isMasked, syntax }: VersionView, value: string, isOpen: boolean): HTMLElement {
+/** A highlighted value with its size, ready to copy. */
+export function valueOf(
+  { valueBytes, isCut, isMasked, syntax }: ShownVersion,
+  value: string,
+  isOpen: boolean,
+): HTMLElement {
   const facts = [
     sizeText(valueBytes),
     ...(isCut ? ["the beginning is shown"] : []),
     ...(isMasked ? ["credentials are masked"] : []),
   ];
-  const code = element("pre", { tabindex: "0", "aria-label": "Value" }, ...highlighted(value, syntax));
+  const code = element("pre", { class: syntax, tabindex: "0", "aria-label": "Value" }, ...highlighted(value, syntax));
   return element("details", { open: isOpen }, element("summary", {}, `Value (${facts.join(", ")})`), copyable(code));
 }

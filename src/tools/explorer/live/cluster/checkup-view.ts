@@ -1,6 +1,7 @@
 /** What the page shows of the doctor's facts: findings, the backup and autopilot. Texts of servers have no control characters. No I/O. */
 import { escapeLine } from "../../../../base/control-characters.js";
 import {
+  actionSentence,
   backupOf,
   type ClusterFacts,
   commandLine,
@@ -8,7 +9,9 @@ import {
   type Finding,
   isKnown,
   judgeCluster,
+  namesOf,
   pilotName,
+  waitSentence,
 } from "../../../cluster-doctor/index.js";
 import type { CheckupView, FindingView, PilotRowView } from "../views.js";
 
@@ -24,16 +27,39 @@ export function checkupView(facts: ClusterFacts, connection: Connection): Checku
   const gaps = checks.flatMap(({ check, notChecked }) => notChecked.map((why) => ({ check, why })));
   const checksOf = (why: string): string[] => gaps.filter((gap) => gap.why === why).map(({ check }) => check);
   const reasons = [...new Set(gaps.map(({ why }) => why))].map((why) => `${why} (${checksOf(why).join(", ")})`);
+  const passed = passedByAnswering(facts, connection);
   return {
     time,
     verdict,
     findings: findings.map(findingView),
-    checks: checks.map(({ check, result, seen }) => ({ name: check, result, seen: escapeLine(seen) })),
+    checks: checks.map(({ check, result, seen }) => ({
+      name: check,
+      result: result === "incomplete" && passed.includes(check) ? "healthy" : result,
+      seen: escapeLine(seen),
+    })),
+    scope: escaped(scopeOf(facts)),
     gaps: [...login, ...reasons].map(escapeLine),
     command: commandLine(connection, ["doctor"], facts.endpoints),
     backup: backupView(facts, time),
     autopilot: facts.autopilot.length === 0 ? null : pilotRows(facts),
   };
+}
+
+/** The checks that pass on the members that answer. A member that is down is one finding, and no reason to doubt every check. */
+function passedByAnswering(facts: ClusterFacts, connection: Connection): string[] {
+  const members = facts.members.filter(({ state }) => isKnown(state));
+  if (members.length === 0 || members.length === facts.members.length) return [];
+  const urls = members.flatMap(({ clientUrls, state }) => (isKnown(state) ? [...clientUrls, state.endpoint] : []));
+  const certificates = facts.certificates.filter(({ place, validity }) => isKnown(validity) || urls.includes(place));
+  const { checks } = judgeCluster({ ...facts, members, certificates }, connection);
+  return checks.filter(({ result }) => result === "healthy").map(({ check }) => check);
+}
+
+function scopeOf({ members }: ClusterFacts): string | null {
+  const answering = members.filter(({ state }) => isKnown(state));
+  const silent = members.filter(({ state }) => !isKnown(state));
+  if (answering.length === 0 || silent.length === 0) return null;
+  return `These results are for ${namesOf(answering)}, because ${namesOf(silent)} could not be checked.`;
 }
 
 function findingView({ severity, summary, steps }: Finding): FindingView {
@@ -69,13 +95,12 @@ function backupView({ members }: ClusterFacts, time: number): CheckupView["backu
 function pilotRows({ autopilot }: ClusterFacts): PilotRowView[] {
   return autopilot
     .flatMap((pilot) =>
-      [...pilot.actions, ...pilot.waits].map((row, i) => ({
-        time: Date.parse(row.at) || 0,
-        member: escapeLine(pilotName(pilot)),
-        name: escapeLine(row.name),
-        reason: escaped(row.reason),
-        isWait: i >= pilot.actions.length,
-      })),
+      [...pilot.actions, ...pilot.waits].map((row, i) => {
+        const [member, name, reason] = [escapeLine(pilotName(pilot)), escapeLine(row.name), escaped(row.reason)];
+        const isWait = i >= pilot.actions.length;
+        const sentence = (isWait ? waitSentence : actionSentence)(member, { name, reason });
+        return { time: Date.parse(row.at) || 0, member, name, reason, isWait, ...sentence };
+      }),
     )
     .sort((a, b) => Number(b.isWait) - Number(a.isWait) || b.time - a.time)
     .slice(0, PILOT_ROWS_MAX);

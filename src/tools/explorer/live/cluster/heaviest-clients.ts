@@ -2,27 +2,32 @@
 import { escapeLine } from "../../../../base/control-characters.js";
 import { pause } from "../../../../client/timers.js";
 import { readReport, type ReportAnswer } from "../../../top/member-report.js";
-import { loadOfReport, sumOfLoads } from "../../../top/rates.js";
+import { loadOfReport, type RateRow, sumOfLoads } from "../../../top/rates.js";
 import type { ClusterAccess } from "../access.js";
 import { Activity, type OnBug } from "../activity.js";
 import type { ClientsView } from "../views.js";
 import type { MemberMonitor } from "./member-monitor.js";
+import type { OwnConnections } from "./own-connections.js";
 
 const INTERVAL_MS = 1_000;
 const PERIOD_SECONDS = 5;
 const ROWS_MAX = 5;
+const HEALTH_CALLS = new Set(["Status", "MemberList", "Alarm", "AuthStatus", "Range health"]);
+const HEALTH_CALLS_PER_SECOND_MAX = 3;
 
 /** Works while `activity` is wanted. */
 export class HeaviestClients {
   readonly activity: Activity;
   readonly #access: ClusterAccess;
   readonly #monitor: MemberMonitor;
+  readonly #own: OwnConnections;
   /** Null until a member has answered. */
   view: ClientsView | null = null;
 
-  constructor(access: ClusterAccess, monitor: MemberMonitor, onBug: OnBug) {
+  constructor(access: ClusterAccess, monitor: MemberMonitor, own: OwnConnections, onBug: OnBug) {
     this.#access = access;
     this.#monitor = monitor;
+    this.#own = own;
     this.activity = new Activity((signal) => this.#run(signal), onBug);
   }
 
@@ -34,13 +39,19 @@ export class HeaviestClients {
         this.#monitor.answering.map(({ url }) => readReport(url, this.#access.optionsFor(url), PERIOD_SECONDS)),
       );
       if (signal.aborted) return;
-      this.view = answers.length === 0 ? null : clientsView(answers);
+      this.view = answers.length === 0 ? null : clientsView(answers, this.#own);
       await pause(INTERVAL_MS, signal);
     }
   }
 }
 
-function clientsView(answers: readonly ReportAnswer[]): ClientsView {
+/** Behind a forwarded port, members see the page under another address. There its polling is recognised by its calls. */
+function isHealthCheck({ mostly, callsPerSecond, watchers }: RateRow): boolean {
+  if (mostly === undefined || callsPerSecond > HEALTH_CALLS_PER_SECOND_MAX || (watchers ?? 0) > 0) return false;
+  return HEALTH_CALLS.has(`${mostly.method} ${mostly.prefix}`.trim());
+}
+
+function clientsView(answers: readonly ReportAnswer[], own: OwnConnections): ClientsView {
   const loads = answers.flatMap((answer) => (answer.kind === "report" ? [loadOfReport(answer.page)] : []));
   const gaps = answers.flatMap((answer) => {
     if (answer.kind === "report") return [];
@@ -48,7 +59,8 @@ function clientsView(answers: readonly ReportAnswer[]): ClientsView {
     return ["etcd keeps no figures by client. `walnut top` shows what its metrics and a watch tell."];
   });
   const rows = sumOfLoads(loads)
-    .connections.slice(0, ROWS_MAX)
+    .connections.filter((row) => !own.has(row.name) && !isHealthCheck(row))
+    .slice(0, ROWS_MAX)
     .map(({ name, user = "", load, callsPerSecond, sentBytesPerSecond, mostly }) => ({
       address: escapeLine(name),
       user: escapeLine(user),

@@ -51,7 +51,7 @@ class Store {
 }
 
 function rowsOf(listing: Listing): [string, number][] {
-  return listing.view(NO_LEASE).rows.map((row) => [row.name.text, row.kind === "prefix" ? row.keys : 1]);
+  return listing.view(NO_LEASE, () => null).rows.map((row) => [row.name.text, row.kind === "prefix" ? row.keys : 1]);
 }
 
 for (const seed of [1, 2, 3, 4]) {
@@ -66,7 +66,7 @@ for (const seed of [1, 2, 3, 4]) {
         const listing: Listing = new Listing(WORDING, bytesFromLatin1(prefix), bytesOfId(from)!);
         await listing.read(store, NEVER);
         all.push(...rowsOf(listing));
-        from = listing.view(NO_LEASE).next;
+        from = listing.view(NO_LEASE, () => null).next;
       }
       assert.deepEqual(all, store.rows(prefix), JSON.stringify(prefix));
     }
@@ -83,7 +83,7 @@ for (const seed of [1, 2, 3, 4]) {
           : new Store([...store.keys, key]).keys;
       listing.apply([{ type, kv: pairOf(key, exists ? 2 : 1), prevKv: undefined } satisfies Event], 0);
     }
-    const { next, total } = listing.view(NO_LEASE);
+    const { next, total } = listing.view(NO_LEASE, () => null);
     const end = latin1FromBytes(bytesOfId(next!)!);
     assert.deepEqual([rowsOf(listing), total], [store.rows("").filter(([name]) => name < end), store.keys.length]);
   });

@@ -7,6 +7,7 @@ import { bytesFromLatin1, latin1FromBytes } from "../../../../base/text.js";
 import { type Client, type Event, Event_EventType, type KeyValue, prefixRange } from "../../../../client/index.js";
 import type { Wording } from "../../dependencies.js";
 import { nameOf, namesAbove, nextSlash } from "../../name.js";
+import type { PreviewView } from "../../views.js";
 import type { BrowseView, ChangeView, LeaseView, RowView } from "../views.js";
 import type { Followed } from "./follower.js";
 import { KeyScan } from "./key-scan.js";
@@ -77,14 +78,17 @@ export class Listing implements Followed {
     this.#changes = this.#changes.slice(-CHANGES_MAX);
   }
 
-  /** @param leaseOf what is known of a lease */
-  view(leaseOf: (id: bigint) => LeaseView): Omit<BrowseView, "following"> {
+  /** @param leaseOf what is known of a lease @param previewOf what is known of the value of a key, which is in Latin-1 */
+  view(
+    leaseOf: (id: bigint) => LeaseView,
+    previewOf: (key: string, revision: number) => PreviewView | null,
+  ): Omit<BrowseView, "following"> {
     const wording = this.#wording;
     const rows = this.#names().map((text): RowView => {
       const [row, name] = [this.#rows.get(text)!, nameOf(wording, bytesFromLatin1(text))];
       return row.kind === "prefix"
         ? { ...row, name }
-        : { ...row, name, lease: row.lease === 0n ? null : leaseOf(row.lease) };
+        : { ...row, name, lease: row.lease === 0n ? null : leaseOf(row.lease), preview: previewOf(text, row.revision) };
     });
     return {
       prefix: nameOf(wording, this.#prefix),

@@ -3,25 +3,26 @@ import type { BrowseView, ChangeView, RowView } from "../../live/views.js";
 import type { Name } from "../../views.js";
 import { linkTo } from "../address.js";
 import { type Child, element } from "../dom.js";
-import { countText, timeText } from "../format.js";
+import { countText, sizeText, timeText } from "../format.js";
 import { now } from "../real-time.js";
 import { shorten, trail } from "../trail.js";
+import { previewLine, valueLink, withValuePanel } from "../value-panel.js";
 import { follow, leaseLeft, type Shown } from "./follow.js";
 import { badge, card, meter, nothing, rowsTable } from "./parts.js";
 
 /** A row that has changed stands out for this time. */
 const FRESH_MS = 1_500;
+const PREFIX_COLUMNS = [
+  ["Name", "key"],
+  ["Contents", "contents"],
+] as const;
+const KEY_COLUMNS = [...PREFIX_COLUMNS, ["Size", "number"], ["Lease", "number lease-cell"]] as const;
 
 /** Shows it until it is left. */
 export function showBrowse(shown: Shown): Promise<void> {
   return follow<BrowseView>("browse", shown, (view) => {
     const { following, total } = view;
-    const content = element(
-      "div",
-      { class: "columns keys" },
-      element("div", {}, rowsCard(view, "browse")),
-      element("div", {}, changesCard(view)),
-    );
+    const content = withValuePanel(rowsCard(view, "browse"), true, changesCard(view));
     return {
       following,
       elements:
@@ -46,7 +47,7 @@ export async function showCounts(shown: Shown): Promise<void> {
           : [
               ...head(view, "keys"),
               element("p", { class: "lead" }, countText(total, "key"), text),
-              rowsCard(view, "keys"),
+              withValuePanel(rowsCard(view, "keys"), true),
             ],
     };
   }).catch(() => undefined);
@@ -75,45 +76,31 @@ function rowsCard({ rows, prefix, next, following }: BrowseView, view: string): 
     { class: "card", "aria-label": "Keys" },
     rows.length === 0
       ? nothing("There are no keys here.")
-      : rowsTable(
-          "listing",
-          [
-            ["Name", "key"],
-            ["Contents", "number"],
-          ],
-          made,
-        ),
+      : rowsTable("listing", rows.some(({ kind }) => kind === "key") ? KEY_COLUMNS : PREFIX_COLUMNS, made),
     following.state === "reading" ? nothing("Reading further.") : further && nothing(further),
   );
 }
 
 function cellsOf(row: RowView, within: Name, view: string, most: number): (Child | Child[])[] {
-  const link = element(
-    "a",
-    { href: linkTo(row.kind === "prefix" ? view : "versions", { key: row.name.id }) },
-    shorten(row.name, within),
-  );
-  if (row.kind === "prefix")
-    return [link, [element("span", {}, countText(row.keys, "key")), meter(row.keys / most, "good")]];
-  const lease =
-    row.lease === null
-      ? undefined
-      : element("span", { class: "badge lease", title: `Lease ${row.lease.id}` }, leaseLeft(row.lease));
+  const name = shorten(row.name, within);
+  if (row.kind === "prefix") {
+    const link = element("a", { href: linkTo(view, { key: row.name.id }) }, name);
+    return [link, [meter(row.keys / most, "good"), countText(row.keys, "key")]];
+  }
+  const { preview, lease } = row;
   return [
-    link,
-    [
-      lease,
-      element(
-        "span",
-        { class: "note", title: `Revision ${row.revision}` },
-        `version ${row.version.toLocaleString("en")}`,
-      ),
-    ],
+    valueLink(row.name, name),
+    previewLine(preview),
+    preview === null || preview.bytes === null ? "" : sizeText(preview.bytes),
+    lease === null
+      ? element("span", { class: "note" }, "none")
+      : element("span", { class: "badge lease", title: `Lease ${lease.id}` }, leaseLeft(lease)),
   ];
 }
 
 function changesCard({ changes, prefix }: BrowseView): HTMLElement {
-  if (changes.length === 0) return card("Changes", undefined, nothing("None since this view was opened."));
+  if (changes.length === 0)
+    return card("Changes", undefined, nothing("No key has changed here since this view was opened."));
   // Rows that move cannot be clicked.
   const isHeld = document.querySelector(".feed:hover, .feed:focus-within") !== null;
   return card(

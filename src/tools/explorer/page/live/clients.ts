@@ -14,16 +14,16 @@ export function clientsCard(clients: ClientsView | null): HTMLElement {
     id: `${address} ${user}`,
     cells: [
       [element("strong", {}, user || address), element("span", { class: "url" }, user === "" ? "" : address)],
-      `${(load * 100).toFixed(1)} %`,
-      Math.round(callsPerSecond).toLocaleString("en"),
+      load < 0.001 ? "< 0.1 %" : `${(load * 100).toFixed(1)} %`,
+      callsPerSecond > 0 && callsPerSecond < 1 ? "< 1" : Math.round(callsPerSecond).toLocaleString("en"),
       sizeText(Math.round(sentBytesPerSecond)),
       mostly,
     ],
   }));
-  const notes = rows.length + clients.gaps.length === 0 ? ["No client has called."] : clients.gaps;
+  const notes = rows.length + clients.gaps.length === 0 ? ["No other client has called."] : clients.gaps;
   return card(
     TITLE,
-    `the last ${clients.seconds} seconds`,
+    `the last ${clients.seconds} seconds, without this page and health checks`,
     rows.length === 0 ? undefined : rowsTable("clients", COLUMNS, rows),
     ...notes.map((note) => nothing(...prose(note))),
   );

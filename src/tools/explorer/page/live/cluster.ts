@@ -219,7 +219,7 @@ function memberCells({ id, name, url, role, problem, answeredAt, state }: Member
 
 function doctorCard(checkup: CheckupView | null): HTMLElement {
   if (checkup === null) return card("Doctor", undefined, nothing("The checks are running."));
-  const { time, findings, checks, gaps, command } = checkup;
+  const { time, findings, checks, scope, gaps, command } = checkup;
   const toneOf = (result: string): Tone =>
     result === "warning" || result === "critical" ? result : result === "healthy" ? "good" : "neutral";
   const ran = checks.filter(({ result }) => result !== "skipped");
@@ -229,6 +229,7 @@ function doctorCard(checkup: CheckupView | null): HTMLElement {
     "Doctor",
     `checked ${agoText(time)}`,
     ...findings.map(findingOf),
+    scope === null ? undefined : element("p", { class: "scope note" }, scope),
     element(
       "ul",
       { class: "checks" },
@@ -264,21 +265,20 @@ function autopilotCard(checkup: CheckupView | null): HTMLElement {
     return card(
       "Autopilot",
       undefined,
-      nothing(...prose("No member reports one. Walnut has it with `--autopilot`; etcd has none.")),
+      nothing(...prose("No member runs autopilot. Start Walnut with `--autopilot` to turn it on.")),
     );
-  if (rows.length === 0) return card("Autopilot", undefined, nothing("It has had nothing to do."));
-  const items = rows.map(({ time, member, name, reason, isWait }) =>
+  if (rows.length === 0) return card("Autopilot", undefined, nothing("Autopilot has had nothing to do."));
+  const items = rows.map(({ time, lead, rest, isWait }) =>
     element(
       "li",
       {},
       element("time", {}, timeText(time)),
       element(
-        "div",
+        "p",
         {},
-        element("strong", {}, name),
-        ` on ${member} `,
-        isWait ? badge("warning", "waits") : undefined,
-        element("p", { class: "note" }, reason ?? ""),
+        ...(isWait ? [badge("warning", "waiting"), " "] : []),
+        element("strong", {}, lead),
+        element("span", { class: "note" }, ...prose(rest)),
       ),
     ),
   );

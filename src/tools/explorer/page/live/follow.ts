@@ -7,7 +7,8 @@ import { durationText } from "../format.js";
 import { now } from "../real-time.js";
 import { morph } from "./morph.js";
 
-const INTERVAL_MS = 250;
+/** Between two requests of a live view. */
+export const INTERVAL_MS = 250;
 /** The first answers come sooner, because the view is being read. */
 const FIRST_INTERVAL_MS = 40;
 
@@ -54,7 +55,8 @@ export async function follow<View>(name: string, shown: Shown, draw: (view: View
   }
 }
 
-async function pause(ms: number): Promise<void> {
+/** Waits for this time, and then for as long as the page is hidden. */
+export async function pause(ms: number): Promise<void> {
   await new Promise((resolve) => window.setTimeout(resolve, ms));
   if (document.hidden)
     await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));

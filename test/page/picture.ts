@@ -1,129 +1,177 @@
 /**
- * Makes the picture of the Cluster view in the manual: three members with autopilot and a backup, under load, one of which has lost its disk.
+ * Makes the manual's pictures of the page. A real Kubernetes control plane runs on three members with autopilot and a backup. One member has lost
+ * its disk, and a namespace is deleted.
  *
- *     node dist/test/page/picture.js                                   writes docs/operate/open-cluster.png
- *     WALNUT_SCREENSHOTS=pictures node dist/test/page/picture.js       also every live view, light and dark, wide and narrow, and with a member down
+ *     node dist/test/page/picture.js BIN_DIR                                  `BIN_DIR` has kube-apiserver, kube-controller-manager and kubectl
+ *     WALNUT_SCREENSHOTS=pictures node dist/test/page/picture.js BIN_DIR      also writes every view, light and dark, wide and narrow
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { Etcd } from "../../src/client/index.js";
+import { generateIdentity } from "age-encryption";
 import { PROJECT, walnut } from "../support/binaries.js";
 import { Cluster } from "../support/cluster.js";
+import { ControlPlane, missingPrograms } from "../support/control-plane.js";
+import { KubeApi, type KubeObject } from "../support/kube-api.js";
 import { TestServers } from "../support/servers.js";
 import { Chromium, type Page } from "./chromium.js";
 import { idOf } from "./expressions.js";
 import { startOpen } from "./open-command.js";
 
 const QUOTA_BYTES = 64_000_000;
-/** The chart of the writes has a bar for each second. */
-const LOAD_MS = 42_000;
-const BATCH = 40;
-const KINDS = { pods: 900, configmaps: 240, events: 1500, deployments: 120, secrets: 80, services: 60, minions: 12 };
 const NAMESPACES = ["shop", "billing", "search", "monitoring"];
+const REPLICAS = { api: 5, cache: 2, web: 6, worker: 3 };
+/** The chart of the writes has a bar for each second, so the Pods start one after another. */
+const POD_PAUSE_MS = 400;
+const PODS = idOf("/registry/pods/billing/");
+/** The files of the views that the manual shows. */
+const MANUAL: Readonly<Record<string, string>> = {
+  cluster: "operate/open-cluster.png",
+  value: "operate/open-keys.png",
+  sizes: "operate/open.png",
+  deletion: "recover/timeline.png",
+};
+const MANUAL_HEIGHT_MAX = 1_000;
+/** An expression that replaces the temporary data directory with the one that the manual's text names. */
+const USUAL_PATH = `for (const each of document.querySelectorAll("#source, .word"))
+  if (each.textContent.endsWith(".etcd")) each.textContent = "/var/lib/etcd"`;
 
 const pictures = process.env["WALNUT_SCREENSHOTS"];
-const keyOf = (kind: string, n: number): string => `/registry/${kind}/${NAMESPACES[n % NAMESPACES.length]}/web-${n}`;
+const programs = resolve(process.argv[2] ?? ".");
 
-function objectOf(n: number, restarts: number): string {
-  const metadata = { name: `web-${n}`, namespace: NAMESPACES[n % NAMESPACES.length], labels: { app: "web" } };
-  const spec = { containers: [{ name: "web", image: "web:1.27", ports: [{ containerPort: 8080 }] }] };
-  return JSON.stringify({ kind: "Pod", apiVersion: "v1", metadata, spec, status: { ready: true, restarts } });
-}
-
-async function fill(etcd: Etcd): Promise<void> {
-  for (const [kind, count] of Object.entries(KINDS)) {
-    const padding = kind === "pods" ? "" : " ".repeat(6_000);
-    for (let first = 0; first < count; first += BATCH) {
-      const numbers = Array.from({ length: Math.min(BATCH, count - first) }, (_, i) => first + i);
-      await Promise.all(numbers.map((n) => etcd.put(keyOf(kind, n), objectOf(n, 0) + padding)));
-    }
+async function deploy(plane: ControlPlane, api: KubeApi, namespace: string): Promise<void> {
+  const path = `/v1/namespaces/${namespace}`;
+  await api.call("POST", "/api/v1/namespaces", { metadata: { name: namespace } });
+  for (const [name, replicas] of Object.entries(REPLICAS)) {
+    const [metadata, labels] = [{ name }, { app: name }];
+    const containers = [{ name: "app", image: `registry.invalid/${name}:1.27` }];
+    const spec = {
+      replicas,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers } },
+    };
+    await api.call("POST", `/api${path}/secrets`, { metadata, stringData: { password: "example" } });
+    await api.call("POST", `/api${path}/services`, { metadata, spec: { selector: labels, ports: [{ port: 80 }] } });
+    await api.call("POST", `/apis/apps${path}/deployments`, { metadata, spec });
   }
-  for (const [name, ttl] of Object.entries({ scheduler: 15, "controller-manager": 60, "nightly-report": 3600 })) {
-    await etcd.put(`/registry/leader-${name}`, JSON.stringify({ holder: "node-1", ttl }), {
-      lease: await etcd.lease({ ttlSeconds: ttl }),
-    });
-  }
-}
-
-/** Writes in waves, and lists, until the signal. */
-async function load(writer: Etcd, lister: Etcd, signal: AbortSignal): Promise<void> {
-  for (let round = 1; !signal.aborted; round++) {
-    const writes = Math.round(14 + 7 * Math.sin(round / 19) + 4 * Math.sin(round / 6));
-    const pod = (i: number): number => (round * 31 + i * 4) % KINDS.pods;
-    await Promise.all(
-      Array.from({ length: writes }, (_, i) => writer.put(keyOf("pods", pod(i)), objectOf(pod(i), round))),
-    );
-    if (round % 3 === 0) await writer.put(`/registry/events/shop/event-${round}`, "Pulled");
-    if (round % 5 === 0) await writer.delete(keyOf("events", round));
-    if (round % 4 === 0) await lister.entries({ prefix: "/registry/configmaps/" }).toArray();
-    await sleep(100);
+  const pods = async (): Promise<KubeObject[]> =>
+    (await api.call<{ items: KubeObject[] }>("GET", `/api${path}/pods`))!.items;
+  const count = Object.values(REPLICAS).reduce((sum, replicas) => sum + replicas);
+  await plane.until(`${namespace} has its Pods`, async () => (await pods()).length === count);
+  for (const [i, { metadata }] of (await pods()).entries()) {
+    await api.call("PATCH", `/api${path}/pods/${metadata.name}/status`, { status: podStatus(i !== 5) });
+    await sleep(POD_PAUSE_MS);
   }
 }
 
-async function saveAll(page: Page, name: string): Promise<void> {
+/** What a kubelet would report. */
+function podStatus(ready: boolean): object {
+  const state = ready ? { running: {} } : { waiting: { reason: "CrashLoopBackOff" } };
+  return {
+    phase: "Running",
+    conditions: [{ type: "Ready", status: ready ? "True" : "False" }],
+    containerStatuses: [{ name: "app", ready, restartCount: ready ? 0 : 4, state }],
+  };
+}
+
+const go = (address: string): string =>
+  `document.querySelector("main").replaceChildren(); location.hash = "#/${address}"`;
+const click = (selector: string): string => `document.querySelector("${selector}").click()`;
+
+/** @param action an expression that leads to the view @param ready a selector that matches when it is shown */
+async function save(page: Page, name: string, action: string, ready: string): Promise<void> {
+  await page.evaluate(action);
+  await page.until(
+    `document.querySelector("${ready}") && ![...document.querySelectorAll("td")].some((cell) => cell.textContent === "…")`,
+  );
+  if (name in MANUAL) {
+    await page.evaluate(USUAL_PATH);
+    writeFileSync(join(PROJECT, "docs", MANUAL[name]!), await page.picture(MANUAL_HEIGHT_MAX));
+  }
   if (pictures === undefined) return;
   mkdirSync(pictures, { recursive: true });
-  for (const scheme of ["light", "dark"] as const) {
-    for (const width of [1280, 400]) {
+  for (const width of [400, 1280]) {
+    for (const scheme of ["dark", "light"] as const) {
       await page.show(width, scheme);
       writeFileSync(join(pictures, `${name}-${scheme}-${width}.png`), await page.picture());
     }
   }
 }
 
-async function saveOthers(page: Page, cluster: Cluster, endLoad: () => Promise<void>): Promise<void> {
-  const views = {
-    browse: [`browse?key=${idOf("/registry/")}`, ".feed li:nth-child(15)"],
-    key: [`versions?key=${idOf(keyOf("pods", 4))}`, "article"],
-    leases: ["leases", ".leases a"],
-    search: ["search?text=web-11", ".found li"],
-    sizes: ["keys", ".parts"],
-  };
-  for (const [name, [address, ready]] of Object.entries(views)) {
-    await page.evaluate(`location.hash = "#/${address}"`);
-    await page.until(`document.querySelector("${ready}")`);
-    await saveAll(page, name);
+async function withPage(source: string, work: (page: Page) => Promise<void>): Promise<void> {
+  const [browser, open] = [Chromium.start(), await startOpen(source)];
+  try {
+    const page = await browser.open(open.url);
+    await page.send("Emulation.setScrollbarsHidden", { hidden: true });
+    await page.show(1280, "light");
+    await work(page);
+  } finally {
+    await Promise.all([browser.close(), open.stop()]);
   }
-  await page.evaluate(`location.hash = "#/cluster"`);
-  await endLoad();
-  await cluster.others(await cluster.leader())[0]!.kill();
-  await page.until("document.querySelector('.down') && document.querySelector('.finding')");
-  await saveAll(page, "down");
 }
 
+async function saveLiveViews(page: Page, plane: ControlPlane, cluster: Cluster): Promise<void> {
+  await plane.start();
+  const api = new KubeApi(plane.access);
+  try {
+    for (const namespace of NAMESPACES) await deploy(plane, api, namespace);
+  } finally {
+    api.close();
+  }
+  await save(page, "cluster", "", ".clients");
+  await page.evaluate(go(`browse?key=${idOf("/registry/")}`));
+  await plane.kubectl(["delete", "namespace", "shop"]);
+  await plane.stop();
+  await save(page, "prefixes", "", ".feed li");
+  await save(page, "events", go(`browse?key=${idOf("/registry/events/billing/")}`), ".preview");
+  await save(page, "pods", go(`browse?key=${PODS}`), ".preview");
+  await save(page, "value", click("tr:nth-child(6) a"), "#value pre");
+  await save(page, "key", click("#value a"), "article");
+  await save(page, "leases", go("leases"), ".leases a");
+  await save(page, "search", go("search?text=billing/cache"), ".found li");
+  await save(page, "sizes", go("keys"), ".parts");
+  await cluster.others(await cluster.leader())[0]!.kill();
+  await save(page, "down", go("cluster"), "main:has(.scope) .journal .badge");
+}
+
+async function saveDirectoryViews(page: Page): Promise<void> {
+  await save(page, "verdict", "", ".verdict");
+  await save(page, "stored-pods", go(`keys?key=${PODS}`), ".preview");
+  await save(page, "stored-value", click("a[data-key]"), "#value pre");
+  await save(page, "timeline", go("timeline"), ".tl-callout");
+  await save(page, "deletion", click(".tl-callout"), ".tl-range:not([aria-busy]) pre");
+}
+
+const missing = missingPrograms(programs);
+if (missing.length > 0) throw new Error(`${programs} lacks ${missing.join(", ")}: name the folder that has them`);
 await TestServers.with(async (servers) => {
   const backup = join(servers.folder, "backup");
   mkdirSync(backup);
-  const flags = ["--autopilot", `--backup-url=${pathToFileURL(backup).href}`, `--quota-backend-bytes=${QUOTA_BYTES}`];
+  const identity = join(servers.folder, "backup.key");
+  writeFileSync(identity, await generateIdentity(), { mode: 0o600 });
+  const flags = [
+    "--autopilot",
+    `--backup-identity-file=${identity}`,
+    `--backup-url=${pathToFileURL(backup).href}`,
+    `--quota-backend-bytes=${QUOTA_BYTES}`,
+  ];
   const cluster = await Cluster.start(servers, [walnut(), walnut(), walnut()], { flags });
   const lost = cluster.members[2]!;
   await lost.kill();
   rmSync(lost.memberConfig.dataDir, { recursive: true });
   await cluster.restart(lost);
-  const endpoints = cluster.addresses.map((address) => `http://${address}`);
-  const [writer, lister] = [await Etcd.connect(endpoints), await Etcd.connect(endpoints.toReversed())];
-  await fill(writer);
-  const [browser, open, loading] = [
-    Chromium.start(),
-    await startOpen(`--endpoints=${endpoints[0]}`),
-    new AbortController(),
-  ];
-  const loaded = load(writer, lister, loading.signal);
-  const endLoad = async (): Promise<void> => {
-    loading.abort();
-    await loaded;
-    await Promise.all([writer.close(), lister.close()]);
-  };
+  const etcdUrl = `http://${cluster.addresses[0]}`;
+  const plane = new ControlPlane({
+    programs,
+    folder: join(servers.folder, "plane"),
+    etcdUrl,
+    compactionInterval: "1h",
+  });
   try {
-    const page = await browser.open(open.url);
-    await page.show(1280, "light");
-    await sleep(LOAD_MS);
-    writeFileSync(join(PROJECT, "docs/operate/open-cluster.png"), await page.picture());
-    await saveAll(page, "cluster");
-    if (pictures !== undefined) await saveOthers(page, cluster, endLoad);
+    await withPage(`--endpoints=${etcdUrl}`, (page) => saveLiveViews(page, plane, cluster));
   } finally {
-    await Promise.all([endLoad(), browser.close(), open.stop()]);
+    await plane.stop();
   }
+  await withPage(cluster.members[0]!.memberConfig.dataDir, saveDirectoryViews);
 });

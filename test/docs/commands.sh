@@ -24,7 +24,7 @@ start_server() {
     await_servers
     stop_all
   fi
-  if [[ $given != *" --config-file"* ]]; then
+  if [[ $given != *" --config-file"* && $given != *" WALNUT_CLUSTER_DIR="* ]]; then
     [[ $given == *" --listen-client-urls"* ]] || settings+=("ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:$CLIENT_PORT")
     [[ $given == *" --advertise-client-urls"* ]] || settings+=("ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:$CLIENT_PORT")
     [[ $given == *" --listen-peer-urls"* ]] || settings+=("ETCD_LISTEN_PEER_URLS=http://127.0.0.1:$PEER_PORT")
@@ -139,6 +139,7 @@ client() {
 }
 
 walnut() {
+  set -- "${@/#s3:\/\/bucket/file://$STAGE/bucket}" # a folder stands in for the bucket
   [ -z "${MOMENT-}" ] || set -- "${@/#14:02/$MOMENT}"
   [[ -z ${FULL_REVISION-} || $* != "compaction --physical 14 "* ]] || set -- "${@/#14/$FULL_REVISION}"
   # The check of a whole cluster waits until its timeouts for the members that are down.
@@ -193,6 +194,7 @@ journalctl() { await_servers && cat "$STAGE/servers/$MACHINE-$2.log"; }
 # systemd for one machine: ExecStart and Environment of a unit and its drop-ins, and the manager's own environment.
 systemctl() {
   local action=$1 unit=${!#}
+  [[ $action != enable || $2 = --now ]] || return 0
   case $action in
     start | stop | restart | enable)
       [ "$action" = start ] || stop_server "$MACHINE-$unit"
@@ -319,6 +321,15 @@ like_m1() {
   start_server "$1-walnut" env "${environment[@]}" "$ETCD/etcd"
 }
 
+# NAME: a machine with the cluster directory and the settings of m1, but its own name.
+clone_m1() {
+  mkdir "$STAGE/$1"
+  cp -a "$STAGE/m1/etc" "$STAGE/$1/"
+  machine "$1"
+  sed -i "s/^ETCD_NAME=.*/ETCD_NAME=$1/" "$STAGE/etc/default/walnut"
+  systemctl start walnut
+}
+
 # FILE: a configuration file for the data in /var/lib/etcd.
 config_file() {
   cat >"$1" <<END
@@ -374,11 +385,11 @@ has_keys() { [ -n "$(etcdctl get "$2" --prefix --keys-only --endpoints="$1")" ];
 # ENDPOINTS: all of them have the same keys.
 same_hash() { [ "$(etcdctl endpoint hashkv --endpoints="$1" | cut -d' ' -f2 | sort -u | wc -l)" = 1 ]; }
 
-# PAGE: every metric that the page names is served.
+# PAGE URL [FLAGS OF CURL]: every metric that the page names is served.
 metrics_of() {
   local served name
-  served=$(curl -s "http://127.0.0.1:$CLIENT_PORT/metrics")
-  for name in $(grep -oE '\b(etcd|process|nodejs)_[a-z0-9_]+' "$PROJECT/$1" | sort -u); do
+  served=$(curl -s "$2/metrics" "${@:3}")
+  for name in $(grep -oE '\b(etcd|process|nodejs|walnut_autopilot|walnut_backup)_[a-z0-9_]+' "$PROJECT/$1" | sort -u); do
     grep -q "^$name" <<<"$served" || { echo "$1 names $name, which is not served" >&2; return 1; }
   done
 }

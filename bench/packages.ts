@@ -1,6 +1,6 @@
 /**
  * The sizes of the packages, and the start of the executable beside that of the checkout, in turns.
- * `npm run bench -- packages [--rounds 15 --write]`, after `npm run package`; `--write` puts the tables into `docs/start/packages.md`.
+ * `npm run bench -- packages [--rounds 15 --write]`, after `npm run package`; `--write` puts the tables into `docs/reference/performance.md`.
  *
  * The first round is not counted: in it the checkout keeps its compiled code, and files get into the system's memory.
  */
@@ -16,7 +16,7 @@ import { describeMachine, describeSpread, spread } from "./figures.js";
 import { placeReport } from "./report.js";
 import { measureStart, START_LABELS, type StartFigures } from "./start-figures.js";
 
-const PAGE = join(PROJECT, "docs/start/packages.md");
+const PAGE = join(PROJECT, "docs/reference/performance.md");
 const MARKS = {
   begin: "<!-- packages: what follows is written by `npm run bench -- packages --write` -->",
   end: "<!-- packages: end -->",

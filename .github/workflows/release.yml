@@ -1,4 +1,4 @@
-# Builds the packages, the image and the chart of a tag, and attaches them to a draft release (docs/start/packages.md).
+# Builds the packages, the image and the chart of a tag, and attaches them to a draft release (CONTRIBUTING.md).
 name: Release
 
 on:

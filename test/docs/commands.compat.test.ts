@@ -37,11 +37,14 @@ const ON_ONE_DIRECTORY = pathsOf(
   "operate/archive",
 );
 
-/** `tutorial.compat.test.ts` and `examples.test.ts` run these. */
+/** Recipes for other programs. They share a cluster of `walnut init`. */
+const RECIPES = pathsOf("start/kubernetes-store", "start/patroni", "start/apisix");
+
+/** `tutorial.compat.test.ts` runs the tutorial. The examples of the help are not run: `descriptions.test.ts` checks their flags. */
 const RUN_ELSEWHERE = pathsOf("start/tutorial", "reference/flags");
 
 const manual = readdirSync(join(PROJECT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`);
-const grouped = new Set([...ON_ONE_SERVER, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RUN_ELSEWHERE]);
+const grouped = new Set([...ON_ONE_SERVER, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RECIPES, ...RUN_ELSEWHERE]);
 const pages = ["README.md", ...manual].filter(
   (path) => path.endsWith(".md") && !grouped.has(path) && hasCommands(readFileSync(join(PROJECT, path), "utf8")),
 );
@@ -75,6 +78,13 @@ test(
     t.diagnostic(`${await runPages(ON_ONE_DIRECTORY, "directory_with_copies")} blocks`);
   },
 );
+
+test(`the commands of ${RECIPES.join(", ")} succeed`, { skip: skipReason() }, async (t) => {
+  const cluster = `walnut init prod "m1=127.0.0.1:$CLIENT_PORT:$PEER_PORT"
+    until_interrupted m1 "$PROJECT/dist/package/walnut.cjs" --cluster-dir prod --name m1 --data-dir m1.etcd
+    await walnut endpoint health --cluster-dir prod`;
+  t.diagnostic(`${await runPages(RECIPES, cluster)} blocks`);
+});
 
 test("a page's commands are found in order, without those that are skipped", () => {
   const page = [

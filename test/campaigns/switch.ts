@@ -70,6 +70,12 @@ async function asDebian({ name }: ServerBinary): Promise<void> {
     assert.equal((await checkSwitch("", INSTALLED)).findings[0]?.code, "setting-rejected");
     await shell(
       `sed -i '$d' /etc/default/etcd; mkdir ${UNITS}/etcd.service.d`,
+      `printf '%s\\n' [Service] ExecStart= 'ExecStart=/usr/local/bin/etcd $DAEMON_ARGS --max-wals 6' > ${UNITS}/etcd.service.d/zz.conf`,
+      "systemctl daemon-reload",
+    );
+    const edited = await checkSwitch("", INSTALLED);
+    assert.deepEqual([edited.findings[0]?.code, edited.switch], ["unit-changed", []]);
+    await shell(
       `printf '%s\\n' [Service] MemoryDenyWriteExecute=yes PrivateTmp=yes ProtectSystem=full > ${UNITS}/etcd.service.d/override.conf`,
       "systemctl daemon-reload; systemctl restart etcd",
     );

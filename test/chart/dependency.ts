@@ -59,6 +59,11 @@ test("a value for Bitnami's chart that protects the data is not ignored", async 
       /set auth.rootPassword/,
       { auth: { rbac: { create: true }, rootPasswordSecretName: "root" } },
     ],
+    [
+      { auth: { rbac: { rootPassword: "x" } } },
+      /set auth.rootPassword/,
+      { auth: { rbac: { rootPassword: "x", create: false } } },
+    ],
     [{ auth: { tls: { enabled: true } } }, /set tls.client/, { tls: { client: { secretName: "client" } } }],
     [{ startFromSnapshot: { enabled: true } }, /set awaitRestore/, { awaitRestore: true }],
     [{ extraEnvVars: [{ name: "ETCD_MAX_TXN_OPS" }] }, /sets ETCD_MAX_TXN_OPS/, { extraArgs: ["--max-txn-ops=9"] }],

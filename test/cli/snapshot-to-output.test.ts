@@ -1,6 +1,6 @@
 /** `snapshot save -`, with the real standard output of a process. */
 import assert from "node:assert/strict";
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { walnut } from "../support/binaries.js";
@@ -17,12 +17,14 @@ test("snapshot save - writes only the snapshot to a pipe or a file, and fails if
       cwd: folder,
       env: { ETCDCTL_ENDPOINTS: server.address },
     });
+  writeFileSync(join(folder, "password"), "sesame\n");
   for (const [name, redirection] of [
     ["piped", "| cat >"],
     ["direct", ">"],
+    ["prompted", "--user root < password >"],
   ] as const) {
     const saved = await shell(`snapshot save - ${redirection} ${name}.db`);
-    assert.match(`${saved.code} ${saved.stderr}`, /^0 Snapshot written to standard output\n/);
+    assert.match(`${saved.code} ${saved.stderr}`, /^0 (Password: \n)?Snapshot written to standard output\n/);
     assert.ok(statSync(join(folder, `${name}.db`)).size > 3_000_000);
     const restored = await shell(`snapshot restore ${name}.db --data-dir ${name}`); // verifies the SHA-256
     assert.equal(restored.code, 0, restored.stderr);

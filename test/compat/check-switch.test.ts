@@ -165,6 +165,7 @@ test("etcd 3.5.16 with authentication is named before and after the switch of on
     [anonymous.findings.map(({ code }) => code), anonymous.checks.at(-1)!.result],
     [codes, "incomplete"],
   );
+  assert.match(anonymous.switch[0]!.commands[0]!, /\$\(date .* --user=root/);
 
   await succeeds(`printf '\\nput app 1 --lease=7\\n\\n\\n' | walnut txn --user=app:a --endpoints=${before.address}`);
   assert.match(

@@ -14,7 +14,7 @@ export const SWITCH_WARNINGS = {
   "v2-keys": {
     message: "the data directory has keys of the v2 API, which Walnut keeps but does not serve",
     advice:
-      "`walnut check v2store` lists them. If a program still needs them, move it and its keys to the v3 API while etcd runs",
+      "`walnut check v2store --data-dir DIR` lists them. If a program still needs them, move it and its keys to the v3 API while etcd runs",
   },
   "setting-ignored": {
     message: "a setting has no effect",

@@ -150,7 +150,12 @@ export function registerClientCommands(
     command.addHelpText("after", () => examplesText(path));
     command.action(async (words: string[], options: Options) => {
       rejectRawBytes(name, words, execWords, options as Record<string, unknown>);
-      await withContext(io, options as Record<string, unknown>, execWords, (context) => run(context, words, options));
+      // etcdctl prompts on standard output, where that would spoil a snapshot or a report in JSON.
+      const isData = path === "check switch" || (path === "snapshot save" && words[0] === "-");
+      const promptIo: CommandIo = isData ? { ...io, out: (prompt) => io.err(String(prompt)) } : io;
+      await withContext(io, promptIo, options as Record<string, unknown>, execWords, (context) =>
+        run(context, words, options),
+      );
     });
     return command;
   };
@@ -340,11 +345,12 @@ function rejectRawBytes(
 
 async function withContext(
   io: CommandIo,
+  promptIo: CommandIo,
   options: Readonly<Record<string, unknown>>,
   execWords: readonly string[] | undefined,
   run: (context: CommandContext) => Promise<void>,
 ): Promise<void> {
-  const globals = await withPassword(await resolveGlobals(options, io), io);
+  const globals = await withPassword(await resolveGlobals(options, io), promptIo);
   const printer = createPrinter(globals, io);
   const client = openClient(globals);
   try {

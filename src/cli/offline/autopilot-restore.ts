@@ -15,11 +15,12 @@ import { REVISION_BUMP } from "../../backup/continuous/restore.js";
 import type { Platform } from "../../base/platform/index.js";
 import { isBackupUrl } from "../../base/url-as-path.js";
 import { RestoreError, restoreSnapshot, type RestoreOptions } from "../../recovery/restore/index.js";
-import { layoutOf } from "../../storage/data-directory/index.js";
+import { isAuthEnabledIn } from "../../server/auth/auth-tables.js";
+import { layoutOf, tableOf, withDatabaseFile } from "../../storage/data-directory/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { withTemporaryFolder } from "../temporary-folders.js";
 import { restoreStateAt } from "./backup/restore.js";
-import { print } from "./print.js";
+import { note, print } from "./print.js";
 import type { SourceFlags } from "./restore-flags.js";
 import { findSnapshotFile } from "./snapshot.js";
 
@@ -50,8 +51,15 @@ export async function restoreIntoMember(
       const lines = isBackupUrl(source)
         ? (await restoreStateAt(source, options, flags)).lines
         : await restoreFile(platform, file ?? (await saveInput(folder)), options);
+      const hasAuth = await withDatabaseFile(platform, layoutOf(options.dataDir).dbPath, (read) =>
+        isAuthEnabledIn(tableOf(read)),
+      );
       await fillVacancy(platform, dataDir, options);
       print(...lines, `${name} has taken the data, and the other members now join it`);
+      if (hasAuth)
+        print(
+          "authentication is enabled in this data: to join, members need peer certificates or --autopilot-root-password-file",
+        );
     });
   });
 }
@@ -93,6 +101,13 @@ async function restoreFile(
   snapshot: string,
   options: Omit<RestoreOptions, "snapshot">,
 ): Promise<string[]> {
-  await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot });
+  await restoreSnapshot({ ...platform, sha256: () => createHash("sha256") }, { ...options, snapshot }).catch(
+    (error: unknown) => {
+      // etcd's text suggests to skip the check.
+      if (String(error).includes("missing hash"))
+        note("the snapshot is incomplete or compressed, unless it is a copy of a member's db");
+      throw error;
+    },
+  );
   return [`restored the snapshot; its revision is raised by ${options.bumpRevision}, and marked as compacted`];
 }

@@ -1,5 +1,6 @@
 /** Finds a running etcd, and reads from Linux's `/proc` how it was started and which files it sees. */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { uptime } from "node:os";
 import { basename, resolve } from "node:path";
 import { CommandFailure, ExitCode } from "../commands/failure.js";
 import { maybeRead } from "../server/memory/limit.js";
@@ -14,6 +15,8 @@ export interface EtcdProcess {
   readonly args: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly folder: string;
+  /** In milliseconds since 1970, rounded up. */
+  readonly startedAt: number;
 }
 
 /** @throws CommandFailure unless the flags select exactly one process that this user may read */
@@ -28,7 +31,9 @@ export function findEtcd({ pid, unit }: SwitchFlags): EtcdProcess {
   if (found.length > 1) fail(`several processes are named etcd (${found.join(", ")}): choose one with --pid or --unit`);
   if (found.length === 1) return readProcess(found[0]!);
   const where = service === undefined ? "on this machine" : `in ${service}`;
-  return fail(`no process named etcd runs ${where}: run this command beside a running etcd, or name it with --pid`);
+  return fail(
+    `no process named etcd runs ${where}: run this command beside a running etcd, or name it with --pid. After the switch, use \`walnut doctor --endpoints\``,
+  );
 }
 
 /** The service in whose control group a process is. */
@@ -88,6 +93,7 @@ function readProcess(pid: number): EtcdProcess {
       args: list("cmdline").slice(1),
       environment: assignmentsIn(list("environ")),
       folder: link("cwd"),
+      startedAt: startOf(pid),
     };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
@@ -95,6 +101,12 @@ function readProcess(pid: number): EtcdProcess {
       fail(`there is no process ${pid}: \`pgrep -x etcd\` lists those of etcd`);
     return fail(`process ${pid} cannot be read (${code}): run this command with sudo`);
   }
+}
+
+/** Linux counts both the start and the uptime in ticks of 10 ms. */
+function startOf(pid: number): number {
+  const ticks = Number(readFileSync(`/proc/${pid}/stat`, "utf8").replace(/.*\) /s, "").split(" ")[19]);
+  return (ticks + 2) * 10 - uptime() * 1000 + Date.now();
 }
 
 /** Ends the command with exit code 1. */

@@ -122,18 +122,24 @@ function checkService({ etcd, service, outOfReach }: SwitchFacts): Outcome {
     const summary = `These variables were edited after etcd was started, and the switch puts them into effect: ${changed.join(", ")}.`;
     findings.push(problem("note", "variables-changed", summary));
   }
-  const mayHaveOtherFlags = service.needsReload || changed.some((each) => service.startLine?.[1].includes(each));
-  const gaps = [
-    ...(mayHaveOtherFlags
-      ? [`${name} or its flags were edited after etcd was started: restart etcd, and check again`]
-      : []),
-    ...(service.startLine === undefined ? [`${name} starts etcd through another program, which was not read`] : []),
-  ];
+  if (service.edits.length > 0) {
+    const summary = `${name} was changed after etcd was started (${service.edits.join(", ")}), so a restart may use other settings or another data directory than those that were checked.`;
+    const advice = `Compare \`systemctl cat ${name}\` with the running process, and undo each change that you do not want. Then reload systemd, restart etcd, and check again`;
+    findings.push(problem("critical", "unit-changed", summary, advice));
+  }
+  const gaps =
+    service.startLine === undefined ? [`${name} starts etcd through another program, which was not read`] : [];
   return { seen: name, findings, gaps };
 }
 
 const started = ({ rehearsal }: MemberReading): Extract<Rehearsal, { kind: "starts" }> | undefined =>
   isKnown(rehearsal) && rehearsal.kind === "starts" ? rehearsal : undefined;
+
+/** Whether etcd has withheld its hash from a user who is not root. */
+export function needsRoot(member: MemberReading): boolean {
+  const rehearsal = started(member);
+  return rehearsal?.hasAuth === true && !isKnown(rehearsal.fromDatabase);
+}
 
 function dataGaps({ rehearsal }: MemberReading): string[] {
   if (!isKnown(rehearsal)) return [rehearsal.unknown];
@@ -217,7 +223,8 @@ function checkReplay(member: MemberReading): Outcome {
   const rehearsal = started(member);
   if (rehearsal === undefined) return { seen: "", gaps: dataGaps(member) };
   const { fromDatabase, fromHistory = fromDatabase } = rehearsal;
-  if (!isKnown(fromDatabase)) return { seen: "", gaps: [fromDatabase.unknown] };
+  if (!isKnown(fromDatabase))
+    return { seen: "", gaps: [fromDatabase.unknown + (needsRoot(member) ? "; check again with --user root" : "")] };
   if (fromDatabase.ownHash !== fromDatabase.etcdHash) {
     const summary = `Walnut would serve other data than etcd does. ${describeDifference(fromDatabase)}`;
     return {

@@ -8,7 +8,7 @@ import { type ClusterReport, isKnown, LONG_COMMAND } from "../../tools/cluster-d
 import { shownValue } from "../given-passwords.js";
 import { flagOfVariable } from "../server/flags.js";
 import type { EtcdProcess } from "./etcd-process.js";
-import type { SwitchFacts } from "./judge-switch.js";
+import { needsRoot, type SwitchFacts } from "./judge-switch.js";
 import type { Unit } from "./service.js";
 
 /** Both are empty while the member must not be switched. */
@@ -29,14 +29,15 @@ export function planSwitch(facts: SwitchFacts, { findings }: ClusterReport<strin
   if (isBlocked || !isKnown(member) || member.own === undefined) return { switch: [], goBack: [] };
   const { cluster, own } = member;
   const contact = own.isLearner ? cluster.contacts().slice(0, 1) : [own];
-  const save = step(
-    "Save a snapshot",
-    cluster.command(["snapshot", "save", `before-walnut-${own.id}.db`], contact, LONG_COMMAND),
-  );
+  const user = needsRoot(member) ? { user: "root" } : {};
+  const flags = { ...LONG_COMMAND.flags, ...user };
+  const saving = cluster.command(["snapshot", "save", `before-walnut-${own.id}.db`], contact, { flags });
+  // A repeated step must not replace the first snapshot.
+  const save = step("Save a snapshot", saving.replace(".db", "-$(date +%Y%m%d-%H%M%S).db"));
   const verify = (how: string): Step =>
     step(
       `Repeat this until it lists ${nameOf(own)} ${how} a version of Walnut, and all members answer`,
-      cluster.command(["doctor"], contact),
+      cluster.command(["doctor"], contact, { flags: user }),
     );
   const restart = planRestart(facts, uid);
   return { switch: [save, ...restart.switch, verify("with")], goBack: [...restart.goBack, verify("without")] };
@@ -60,9 +61,13 @@ function planRestart({ etcd, service, program }: SwitchFacts, uid: number): Plan
   }
 }
 
-function planUnit({ name, startLine, deniesWriteExecute }: Unit, etcd: EtcdProcess, program: readonly string[]): Plan {
-  const folder = `/etc/systemd/system/${name}.d`;
-  const file = shellWord(`${folder}/walnut.conf`);
+function planUnit(
+  { name, startLine, deniesWriteExecute, dropIn }: Unit,
+  etcd: EtcdProcess,
+  program: readonly string[],
+): Plan {
+  const folder = posix.dirname(dropIn);
+  const file = shellWord(dropIn);
   const walnut = program.map(shellWord).join(" ");
   const lines = [
     "[Service]",
@@ -75,6 +80,10 @@ function planUnit({ name, startLine, deniesWriteExecute }: Unit, etcd: EtcdProce
     startLine === undefined
       ? [step(`In the script or the settings with which ${name} starts etcd, replace ${from} with ${to}`)]
       : [];
+  if (lines.length === 1) {
+    const again = step("As root, restart the unit", ...restart);
+    return { switch: [...edit(etcd.program, walnut), again], goBack: [...edit(walnut, etcd.program), again] };
+  }
   return {
     switch: [
       ...edit(etcd.program, walnut),

@@ -1,10 +1,10 @@
 /** Finds out what starts etcd, since the switch is made there. */
 import { spawnSync } from "node:child_process";
-import { realpathSync, statSync } from "node:fs";
+import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { maybeRead } from "../server/memory/limit.js";
 import { assignmentsIn, type EtcdProcess, maybeFileId, maybeUnitOf } from "./etcd-process.js";
-import { nextEnvironment, splitStartLine } from "./unit-text.js";
+import { givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
 
 /** A unit of systemd. */
 export interface Unit {
@@ -13,8 +13,10 @@ export interface Unit {
   /** Its `ExecStart` before and after the path of etcd; undefined if a script starts etcd. */
   readonly startLine: readonly [before: string, after: string] | undefined;
   readonly deniesWriteExecute: boolean;
-  /** Whether its files were edited after systemd has read them. */
-  readonly needsReload: boolean;
+  /** What was edited after etcd was started, so that a restart may run another command than the one that was checked. */
+  readonly edits: readonly string[];
+  /** The path for a drop-in that overrides all others. */
+  readonly dropIn: string;
   /** The variables of the next start. */
   readonly environment: EtcdProcess["environment"];
 }
@@ -66,23 +68,43 @@ function maybeUnit(etcd: EtcdProcess): Unit | undefined {
   const isEtcd = (path: string): boolean =>
     path === etcd.program || maybeFileId(path) === maybeFileId(`/proc/${etcd.pid}/exe`);
   const startLine = splitStartLine(systemctl("cat", name), isEtcd);
-  const files = [...shown.matchAll(/^EnvironmentFiles=(.*) \(/gm)].map(([, path]) => maybeRead(path!));
+  const paths = [...shown.matchAll(/^EnvironmentFiles=(.*) \(/gm)].map(([, path]) => path!);
+  const files = paths.map((path) => (existsSync(path) || path.includes("*") ? maybeRead(path) : ""));
   // A shell in between may set any variable.
-  const isDirect = startLine?.[0] === "" && files.length > 0 && files.every((text) => text !== undefined);
+  const isDirect = startLine?.[0] === "" && files.every((text) => text !== undefined);
+  const ofUnit = `${
+    systemctl("show-environment")
+      .match(/^ETCD_.*/gm)
+      ?.join(" ") ?? ""
+  } ${properties["Environment"] ?? ""}`;
+  const command = /argv\[]=(.*) ; ignore_errors/.exec(properties["ExecStart"] ?? "")?.[1] ?? "";
+  const environment = isDirect
+    ? nextEnvironment(etcd.environment, ofUnit, files.join("\n"), command)
+    : etcd.environment;
+  const folder = `/etc/systemd/system/${name}.d`;
+  const dropIns = (properties["DropInPaths"] ?? "").split(" ");
+  const unread = isDirect ? [] : [...paths, ...command.split(" ", 2).filter(isScript)];
+  const edits = [properties["FragmentPath"] ?? "", folder, ...dropIns, ...unread].filter(
+    (path) => existsSync(path) && statSync(path).ctimeMs > etcd.startedAt,
+  );
+  if (isDirect && !givesArguments(command, environment, etcd.args)) edits.push("its flags");
+  if (edits.length === 0 && properties["NeedDaemonReload"] === "yes") edits.push("files that systemd has not reloaded");
+  const deniesWriteExecute = properties["MemoryDenyWriteExecute"] === "yes";
   return {
     kind: "systemd",
     name,
     startLine,
-    deniesWriteExecute: properties["MemoryDenyWriteExecute"] === "yes",
-    needsReload: properties["NeedDaemonReload"] === "yes",
-    environment: isDirect
-      ? nextEnvironment(etcd.environment, properties["Environment"] ?? "", files.join("\n"))
-      : etcd.environment,
+    deniesWriteExecute,
+    edits,
+    dropIn: `${folder}/${lastDropIn(dropIns)}`,
+    environment,
   };
 }
 
+const isScript = (path: string): boolean => maybeRead(path)?.includes("\0") === false;
+
 /** Empty if systemd does not answer. */
-function systemctl(verb: string, unit: string): string {
-  const { status, stdout } = spawnSync("systemctl", [verb, "--", unit], { encoding: "utf8" });
+function systemctl(verb: string, ...units: string[]): string {
+  const { status, stdout } = spawnSync("systemctl", [verb, "--", ...units], { encoding: "utf8" });
   return status === 0 ? stdout : "";
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { nextEnvironment, splitStartLine } from "./unit-text.js";
+import { givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
 
 const replaced = (text: string): string | undefined => splitStartLine(text, (path) => path === "/bin/etcd")?.join("W");
 
@@ -22,4 +22,18 @@ test("a restart gets the variables that the files have now", () => {
     '# ETCD_GONE=1\nETCD_A="new"\r\nETCD_C=one,\\\ntwo\n',
   );
   assert.deepEqual(next, { HOME: "/", ETCD_A: "new", ETCD_B: "x y", ETCD_C: "one,two" });
+});
+
+test("the flags of a unit are compared with those of its process", () => {
+  const gives = (command: string): boolean =>
+    givesArguments(command, { ARGS: "--a 'b'", N: "m1" }, ["--name=m1", "--a", "b"]);
+  assert.ok(gives("/bin/etcd --name=${N} $ARGS $UNSET"));
+  assert.ok(!gives("/bin/etcd --name=m1 $ARGS --force-new-cluster"));
+  assert.deepEqual(nextEnvironment({ ARGS: "--a" }, "", "#ARGS=--a", "/bin/etcd $ARGS"), {});
+});
+
+test("Walnut's drop-in is read last, and replaces none", () => {
+  assert.equal(lastDropIn(["/x/override.conf"]), "walnut.conf");
+  assert.equal(lastDropIn(["/a/zz.conf", "/x/override.conf"]), "zz_walnut.conf");
+  assert.equal(lastDropIn(["/x/walnut.conf"]), "walnut_walnut.conf");
 });

@@ -19,9 +19,11 @@ export function splitStartLine(text: string, isEtcd: (path: string) => boolean):
  *
  * @param ofUnit the property `Environment`
  * @param files the text of each `EnvironmentFile`
+ * @param command the unit's command, whose variables come only from those two
  */
-export function nextEnvironment(current: Variables, ofUnit: string, files: string): Variables {
-  const next = Object.fromEntries(Object.entries(current).filter(([name]) => !name.startsWith("ETCD_")));
+export function nextEnvironment(current: Variables, ofUnit: string, files: string, command = ""): Variables {
+  const isOfUnit = (name: string): boolean => name.startsWith("ETCD_") || command.split(" ").includes(`$${name}`);
+  const next = Object.fromEntries(Object.entries(current).filter(([name]) => !isOfUnit(name)));
   const words = (ofUnit.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? []).map(unquoted);
   for (const [, name = "", written = ""] of [...words, files].join("\n").matchAll(/^[ \t]*(\w+) *=(.*)/gm)) {
     const value = unquoted(written.trim());
@@ -29,6 +31,25 @@ export function nextEnvironment(current: Variables, ofUnit: string, files: strin
     next[name] = /["'\\]/.test(value) ? (current[name] ?? value) : value;
   }
   return next;
+}
+
+/** Whether a command of a unit, with its variables replaced, has these arguments. Quotes and the kind of white space do not count. */
+export function givesArguments(command: string, variables: Variables, args: readonly string[]): boolean {
+  const wordsOf = (text: string): string[] => text.replaceAll(/["'\\]/g, "").match(/\S+/g) ?? [];
+  const next = command.replaceAll(/\$\$|\$\{(\w+)}|(?<= )\$(\w+)(?!\S)/g, (all, braced?: string, word?: string) =>
+    all === "$$" ? "$" : (variables[braced ?? word!] ?? ""),
+  );
+  return wordsOf(next).slice(1).join(" ") === wordsOf(args.join(" ")).join(" ");
+}
+
+/** A name for Walnut's drop-in that systemd reads after those at these paths. */
+export function lastDropIn(paths: readonly string[]): string {
+  const last =
+    paths
+      .map((path) => path.replace(/.*\//, ""))
+      .toSorted()
+      .at(-1) ?? "";
+  return last < "walnut.conf" ? "walnut.conf" : last.replace(/\.conf$/, "_walnut.conf");
 }
 
 const unquoted = (text: string): string => text.replace(/^(["'])(.*)\1$/, "$2");

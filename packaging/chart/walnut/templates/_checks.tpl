@@ -180,3 +180,15 @@ stop all members with the following command, which keeps their volumes, and repe
 {{- fail (printf "remove %s: every pod would force a new cluster at each start, which loses writes. If the quorum is lost for good, run this once, where POD is the pod that still has its data: kubectl exec -it POD --namespace %s -- walnut autopilot continue /var/lib/etcd/data" (join " and " $found) .Release.Namespace) -}}
 {{- end -}}
 {{- end -}}
+
+{{/* A data directory or a log outside the volumes would be lost with each pod. */}}
+{{- define "walnut.checkOnVolume" -}}
+{{- range regexFindAll "-(data|wal)-dir[= ]/\\S*" (join " " .Values.extraArgs) -1 -}}
+{{- $path := regexFind "/.*" . | clean -}}
+{{- $isOnVolume := false -}}
+{{- range append $.Values.extraVolumeMounts (dict "mountPath" "/var/lib/etcd") -}}
+{{- if hasPrefix (print (clean .mountPath) "/") (print $path "/") }}{{ $isOnVolume = true }}{{ end -}}
+{{- end -}}
+{{- if not $isOnVolume }}{{ fail (printf "remove -%s from extraArgs: that path is on no volume" .) }}{{ end -}}
+{{- end -}}
+{{- end -}}

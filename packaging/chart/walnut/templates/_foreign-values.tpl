@@ -41,8 +41,11 @@
 {{- /* Each row has Bitnami's setting and whether it is on, and then the same for this chart. */ -}}
 {{- $hasClientTls := eq (include "walnut.scheme" (list . "client")) "https" -}}
 {{- $nodePorts := ternary ($v.service).nodePorts dict (eq (toString ($v.service).type) "NodePort") | default dict -}}
+{{- /* Bitnami's chart enables authentication unless it is turned off. */ -}}
+{{- $rbac := $v.auth.rbac | default dict -}}
+{{- $hasPassword := and (or $rbac.rootPassword $rbac.existingSecret) (dig "create" true $rbac) -}}
 {{- range list
-  (list "auth.rbac" (or ($v.auth.rbac).create ($v.auth.rbac).enabled) "auth.rootPasswordSecretName" $v.auth.rootPasswordSecretName)
+  (list "auth.rbac" (or ($v.auth.rbac).create ($v.auth.rbac).enabled $hasPassword) "auth.rootPasswordSecretName" $v.auth.rootPasswordSecretName)
   (list "auth.tls.enabled" ($v.auth.tls).enabled "tls.client" $hasClientTls)
   (list "auth.client.secureTransport" ($v.auth.client).secureTransport "tls.client" $hasClientTls)
   (list "auth.client.enableAuthentication" ($v.auth.client).enableAuthentication "tls.client.clientCertAuth" (or $v.tls.client.clientCertAuth (include "walnut.authoritiesSecret" .)))

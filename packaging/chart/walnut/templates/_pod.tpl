@@ -11,6 +11,7 @@
 {{- $auth := .Values.auth }}
 {{- $backup := .Values.backup }}
 {{- include "walnut.checkNotForced" . }}
+{{- include "walnut.checkOnVolume" . }}
 {{- if and .Values.tls.client.clientCertAuth (not $clientSecret) (not $authorities) }}
 {{- fail "tls.client.clientCertAuth needs tls.client.secretName or tls.client.issuerRef" }}
 {{- end }}

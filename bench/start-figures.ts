@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { reference, type ServerBinary, walnut } from "../test/support/binaries.js";
 import { type Server, TestServers } from "../test/support/servers.js";
-import { childrenCpuSeconds, cpuSeconds, memoryOf } from "./process-stats.js";
+import { childrenCpuSeconds, cpuSeconds } from "./process-stats.js";
 
 /** After this time an idle server has collected the garbage of its start, and Walnut has kept its compiled code. */
 const IDLE_MS = 5_000;
@@ -15,7 +15,6 @@ export interface StartFigures {
   readonly startCpuMs: number;
   readonly startMs: number;
   readonly restartMs: number;
-  readonly idleMegabytes: number;
   readonly versionCpuMs: number;
 }
 
@@ -24,7 +23,6 @@ export const START_LABELS: readonly (readonly [label: string, figure: keyof Star
   ["start until `/health` answers, CPU ms", "startCpuMs"],
   ["start until `/health` answers, ms", "startMs"],
   ["restart after SIGKILL with 100 keys until `/health` answers, ms", "restartMs"],
-  ["resident memory of an idle member, MB", "idleMegabytes"],
   ["the command `version`, CPU ms", "versionCpuMs"],
 ];
 
@@ -43,7 +41,6 @@ export async function measureStart(binary: ServerBinary, version: readonly strin
     const first = await testServers.start(binary, memberConfig);
     const start = await untilHealthy(first, began);
     await delay(IDLE_MS);
-    const idleMegabytes = memoryOf(first.pid).residentBytes / 1e6;
     for (let i = 0; i < KEYS; i++) await first.client.put(`key/${i}`, "value");
     await first.kill();
     const killed = performance.now();
@@ -53,7 +50,6 @@ export async function measureStart(binary: ServerBinary, version: readonly strin
       startCpuMs: start.cpuMs,
       startMs: start.ms,
       restartMs: restart.ms,
-      idleMegabytes,
       versionCpuMs: cpuMsOf(version),
     };
   });

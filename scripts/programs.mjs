@@ -167,7 +167,7 @@ export const BENCHMARKS = {
   packages: program("dist/bench/packages.js", "sizes and start times of the packages"),
   page: program("dist/bench/page.js", "the live page in Chromium, with a million keys"),
   scale: program("dist/bench/scale.js", "restarts, maintenance and stalls with millions of keys"),
-  start: program("dist/bench/start.js", "start, restart and idle memory of Walnut and etcd"),
+  start: program("dist/bench/start.js", "start and restart of Walnut and etcd"),
   testing: program("dist/bench/testing.js", "start and reset of an etcd for tests"),
   tools: program("dist/bench/tools.js", "memory and time of the commands on a data directory of 6 GB"),
   usage: program("dist/bench/usage.js", "the cost of the accounting for walnut top", "20 min"),

@@ -1,6 +1,6 @@
 /**
  * Makes the manual's pictures of the page. A real Kubernetes control plane runs on three members with autopilot and a backup. One member has lost
- * its disk, and a namespace is deleted.
+ * its disk, and a namespace is deleted. The manual is part of the npm package, so reduce the pictures to 256 colours before you commit them.
  *
  *     node dist/test/page/picture.js BIN_DIR                                  `BIN_DIR` has kube-apiserver, kube-controller-manager and kubectl
  *     WALNUT_SCREENSHOTS=pictures node dist/test/page/picture.js BIN_DIR      also writes every view, light and dark, wide and narrow
@@ -32,7 +32,7 @@ const MANUAL: Readonly<Record<string, string>> = {
   sizes: "operate/open.png",
   deletion: "recover/timeline.png",
 };
-const MANUAL_HEIGHT_MAX = 1_000;
+const MANUAL_HEIGHT_MAX = 945;
 /** An expression that replaces the temporary data directory with the one that the manual's text names. */
 const USUAL_PATH = `for (const each of document.querySelectorAll("#source, .word"))
   if (each.textContent.endsWith(".etcd")) each.textContent = "/var/lib/etcd"`;

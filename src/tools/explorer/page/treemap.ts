@@ -15,7 +15,16 @@ export interface Tile {
 }
 
 /** The styles that are tried in turn until a label fits. No label is cut: an area that is too small has only its tooltip. */
-const FITS = ["", "small", "small low", "small upright", "small broken", "small broken low", "unlabelled"];
+const FITS = [
+  "",
+  "small",
+  "small tight",
+  "small tight low",
+  "small upright",
+  "small broken",
+  "small broken low",
+  "unlabelled",
+];
 const FORWARD = ["ArrowRight", "ArrowDown"];
 const BACK = ["ArrowLeft", "ArrowUp"];
 

@@ -61,13 +61,18 @@ function clientsView(answers: readonly ReportAnswer[], own: OwnConnections): Cli
   const rows = sumOfLoads(loads)
     .connections.filter((row) => !own.has(row.name) && !isHealthCheck(row))
     .slice(0, ROWS_MAX)
-    .map(({ name, user = "", load, callsPerSecond, sentBytesPerSecond, mostly }) => ({
+    .map(({ name, user = "", load, callsPerSecond, sentBytesPerSecond, mostly, watchers }) => ({
       address: escapeLine(name),
       user: escapeLine(user),
       load: load ?? 0,
       callsPerSecond,
       sentBytesPerSecond: sentBytesPerSecond ?? 0,
-      mostly: mostly === undefined ? "" : escapeLine(`${mostly.method} ${mostly.prefix.replace(/^\0$/, "(all keys)")}`),
+      mostly:
+        mostly === undefined
+          ? (watchers ?? 0) > 0
+            ? "Watch"
+            : ""
+          : escapeLine(`${mostly.method} ${mostly.prefix.replace(/^\0$/, "(all keys)")}`),
     }));
   return { seconds: PERIOD_SECONDS, rows, gaps: [...new Set(gaps)] };
 }

@@ -41,10 +41,10 @@ const ON_ONE_DIRECTORY = pathsOf(
 const RECIPES = pathsOf("start/kubernetes-store", "start/patroni", "start/apisix");
 
 /** `tutorial.compat.test.ts` runs the tutorial. The examples of the help are not run: `descriptions.test.ts` checks their flags. */
-const RUN_ELSEWHERE = pathsOf("start/tutorial", "reference/flags");
+const NOT_HERE = pathsOf("start/tutorial", "reference/flags");
 
 const manual = readdirSync(join(PROJECT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`);
-const grouped = new Set([...ON_ONE_SERVER, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RECIPES, ...RUN_ELSEWHERE]);
+const grouped = new Set([...ON_ONE_SERVER, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RECIPES, ...NOT_HERE]);
 const pages = ["README.md", ...manual].filter(
   (path) => path.endsWith(".md") && !grouped.has(path) && hasCommands(readFileSync(join(PROJECT, path), "utf8")),
 );

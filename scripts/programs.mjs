@@ -135,7 +135,11 @@ export const CAMPAIGNS = {
     "node --test --test-timeout=480000 dist/test/chart/chart.js dist/test/chart/values.js",
     "checks the Helm chart; needs scripts/install-kubernetes.sh --promtool",
   ),
-  pods: program("scripts/test-pods.sh", "runs the chart's pods under writes; needs root and npm run package", "10 min"),
+  pods: program(
+    "dist/test/chart/pods/main.js",
+    "runs the chart's pods on a real kubelet; needs root and npm run package",
+    "15 min",
+  ),
   installs: program(
     "node dist/test/package/installs/main.js",
     "installs the package with each package manager, Bun and Deno",

@@ -27,8 +27,6 @@ export interface ControlPlaneOptions {
   readonly etcdTls?: PeerTls;
   /** Also runs a scheduler, without rate limits that would hide the store. The caller stands in for the kubelets. */
   readonly hasNodes?: boolean;
-  /** More flags of the API server, without dashes. */
-  readonly apiServerFlags?: Readonly<Record<string, string>>;
 }
 
 /** What a client of the API server needs. */
@@ -83,7 +81,6 @@ export class ControlPlane {
       "service-account-signing-key-file": "accounts.key",
       "service-cluster-ip-range": "10.96.0.0/24", // only a value in objects
       profiling: false,
-      ...this.#options.apiServerFlags,
     });
     await this.until("the API server is ready", () => this.succeeds("get", "--raw", "/readyz"));
     const common = {

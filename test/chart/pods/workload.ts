@@ -3,12 +3,13 @@ import assert from "node:assert/strict";
 import { until } from "../../../src/base/testing/until.js";
 import { Client, RpcError, type ClientOptions } from "../../../src/client/index.js";
 import { SteadyLoad } from "../../cluster/backup/steady-load.js";
-import { DOMAIN } from "../stand-in/objects.js";
-import type { Site } from "./site.js";
+import { DOMAIN, type Site } from "./site.js";
 
-const PUTS_PER_SECOND = 50;
+/** Two nodes with up to five members each must fit on two cores. */
+export const PUTS_PER_SECOND = 20;
 /** Each has its own connection, so most pods get some. */
 const CLIENTS = 5;
+const CLIENT_PORT = 2379;
 /** For all that takes a few restarts or updates of volumes. */
 export const PATIENCE = { withinMs: 300_000, everyMs: 250 };
 
@@ -18,32 +19,46 @@ export type Access = Pick<ClientOptions, "tls" | "user" | "token">;
 /** A member's ID by its name. */
 export type Ids = Readonly<Record<string, bigint>>;
 
+/** The names of the members that have another ID than before. */
+export const withNewId = (before: Ids, after: Ids): string[] =>
+  Object.keys(after)
+    .filter((name) => after[name] !== before[name])
+    .sort();
+
 export class Workload {
   readonly #site: Site;
   readonly #name: string;
+  readonly #port: number;
   #access: Access;
   #writers: readonly Client[];
   readonly #load: SteadyLoad;
 
-  /** Begins at once. @param name of the service and the StatefulSet */
-  constructor(site: Site, name: string, access: Access) {
+  /** Begins at once. @param name of the service and the StatefulSet @param port of the service */
+  constructor(site: Site, name: string, access: Access, port = CLIENT_PORT) {
     this.#site = site;
     this.#name = name;
+    this.#port = port;
     this.#access = access;
     this.#writers = this.#connectWriters();
     this.#load = new SteadyLoad("load/", PUTS_PER_SECOND, () => this.#writers);
   }
 
+  /** Writes nothing until `reconnect`. */
+  pause(): void {
+    for (const writer of this.#writers) writer.close();
+    this.#writers = [];
+  }
+
   /** Goes on with other credentials, as an application does that restarts. */
   reconnect(access: Access): void {
-    for (const writer of this.#writers) writer.close();
+    this.pause();
     this.#access = access;
     this.#writers = this.#connectWriters();
   }
 
   /** The caller closes it. */
-  connect(host: string, access = this.#access): Client {
-    const endpoints = [`${host}:2379`];
+  connect(host: string, access = this.#access, port = CLIENT_PORT): Client {
+    const endpoints = [`${host}:${port}`];
     return new Client({ endpoints, dialTimeoutMs: 2_000, callTimeoutMs: 10_000, proxyVariables: {}, ...access });
   }
 
@@ -66,7 +81,7 @@ export class Workload {
     const settled = acknowledged.length;
     await until(() => acknowledged.length >= settled + PUTS_PER_SECOND, "puts are acknowledged", PATIENCE);
     await this.#checkMembers(voters);
-    assert.deepEqual(this.#site.troubles, []);
+    assert.deepEqual([...this.#site.pods.failures], []);
     const times = [began, ...acknowledged.slice(before).map(({ at }) => at)];
     const pauseMs = times.reduce((longest, at, index) => Math.max(longest, at - (times[index - 1] ?? at)), 0);
     console.log(
@@ -76,13 +91,8 @@ export class Workload {
     return ids;
   }
 
-  stop(): void {
-    this.#load.stop();
-    for (const writer of this.#writers) writer.close();
-  }
-
   #connectWriters(): Client[] {
-    return Array.from({ length: CLIENTS }, () => this.connect(`${this.#name}.${DOMAIN}`));
+    return Array.from({ length: CLIENTS }, () => this.connect(`${this.#name}.${DOMAIN}`, this.#access, this.#port));
   }
 
   async #untilVoters(count: number): Promise<Ids> {
@@ -110,9 +120,7 @@ export class Workload {
     const hashes = new Set<number>();
     for (let ordinal = 0; ordinal < count; ordinal++) {
       // By its address, which the DNS may not know yet.
-      const { address } = this.#site.objects
-        .backendsOf(`${this.#name}-headless`)
-        .find(({ hostname }) => hostname === `${this.#name}-${ordinal}`)!;
+      const address = this.#site.pods.current.get(`${this.#name}-${ordinal}`)!.status.podIP!;
       const { tls } = this.#access;
       const client = this.connect(address, {
         ...this.#access,
@@ -121,7 +129,7 @@ export class Workload {
       const due = new Set(this.#load.acknowledged);
       const lost = (await this.#load.missingIn(client)).filter((put) => due.has(put));
       assert.equal(lost.length, 0, `${this.hostOf(ordinal)} has lost ${lost.length} puts, the first ${lost[0]?.key}`);
-      hashes.add((await client.hashKv(`${address}:2379`, revision)).hash);
+      hashes.add((await client.hashKv(`${address}:${CLIENT_PORT}`, revision)).hash);
       client.close();
     }
     assert.equal(hashes.size, 1, "all members have the same hash");

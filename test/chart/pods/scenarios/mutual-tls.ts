@@ -1,19 +1,14 @@
 /** Runs the commands of the manual's section on mutual TLS, on a release that begins without TLS. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { until } from "../../../src/base/testing/until.js";
-import { PutRequest } from "../../../src/client/index.js";
-import { PROJECT } from "../../support/binaries.js";
-import { DOMAIN } from "../stand-in/objects.js";
-import { commandsOf, NEXT_TAG, REPOSITORY, type Site } from "./site.js";
-import { PATIENCE, Workload, type Access } from "./workload.js";
+import { until } from "../../../../src/base/testing/until.js";
+import { PutRequest } from "../../../../src/client/index.js";
+import { issueForShop } from "../certificates.js";
+import { manual, Section } from "../manual.js";
+import { ROOT } from "../secured-values.js";
+import { DOMAIN, NEXT_TAG, REPOSITORY, ROLLOUT, UNINSTALL, type Site } from "../site.js";
+import { PATIENCE, Workload, type Access } from "../workload.js";
 
-const PAGE = "docs/operate/kubernetes.md";
-const ROOT = { name: "root", password: "open-sesame" };
-const ROLLOUT = "kubectl rollout status statefulset/walnut --timeout=3m";
 const INSTALL = `helm install walnut packaging/chart/walnut --set image.repository=${REPOSITORY},auth.rootPasswordSecretName=password`;
-const UNINSTALL = "helm uninstall walnut --cascade=foreground --wait";
 
 export async function mutualTls(site: Site): Promise<void> {
   await site.shell(`kubectl create secret generic password --from-literal=password=${ROOT.password}`);
@@ -27,7 +22,7 @@ export async function mutualTls(site: Site): Promise<void> {
   assert.deepEqual(secured, founders);
   const members = await site.shell("kubectl exec walnut-0 -- walnut member list");
   assert.equal(members.match(/https:\S+:2380/g)?.length, 3, members);
-  const first = await issue(site);
+  const first = await issueForShop(site);
   await put(load, { tls: first }, "/shop/a");
   await assert.rejects(put(load, { tls: first }, "/other/a"), /permission denied/);
   await assert.rejects(put(load, { tls: { ca: first.ca }, user: ROOT }, "/shop/a"), { reason: /certificate required/ });
@@ -49,7 +44,7 @@ export async function mutualTls(site: Site): Promise<void> {
       `helm upgrade walnut packaging/chart/walnut --reuse-values --set image.tag=${NEXT_TAG}\n${ROLLOUT}\nhelm rollback walnut 2\n${ROLLOUT}`,
     ),
   );
-  const second = await issue(site);
+  const second = await issueForShop(site);
   await assert.rejects(put(load, { tls: { ...first, ca: second.ca } }, "/shop/a"), { name: "UnreachableError" });
 
   const repaired = await load.step("delete one volume", 3, () =>
@@ -69,38 +64,18 @@ export async function mutualTls(site: Site): Promise<void> {
     );
     await renew(site, load);
   });
-  load.stop();
-  await site.shell(`${UNINSTALL}\nkubectl delete pvc --selector=app.kubernetes.io/instance=walnut`);
-}
-
-function manual(heading: string): string {
-  const sections = readFileSync(join(PROJECT, PAGE), "utf8").split(/^#+ /m);
-  return commandsOf(
-    sections.find((section) => section.startsWith(`${heading}\n`))!,
-    PAGE,
-  );
-}
-
-/** Issues the Secret of the application `shop`, and returns its files. */
-async function issue(site: Site): Promise<Record<"ca" | "cert" | "key", Buffer>> {
-  await site.shell(manual("Give an application its certificate"));
-  const data = JSON.parse(await site.shell("kubectl get secret shop-etcd -o jsonpath={.data}")) as Record<
-    string,
-    string
-  >;
-  const file = (name: string): Buffer => Buffer.from(data[name]!, "base64");
-  return { ca: file("ca.crt"), cert: file("tls.crt"), key: file("tls.key") };
 }
 
 /** Gives the load a new certificate. It still logs in as root, because only root may ask for the members' hashes. */
 async function renew(site: Site, load: Workload): Promise<void> {
-  load.reconnect({ tls: await issue(site), user: ROOT });
+  load.reconnect({ tls: await issueForShop(site), user: ROOT });
 }
 
 async function untilDoctorSays(site: Site, expected: RegExp): Promise<void> {
+  const doctor = new Section("Replace the authorities").inline("walnut doctor");
   let report = "";
   const says = async (): Promise<boolean> => {
-    report = await site.shell("kubectl exec walnut-0 -- walnut doctor 2>&1 || true"); // a finding sets the exit code
+    report = await site.shell(`${doctor} 2>&1 || true`); // a finding sets the exit code
     return expected.test(report);
   };
   await until(says, () => `doctor says ${expected}; last seen: ${report}`, { ...PATIENCE, everyMs: 3_000 });

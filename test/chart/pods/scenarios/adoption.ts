@@ -1,31 +1,32 @@
-/** Runs the commands of docs/operate/from-bitnami.md on three members of real etcd with authentication: there, and back. */
+/** Runs the manual's commands for a move from Bitnami's chart on three members of real etcd with authentication: there, and back. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { chown, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { AuthDefinition, prefixRange, PutRequest, RangeRequest } from "../../../src/client/index.js";
-import { PROJECT, reference } from "../../support/binaries.js";
-import { DOMAIN } from "../stand-in/objects.js";
-import { commandsOf, type Site } from "./site.js";
-import { Workload, type Access } from "./workload.js";
+import { AuthDefinition, prefixRange, PutRequest, RangeRequest } from "../../../../src/client/index.js";
+import { PROJECT, reference } from "../../../support/binaries.js";
+import { writeEtcdImage } from "../etcd-image.js";
+import { manual, Section } from "../manual.js";
+import { DEPENDENCY_PAGE, writeParent } from "../parent-chart.js";
+import { DOMAIN, IMAGES, type Site } from "../site.js";
+import { Workload, type Access } from "../workload.js";
 
 const PAGE = "docs/operate/from-bitnami.md";
+const ETCD_CHART = join(PROJECT, "test/chart/pods/etcd-chart");
 const ROOT = { name: "root", password: "root-of-etcd" };
 const USER = { name: "shop", password: "password-of-shop" };
 const BITNAMI_USER = 1001;
-const ROLLOUT = "kubectl rollout status statefulset/etcd --timeout=5m";
+const ROLLOUT = "kubectl rollout status statefulset/etcd";
 
 export async function adoption(site: Site): Promise<void> {
-  const page = readFileSync(join(PROJECT, PAGE), "utf8");
-  const [there, back] = page.split("## Go back").map((section) => commandsOf(section, PAGE));
-  writeFileSync(join(site.home, "walnut.yaml"), /^( *)```yaml\n([^]*?)^\1```/m.exec(page)![2]!);
-  await installEtcd(site);
+  const [there, back] = [manual("Move to Walnut", PAGE), manual("Go back", PAGE)];
+  site.write("walnut.yaml", new Section("Move to Walnut", PAGE).values);
+  await installEtcd(site, ETCD_CHART);
   const load = new Workload(site, "etcd", { user: ROOT });
   const founders = await load.step(`write to ${reference().name}`, 3, () => addScriptFiles(site));
   const token = await tokenFrom(load);
 
-  assert.deepEqual(await load.step("move to Walnut", 3, () => runWithSameHash(site, there!)), founders);
+  assert.deepEqual(await load.step("move to Walnut", 3, () => runWithSameHash(site, there)), founders);
   assertAllRun(site, "walnut");
   assert.equal(await site.shell("kubectl get networkpolicies -o jsonpath={.items[*].metadata.name}"), "etcd-peers");
   await assertRights(load, { user: USER });
@@ -37,18 +38,44 @@ export async function adoption(site: Site): Promise<void> {
   );
   assert.notEqual(repaired["etcd-1"], founders["etcd-1"]);
 
-  assert.deepEqual(await load.step("go back to etcd", 3, () => runWithSameHash(site, back!)), repaired);
+  assert.deepEqual(await load.step("go back to etcd", 3, () => runWithSameHash(site, back)), repaired);
   assertAllRun(site, "etcd");
   await assertRights(load, { user: USER });
-  load.stop();
-  await site.shell("helm uninstall etcd --cascade=foreground --wait");
 }
 
-async function installEtcd(site: Site): Promise<void> {
+/** The same for a dependency, with the recipe for APISIX. The parent chart is empty. */
+export async function adoptionAsDependency(site: Site): Promise<void> {
+  writeParent(site, "- { name: etcd, version: 0.0.0 }");
+  await site.shell(`cp -r ${ETCD_CHART} parent/charts/etcd`);
+  await installEtcd(site, "parent");
+  const load = new Workload(site, "etcd", { user: ROOT });
+  const founders = await load.step(`write to ${reference().name}`, 3, () => addScriptFiles(site));
+
+  // The chart of the tests works only in a release with the name `etcd`.
+  const rename = (text: string): string => text.replaceAll(/\bshop(-etcd)?\b/g, "etcd");
+  const recipe = new Section("APISIX", DEPENDENCY_PAGE);
+  const auth = "auth: { rootPasswordSecretName: walnut-root, jwt: { secretName: walnut-jwt } }";
+  const [copyTokenKey] = /^kubectl get secret etcd-jwt-token .*\n.*/m.exec(manual("Move to Walnut", PAGE))!;
+  const commands = [...recipe.blocks, copyTokenKey, manual("Replace the dependency", DEPENDENCY_PAGE)].map(rename);
+  writeParent(site);
+  site.write("walnut.yaml", `${rename(recipe.values)}  ${auth}\n`);
+  assert.deepEqual(await load.step("replace the dependency", 3, () => site.shell(...commands)), founders);
+  assertAllRun(site, "walnut");
+  await assertRights(load, { user: USER });
+
+  assert.deepEqual(
+    await load.step("go back to etcd", 3, () => runWithSameHash(site, manual("Go back", PAGE))),
+    founders,
+  );
+  assertAllRun(site, "etcd");
+}
+
+/** @param chart `ETCD_CHART`, or a parent of it */
+async function installEtcd(site: Site, chart: string): Promise<void> {
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const values = { rootPassword: ROOT.password, tokenKey: privateKey.export({ type: "pkcs1", format: "pem" }) };
-  writeFileSync(join(site.home, "etcd.json"), JSON.stringify(values));
-  symlinkSync(join(PROJECT, "test/chart/pods/etcd-chart"), join(site.home, "etcd-chart"));
+  site.write("etcd.json", chart === ETCD_CHART ? values : { etcd: values });
+  await site.shell(`${IMAGES} import ${writeEtcdImage(site.home)}`);
   const etcdctl = [
     `user add root:${ROOT.password}`,
     "user grant-role root root",
@@ -60,15 +87,16 @@ async function installEtcd(site: Site): Promise<void> {
   ].map((command) => `kubectl exec etcd-0 -- etcdctl ${command}`);
   // As Helm 3, with which most such releases were installed.
   await site.shell(
-    ["helm install etcd ./etcd-chart --values etcd.json --server-side=false", ROLLOUT, ...etcdctl].join("\n"),
+    [`helm install etcd ${chart} --values etcd.json --server-side=false`, ROLLOUT, ...etcdctl].join("\n"),
   );
 }
 
 /** What Bitnami's scripts leave on a volume beside etcd's own files. */
 async function addScriptFiles(site: Site): Promise<void> {
   for (const ordinal of [0, 1, 2]) {
+    const folder = await site.folderOf(`data-etcd-${ordinal}`);
     for (const file of ["data/member_id", "data/new_member_envs", "member_removal.log"]) {
-      const path = join(site.objects.folderOf(`data-etcd-${ordinal}`)!, file);
+      const path = join(folder, file);
       await writeFile(path, "\n");
       await chown(path, BITNAMI_USER, BITNAMI_USER);
     }
@@ -84,7 +112,7 @@ async function runWithSameHash(site: Site, commands: string): Promise<void> {
 }
 
 function assertAllRun(site: Site, container: string): void {
-  const running = [0, 1, 2].map((ordinal) => site.objects.pods.get(`etcd-${ordinal}`)!.spec.containers[0]!.name);
+  const running = site.firstPods("etcd").map(({ spec }) => spec.containers[0]!.name);
   assert.deepEqual(running, [container, container, container]);
 }
 

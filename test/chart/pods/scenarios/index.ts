@@ -1,0 +1,33 @@
+/** The scenarios by their names. The longest come first, so that parallel jobs end at about the same time. */
+import type { Site } from "../site.js";
+import { adoption, adoptionAsDependency } from "./adoption.js";
+import { commands } from "./commands.js";
+import { fromBackup } from "./from-backup.js";
+import { mutualTls } from "./mutual-tls.js";
+import { operations } from "./operations.js";
+import { staticPod } from "./static-pod.js";
+import { upgrade, upgradeWithAlias, upgradeWithTls } from "./upgrade.js";
+import { values } from "./values.js";
+
+export interface Scenario {
+  readonly run: (site: Site) => Promise<void>;
+  /** What must be prepared before the node starts: the last release, or real etcd in the static pod. */
+  readonly needs?: "release" | "etcd-as-store";
+}
+
+export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map<string, Scenario>([
+  ["mutual-tls", { run: mutualTls }],
+  ["operations", { run: operations }],
+  ["static-pod", { run: staticPod, needs: "etcd-as-store" }],
+  ["adoption", { run: adoption }],
+  ["dependency", { run: adoptionAsDependency }],
+  ["upgrade-tls", { run: upgradeWithTls, needs: "release" }],
+  ["upgrade", { run: upgrade, needs: "release" }],
+  ["commands", { run: (site) => commands(site, "open") }],
+  ["commands-password", { run: (site) => commands(site, "password") }],
+  ["commands-tls", { run: (site) => commands(site, "tls") }],
+  ["commands-mutual-tls", { run: (site) => commands(site, "mutual-tls") }],
+  ["from-backup", { run: fromBackup }],
+  ["upgrade-alias", { run: upgradeWithAlias, needs: "release" }],
+  ["values", { run: values }],
+]);

@@ -10,7 +10,9 @@ import { Etcd } from "../../src/client/index.js";
 import type { Top } from "../../src/tools/top/index.js";
 import { CHEAP_PASSWORDS } from "../support/auth.js";
 import { walnut } from "../support/binaries.js";
+import { Cluster } from "../support/cluster.js";
 import { TestServers } from "../support/servers.js";
+import { run } from "../support/tools.js";
 
 const COMMAND = join(import.meta.dirname, "../../package/walnut.cjs");
 const HOSTILE = "/\x1b[2J\u202e界/x/";
@@ -72,6 +74,30 @@ test("top has the user who lists first, needs root, and the request log has no s
   assert.ok(puts.some(({ key }) => key === `${HOSTILE}key`));
 });
 
+test("top names the members that it leaves out, and --cluster asks them, also without a quorum", async (t) => {
+  const cluster = await Cluster.start(TestServers.for(t), [walnut(), walnut()]);
+  const [first, second] = [cluster.members[0]!, cluster.members[1]!];
+  await second.client.put("/other/member/key", "v");
+  const textOf = (top: Top): string =>
+    screenOf(top, 200, 100)
+      .map(({ text }) => text)
+      .join("\n");
+
+  const one = topOf(first.address);
+  assert.equal(one.leftOut?.length, 1);
+  assert.match(textOf(one), new RegExp(`The clients of ${one.leftOut[0]} are left out. Add --cluster`));
+  assert.doesNotMatch(textOf(one), /all clients|\/other\/member\//);
+  for (const all of [topOf(first.address, "--cluster"), topOf(`${first.address},${second.address}`)]) {
+    assert.deepEqual([all.endpoints.length, all.leftOut, all.notes], [2, [], []]);
+    assert.match(textOf(all), /all clients.*\/other\/member\//s);
+  }
+
+  await second.kill();
+  const { code, stdout } = await run(process.execPath, [COMMAND, "top", `--endpoints=${first.address}`, "--cluster"]);
+  assert.equal(code, 2);
+  assert.match(stdout, new RegExp(`1 of 2 endpoints\nhttp://${second.address}: .*\nsubtotal `, "s"));
+});
+
 test("a request log that nobody reads blocks no request, and counts what it drops", async (t) => {
   const testServers = TestServers.for(t);
   const pipe = join(testServers.folder, "pipe");
@@ -88,5 +114,6 @@ test("a request log that nobody reads blocks no request, and counts what it drop
   await until(() => /"dropped":\d+}\n/.test(text), "the log reports what it has dropped");
   const lines = linesOf(text);
   const dropped = lines.reduce((sum, line) => sum + Number(line["dropped"] ?? 0), 0);
-  assert.equal(dropped + lines.filter((line) => line["key"] === String(key)).length, 10_000);
+  const logged = lines.filter((line) => line["key"] === String(key) || line["method"] === "MemberList");
+  assert.equal(dropped + logged.length, 10_000 + 1); // top has read the member list
 });

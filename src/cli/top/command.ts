@@ -12,7 +12,8 @@ const EXIT_FAILED = 1;
 export function registerTop(program: Command, { exit }: OfflineContext): void {
   const command = addCommand(program, "top")
     .option("--endpoints <urls>", "comma-separated URLs of the members to ask (default 127.0.0.1:2379)")
-    .option("--seconds <number>", "the period of the rates", parseSeconds, 2)
+    .option("--cluster", "also ask all other members; each member counts only its own clients", false)
+    .option("--seconds <number>", "number of seconds over which the rates are averaged, 1 to 60", parseSeconds, 2)
     .option("--json", "print one JSON object, and exit", false);
   addClientFlags(command).action(async (flags: TopFlags) => {
     exit(await withClientErrors(EXIT_FAILED, async () => (await import("./run.js")).runTop(flags)));

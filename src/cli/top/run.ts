@@ -11,6 +11,7 @@ import { takeTerminal } from "./terminal.js";
 /** The values of the flags. The parser adds those for the connection. */
 export interface TopFlags {
   readonly endpoints?: string;
+  readonly cluster: boolean;
   readonly seconds: number;
   readonly json: boolean;
 }
@@ -23,7 +24,7 @@ const EXIT_INCOMPLETE = 2;
 /** Returns the exit code. @throws CommandFailure if no endpoint answers at first; LoginError */
 export async function runTop(flags: TopFlags): Promise<number> {
   const { client } = await globalsOf({ ...flags });
-  const reader = new TopReader(client, flags.seconds);
+  const reader = new TopReader(client, flags.seconds, flags.cluster);
   try {
     let top = await reader.read();
     if (top.endpoints.every(({ source }) => source === null)) {
@@ -37,7 +38,8 @@ export async function runTop(flags: TopFlags): Promise<number> {
     }
     if (flags.json) print(JSON.stringify(top));
     else print(...screenOf(top, PRINTED.width, PRINTED.height).map(({ text }) => text));
-    return top.endpoints.some(({ source }) => source === null) ? EXIT_INCOMPLETE : 0;
+    const lacksMembers = flags.cluster && top.leftOut?.length !== 0;
+    return lacksMembers || top.endpoints.some(({ source }) => source === null) ? EXIT_INCOMPLETE : 0;
   } finally {
     reader.close();
   }

@@ -50,10 +50,11 @@ export function screenOf(top: Top, width: number, height: number): Line[] {
     { text: row(TITLES[name], titles, top[name].some(({ mostly }) => mostly) ? "MOSTLY" : ""), isHeading: true },
     ...top[name].map((each) => ({ text: row(nameOf(name, each), cellsOf(each), mostlyOf(each)) })),
   ]);
+  const isComplete = top.leftOut?.length === 0 && top.endpoints.every(({ source }) => source !== null);
   const head: Line[] = [
     ...headOf(top).flatMap((text) => wrapped(escapeLine(text), width)),
     { text: row("", titles, ""), isHeading: true },
-    { text: row("all clients", cellsOf(top.total), "") },
+    { text: row(isComplete ? "all clients" : "subtotal", cellsOf(top.total), "") },
   ];
   const sections = shortened(top.slowest.length > 0 ? [...tables, slowestOf(top)] : tables, height - head.length);
   return [...head, ...sections].map((line) => ({ ...line, text: fitted(line.text, width).trimEnd() }));

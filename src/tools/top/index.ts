@@ -7,6 +7,7 @@ import { reasonOf, timeout } from "../cluster-doctor/gather/endpoint-probe.js";
 import { logIn } from "../cluster-doctor/gather/log-in.js";
 import { type Counters, countersOf, loadOfCounters } from "./etcd-metrics.js";
 import { readReport } from "./member-report.js";
+import { type Coverage, findCoverage } from "./members.js";
 import { type Load, loadOfReport, sumOfLoads } from "./rates.js";
 import { WatchedWrites } from "./watched-writes.js";
 
@@ -25,6 +26,8 @@ export interface Top extends Load {
   readonly time: string;
   readonly seconds: number;
   readonly endpoints: readonly EndpointState[];
+  /** The names of the members that were not asked; null if the member list cannot be read. */
+  readonly leftOut: Coverage["leftOut"];
   /** What is missing, in sentences. */
   readonly notes: readonly string[];
 }
@@ -41,14 +44,18 @@ const MISSING_IN_ETCD =
 export class TopReader {
   readonly #options: ClientOptions;
   readonly #seconds: number;
+  readonly #wholeCluster: boolean;
+  /** Found once, because the calls for it count as load. */
+  #coverage: Coverage | undefined;
   /** With the token of the newest login. */
   #loggedIn: ClientOptions | undefined;
   /** By endpoint, the oldest first. */
   readonly #counters = new Map<string, Counters[]>();
   #writes: WatchedWrites | undefined;
 
-  /** @param seconds the period of the rates, 1 to 60 */
-  constructor(options: ClientOptions, seconds: number) {
+  /** @param seconds the period of the rates, 1 to 60 @param wholeCluster whether to ask the other members, too */
+  constructor(options: ClientOptions, seconds: number, wholeCluster: boolean) {
+    this.#wholeCluster = wholeCluster;
     this.#options = options;
     this.#seconds = seconds;
   }
@@ -56,7 +63,8 @@ export class TopReader {
   /** The rates of etcd are zero until the second call. @throws LoginError for a wrong name or password */
   async read(): Promise<Top> {
     const options = (this.#loggedIn ??= (await logIn(this.#options)).options);
-    const readings = await Promise.all([...new Set(options.endpoints)].map((each) => this.#readAt(each, options)));
+    const coverage = (this.#coverage ??= await findCoverage(options, this.#wholeCluster));
+    const readings = await Promise.all(coverage.endpoints.map((each) => this.#readAt(each, options)));
     // A member may be named twice, by different addresses.
     const distinct = readings.filter(
       ({ page }, i) =>
@@ -73,7 +81,9 @@ export class TopReader {
       time: new Date(wallNow()).toISOString(),
       seconds: this.#seconds,
       endpoints: readings.map(({ endpoint, source, problem }) => ({ endpoint, source, problem })),
+      leftOut: coverage.leftOut,
       notes: [
+        ...coverage.notes,
         ...(hasEtcd ? [MISSING_IN_ETCD] : []),
         ...(this.#writes?.problem === undefined ? [] : [`The watch has ended: ${this.#writes.problem}`]),
         ...distinct.flatMap(({ page }) =>

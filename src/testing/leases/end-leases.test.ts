@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { Etcd3 } from "../../client/etcd3/index.js";
 import { Etcd } from "../../client/index.js";
@@ -80,6 +81,22 @@ test("expireLease ends the one lease that an object, an ID or a key names", asyn
     await assert.rejects(etcd.expireLease(held), RangeError);
   }
   assert.equal(bystander.signal.aborted, false);
+});
+
+test("expireLease ends the current lease of a registration, which then puts its key back", async () => {
+  await using etcd = await startEtcd();
+  const app = etcd.client.namespace("app/");
+  const registration = await app.register("web", "10.0.0.1");
+  for (let round = 0; round < 2; round++) {
+    const before = registration.leaseId;
+    const events = [once(registration, "lost"), once(registration, "restored")];
+    await etcd.expireLease(registration);
+    await Promise.all(events);
+    assert.notEqual(registration.leaseId, before);
+    assert.equal(await app.get("web"), "10.0.0.1");
+  }
+  await registration.release();
+  await assert.rejects(etcd.expireLease(registration), /may have ended already/);
 });
 
 test("expireLease says what it cannot find", async () => {

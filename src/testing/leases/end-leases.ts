@@ -1,7 +1,7 @@
 /** Ends leases on a test's order. */
 import { leaseText } from "../../base/lease-text.js";
 import { utf8FromText } from "../../base/text.js";
-import type { Leadership, Lease, Lock } from "../../client/index.js";
+import type { Leadership, Lease, Lock, Registration } from "../../client/index.js";
 import { type Member, RequestError } from "../../server/member/index.js";
 import { unknownOption } from "../option-names.js";
 import { leaderOf, untilCaughtUp, untilIdle } from "../time/settle.js";
@@ -15,6 +15,7 @@ export type LeaseTarget =
   | Lease
   | Lock
   | Leadership<never>
+  | Registration<never>
   | bigint
   | string
   | { readonly key: string | Uint8Array }
@@ -29,7 +30,7 @@ export interface LeaseServers {
 
 type Control = Member["leases"]["control"];
 
-const FORMS = "give a lease, a lock, a leadership, the ID of a lease, { key } or { holderOf }";
+const FORMS = "give a lease, a lock, a leadership, a registration, the ID of a lease, { key } or { holderOf }";
 
 /** Tells the holders first, as their own timers would: nobody else gets a lock while its holder still relies on it. */
 export async function endLeases(servers: LeaseServers, ids: readonly bigint[]): Promise<void> {
@@ -67,6 +68,7 @@ async function find(control: Control, target: unknown): Promise<{ readonly id: b
   if (target instanceof Promise) throw new TypeError("expireLease: found a promise; await it first");
   const { id, condition, key, holderOf } = target as Partial<Lease & Lock & Record<"key" | "holderOf", unknown>>;
   if (typeof id === "bigint") return find(control, id);
+  if ("isRegistered" in target) return find(control, (target as Registration<never>).leaseId);
   if (condition !== undefined) {
     return { id: control.leaseOfKey(condition.key), missing: "this lock or leadership is no longer held" };
   }

@@ -85,6 +85,11 @@ export class Registration<Input> extends EventEmitter<RegistrationEvents> {
     return this.#error === undefined && !this.#ended.signal.aborted;
   }
 
+  /** The ID of the key's newest lease. It changes when the key is put back after the loss of a lease. */
+  get leaseId(): bigint {
+    return this.#lease!.id;
+  }
+
   /** The last reason why the key is not back; undefined while it is registered. */
   get error(): Error | undefined {
     return this.#error;

@@ -5,7 +5,6 @@
  * Modules are loaded only when a command needs them. So commands start fast, and `wal verify` of any log takes less than 100 MB of memory. In the
  * package, `start/launcher.ts` runs first.
  */
-import { basename } from "node:path";
 import { withoutPasswords } from "./given-passwords.js";
 import { escapeLines } from "../base/control-characters.js";
 import { describeFailure } from "../base/errors.js";
@@ -23,6 +22,7 @@ import { endFirstProcessOnSignals } from "./first-process.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
 import { isOfflineCommand } from "./offline/is-offline-command.js";
 import { endOnOutputFailure, writeOutput } from "./output.js";
+import { standsInFor } from "./program-name.js";
 import { hasRawBytes, rawArguments } from "./raw-text.js";
 import { ArgumentError, parseArguments } from "./server/arguments.js";
 import { EXIT_BUG, exitCodeOfFailedStart } from "./server/exit-codes.js";
@@ -57,7 +57,7 @@ async function main(args: readonly string[]): Promise<void> {
   } else if (unknownCommand(args) !== undefined) {
     process.stderr.write(withoutPasswords(describeUnknown(unknownCommand(args)!)));
     process.exitCode = 1;
-  } else if (hasNameOfClient()) {
+  } else if (standsInFor() === "client") {
     await answerWithoutCommand(args);
   } else {
     const commandLine = parseArguments(args);
@@ -69,11 +69,6 @@ async function main(args: readonly string[]): Promise<void> {
     const { runServer } = await import("./server/run.js");
     await runServer(commandLine);
   }
-}
-
-/** Whether the program was started through a link such as `etcdctl`. The executable has that name in `argv0`, a script after Node's. */
-function hasNameOfClient(): boolean {
-  return [process.argv0, process.argv[1] ?? ""].some((path) => /^etcd(ctl|utl)/.test(basename(path)));
 }
 
 /** What etcdctl and etcdutl do without a command. */
@@ -104,10 +99,13 @@ function rejectRawBytes(args: readonly string[]): void {
     throw new ArgumentError("FLAG_INVALID", `"${bad}" is not UTF-8: rename the file or the folder`);
 }
 
-/** The command `help`, with or without the name of a command. */
+/** The command `help`, with or without the name of a command or a page. */
 async function help(topic: readonly string[]): Promise<void> {
   const [first] = topic;
-  if (isOfflineCommand(first)) {
+  const { helpPage, isHelpTopic } = await import("./help/pages.js");
+  if (first !== undefined && isHelpTopic(first)) {
+    writeOutput(helpPage(first, process.stdout.columns));
+  } else if (isOfflineCommand(first)) {
     const { runOfflineCommand } = await import("./offline/program.js");
     process.exitCode = await runOfflineCommand([...topic, "--help"]);
   } else if (first !== undefined && resolveCommand(first) !== undefined) {
@@ -130,9 +128,11 @@ function isPlainVersion(args: readonly string[]): boolean {
   );
 }
 
+/** Scripts search the help for the server's flags, and etcd's users expect them there. */
 async function printHelp(): Promise<void> {
-  const { serverHelp } = await import("./server/help.js");
-  writeOutput(serverHelp(process.stdout.columns));
+  const { helpPage } = await import("./help/pages.js");
+  const isShort = process.stdout.isTTY && standsInFor() !== "server";
+  writeOutput(helpPage(isShort ? "overview" : "all", process.stdout.columns));
 }
 
 // Node exits with success when no timer or I/O is left, even if a promise is still pending. That must not look like success.

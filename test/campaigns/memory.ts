@@ -121,7 +121,7 @@ async function measureMember(dataDir: string): Promise<Measured> {
   const url = `http://127.0.0.1:${await freePort()}`;
   const flags = ["--data-dir", dataDir, "--listen-client-urls", url, "--advertise-client-urls", url];
   const pidFile = join(dataDir, "..", "pid");
-  const words = [...walnut().command, ...flags].map((word) => `'${word}'`);
+  const words = [...walnut().command, ...flags, "--log-level=info"].map((word) => `'${word}'`);
   // A shell stays in between, because `script` stops when its own child is paused.
   const command = `${words.join(" ")} & echo $! > '${pidFile}'; wait`;
   const child = spawn("script", ["-qefc", command, "/dev/null"], { stdio: ["ignore", "pipe", "inherit"] });

@@ -1,7 +1,7 @@
 /** The `walnut` command as a server, in a process: its output, signals and errors. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync, symlinkSync } from "node:fs";
 import { createServer, connect, type AddressInfo } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -235,15 +235,15 @@ test("--emulate applies beside a configuration file with units, and a carriage r
   assert.match(await (await fetch(`http://${server.address}/version`)).text(), /"etcdserver":"3\.5\./);
 });
 
-/** Starts a member on a terminal, and stops it when a line shows that it serves. */
-async function onTerminal(words: readonly string[], served: string): Promise<string> {
+/** Runs a command on a terminal. A member is stopped when a line shows that it serves. */
+async function onTerminal(words: readonly string[], served?: string): Promise<string> {
   const line = `echo PID=$$; exec ${words.map((word) => `'${word}'`).join(" ")}`;
   const terminal = spawn("script", ["-qefc", line, "/dev/null"], { stdio: ["ignore", "pipe", "inherit"] });
   let shown = "";
   let isStopped = false;
   terminal.stdout.on("data", (chunk: Buffer) => {
     shown += chunk.toString();
-    if (isStopped || !shown.includes(served)) return;
+    if (isStopped || served === undefined || !shown.includes(served)) return;
     isStopped = true;
     process.kill(Number(/PID=(\d+)/.exec(shown)![1]), "SIGTERM");
   });
@@ -270,6 +270,32 @@ test(
       const log = await onTerminal([...words, `--log-outputs=${output}`], "Walnut serves etcd's API at");
       assertIsJsonLog(log.trimEnd().split("\r\n").slice(1));
     }
+  },
+);
+
+test(
+  "on a terminal, walnut has a short help and a log of text; under the name etcd it lists the flags and logs JSON",
+  { skip: skipWithout("script", "bsdutils") },
+  async (t) => {
+    const testServers = TestServers.for(t);
+    const flags = seatFlags(await testServers.memberConfig());
+    const own = walnut().command;
+    const link = join(testServers.folder, "etcd");
+    symlinkSync(own.at(-1)!, link);
+    const asEtcd = own.with(-1, link);
+
+    const shown = await onTerminal([...own, ...flags], "Stop it with Ctrl-C");
+    assert.match(shown, /^\d\d:\d\d:\d\d INFO {2}starting an etcd server .* name=/m);
+    assert.doesNotMatch(shown, /"level"|MsgVote|cluster version/);
+    assert.ok(shown.split("Walnut serves")[0]!.match(/ INFO /g)!.length <= 6, shown);
+    for (const words of [asEtcd, [...own, "--log-format=json"]])
+      assert.match(await onTerminal([...words, ...flags], "Stop it with Ctrl-C"), /"msg":"kvstore restored"/);
+
+    const help = await onTerminal([...own, "--help"]);
+    assert.match(help, /walnut help server/);
+    assert.doesNotMatch(help, /--listen-client-urls/);
+    assert.match(await onTerminal([...own, "help", "server"]), /--listen-client-urls/);
+    assert.match(await onTerminal([...asEtcd, "--help"]), /--listen-client-urls/);
   },
 );
 

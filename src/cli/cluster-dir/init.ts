@@ -74,7 +74,7 @@ const MEMBERS_HEADING = `# One line for each member: NAME=HOST, or NAME=HOST:CLI
 function configurationText(backupUrl: string | undefined, emulate: string | undefined): string {
   const setting = (key: string, value: string | undefined, example: string): string =>
     value === undefined ? `#${key}: ${example}` : `${key}: ${JSON.stringify(value)}`;
-  return `# The settings of all members. The keys are the flags of \`walnut --help\`, and flags and variables override them.
+  return `# The settings of all members. The keys are the flags of \`walnut help server\`, and flags and variables override them.
 # After a change, copy this file to all machines, and restart the members one at a time.
 #
 # --cluster-dir itself turns on mutual TLS, authentication and autopilot, and takes the URLs from the file "${FILES.members}".

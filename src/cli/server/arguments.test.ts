@@ -84,12 +84,12 @@ test("durations have Go's syntax", () => {
 });
 
 test("an unknown flag is rejected with etcd's exit code and a suggestion", () => {
-  rejects(() => given("--nosuch"), "FLAG_UNKNOWN", 2, /--nosuch is not a flag of etcd: `walnut --help`/);
+  rejects(() => given("--nosuch"), "FLAG_UNKNOWN", 2, /--nosuch is not a flag of etcd: `walnut help server`/);
   rejects(
     () => given("--data-dri=x"),
     "FLAG_UNKNOWN",
     2,
-    /not a flag of etcd; did you mean --data-dir\? `walnut --help`/,
+    /not a flag of etcd; did you mean --data-dir\? `walnut help server`/,
   );
   rejects(() => given("--endpoint=x"), "FLAG_UNKNOWN", 2, /did you mean --endpoints\?/);
   rejects(() => given("--endpoints=x"), "FLAG_UNKNOWN", 2, /but of client commands: .*`walnut --endpoints=… get KEY`/);

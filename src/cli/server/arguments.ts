@@ -91,7 +91,7 @@ export function parseArguments(args: readonly string[]): CommandLine {
 function unexpected(argument: string): ArgumentError {
   return new ArgumentError(
     "ARGUMENT_UNEXPECTED",
-    `"${argument}" is not a flag: write --name=value, with the "=" for a boolean; \`walnut --help\` lists commands and flags`,
+    `"${argument}" is not a flag: write --name=value, with the "=" for a boolean; \`walnut --help\` lists the commands, and \`walnut help server\` the flags`,
     /^-./.test(argument) ? { exitCode: 2 } : {},
   );
 }
@@ -139,7 +139,7 @@ function describeUnknownFlag(name: string, where: string): string {
   }
   const meant = closestWord(name, [...Object.keys(SERVER_FLAGS), ...ofClient]) ?? meantFlag(name);
   const hint = meant === undefined ? ":" : `; did you mean --${meant}?`;
-  return `${where} is not a flag of etcd${hint} \`walnut --help\` lists all flags`;
+  return `${where} is not a flag of etcd${hint} \`walnut help server\` lists all flags`;
 }
 
 /** The canonical form of a value. @throws ArgumentError where the flag does not accept it */

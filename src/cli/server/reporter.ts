@@ -17,9 +17,12 @@ import { isLogOnStream } from "./log-settings.js";
 export class Reporter {
   #log: Log | undefined;
   #outputs: readonly string[] = ["default"];
+  /** Whether the log is text for the same person, who should not read a failure twice. */
+  #isLogForPerson = false;
 
   /** Sets the log, once it is open, and its `--log-outputs`. */
-  useLog(log: Log, outputs: readonly string[]): void {
+  useLog(log: Log, outputs: readonly string[], isForPerson: boolean): void {
+    this.#isLogForPerson = isForPerson;
     this.#log = log;
     this.#outputs = outputs;
   }
@@ -39,8 +42,16 @@ export class Reporter {
       clusterDir === undefined ? `--endpoints=${shellWord(endpoint)}` : `--cluster-dir=${shellWord(clusterDir)}`;
     const command = `walnut put greeting hello ${target}`;
     const other = clusterDir === undefined ? "   (or use etcdctl)" : "";
+    const lines = [
+      "",
+      escapeLine(served),
+      `Try:  ${command}${other}`,
+      `      walnut get greeting ${target}`,
+      `      walnut open ${target} --browser`,
+      "Stop it with Ctrl-C.",
+    ];
     if (this.textStream("stdout") === undefined) this.#log?.info(served, { try: command });
-    else writeOutput(`${escapeLine(served)}\nTry:  ${command}${other}\nStop it with Ctrl-C.\n`);
+    else writeOutput(`${lines.join("\n")}\n`);
   }
 
   /** Reports why the process ends, or why it does not start. */
@@ -49,7 +60,7 @@ export class Reporter {
     const isBug = error instanceof Error && !(error instanceof CodedError);
     const sentence = withoutPasswords(describeError(error));
     const stack = isBug ? { stacktrace: withoutPasswords(error.stack ?? sentence) } : {};
-    if (this.#log !== undefined || stderr === undefined) {
+    if ((this.#log !== undefined && !this.#isLogForPerson) || stderr === undefined) {
       (this.#log ?? nodeLog()).error(message, { error: sentence, ...stack });
     }
     stderr?.write(escapeLines(`walnut: ${stack.stacktrace ?? sentence}\n`));

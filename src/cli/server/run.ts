@@ -4,11 +4,12 @@ import { describeError } from "../../base/errors.js";
 import type { MemberServer } from "../../host/index.js";
 import { SERVERS, type SwitchWarning } from "../../base/versions/index.js";
 import type { Log } from "../../base/platform/log.js";
-import { nodeLog } from "../../base/platform/node/log.js";
+import { type LineFormat, nodeLog } from "../../base/platform/node/log.js";
 import { layoutOf } from "../../storage/data-directory/layout.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
+import { standsInFor } from "../program-name.js";
 import { rawEnvironment } from "../raw-text.js";
 import { BootProgressBar } from "./boot-progress-bar.js";
 import { ArgumentError, type CommandLine } from "./arguments.js";
@@ -21,6 +22,7 @@ import { directoriesInUse } from "./misnamed-directories.js";
 import { Reporter } from "./reporter.js";
 import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
+import { maybeTerminalFormat } from "./terminal-log.js";
 import { tuneAfterStart, tuneBeforeStart } from "./tuning.js";
 import { isOfIgnoredSetting, warningsOfVersion } from "./ignored-settings.js";
 
@@ -63,8 +65,14 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const initialRootPassword = await readInitialRootPassword(given);
   const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
   const settings = { ...meant, member: { ...meant.member, ...directories } };
-  const log = openLog(settings.log);
-  reporter.useLog(log, settings.log.outputs);
+  const terminalFormat = maybeTerminalFormat({
+    given,
+    isTerminal: process.stderr.isTTY,
+    isNamedEtcd: standsInFor() === "server",
+    isSupervised: IS_FIRST_PROCESS || process.ppid === 1 || Boolean(process.env["NOTIFY_SOCKET"]),
+  });
+  const log = openLog(settings.log, terminalFormat);
+  reporter.useLog(log, settings.log.outputs, terminalFormat !== undefined);
   logWarningsOfNode(log);
   const serviceStart = new ServiceStart(log);
   serviceStart.keepExtending();
@@ -152,9 +160,9 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
 }
 
 /** @throws ArgumentError for a file that cannot be written */
-function openLog(options: ServerSettings["log"]): ReturnType<typeof nodeLog> {
+function openLog(options: ServerSettings["log"], format: LineFormat | undefined): ReturnType<typeof nodeLog> {
   try {
-    return nodeLog(options);
+    return nodeLog(options, format);
   } catch (cause) {
     const detail = `--log-outputs: "${options.outputs.join(",")}" cannot be written (${describeError(cause)}); give stderr, stdout or files`;
     throw new ArgumentError("FLAG_INVALID", detail, { cause });

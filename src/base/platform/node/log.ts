@@ -29,17 +29,27 @@ export interface LogOptions {
   readonly rotation?: LogRotation | undefined;
 }
 
+/** Makes the text of a line in place of etcd's formats, or returns undefined to leave the line out. */
+export type LineFormat = (line: {
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  readonly level: LogLevel;
+  readonly message: string;
+  /** With the values that the JSON format has. */
+  readonly fields: LogFields;
+}) => string | undefined;
+
 const LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 
 /** Formats lines and writes them to the sinks. Shared by all logs that are derived from one, including its level. */
 export class LineWriter {
-  readonly #format: "json" | "console";
+  readonly #format: "json" | "console" | LineFormat;
   readonly #sinks: readonly LineSink[];
   #levelMin: number;
   beforeLine: (() => void) | undefined;
 
-  constructor(options: LogOptions, sinks: readonly LineSink[]) {
-    this.#format = options.format ?? "json";
+  constructor(options: LogOptions, sinks: readonly LineSink[], ownFormat?: LineFormat) {
+    this.#format = ownFormat ?? options.format ?? "json";
     this.#levelMin = LEVELS.indexOf(options.level ?? "info");
     this.#sinks = sinks;
   }
@@ -51,12 +61,18 @@ export class LineWriter {
   write(level: LogLevel, message: string, always: LogFields, fields: LogFields | undefined): void {
     if (LEVELS.indexOf(level) < this.#levelMin) return;
     const { caller = callSite(), ...rest } = fields === undefined ? always : { ...always, ...fields };
-    const line =
-      this.#format === "json"
-        ? escapeLine(jsonText({ level, ts: timestamp(), caller, msg: message, ...rest }))
-        : consoleText(level, caller, message, rest);
+    const line = this.#textOf(level, caller, message, rest);
+    if (line === undefined) return;
     this.beforeLine?.();
     for (const sink of this.#sinks) sink.write(`${line}\n`);
+  }
+
+  #textOf(level: LogLevel, caller: unknown, message: string, fields: LogFields): string | undefined {
+    if (this.#format === "json")
+      return escapeLine(jsonText({ level, ts: timestamp(), caller, msg: message, ...fields }));
+    if (this.#format === "console") return consoleText(level, caller, message, fields);
+    const text = this.#format({ time: wallNow(), level, message, fields: JSON.parse(jsonText(fields)) as LogFields });
+    return text === undefined ? undefined : escapeLine(text);
   }
 }
 
@@ -103,8 +119,8 @@ export class NodeLog implements Log {
 }
 
 /** Creates a log with the outputs in the options. */
-export function nodeLog(options: LogOptions = {}): NodeLog {
-  return new NodeLog(new LineWriter(options, openSinks(options.outputs ?? ["stderr"], options.rotation)));
+export function nodeLog(options: LogOptions = {}, ownFormat?: LineFormat): NodeLog {
+  return new NodeLog(new LineWriter(options, openSinks(options.outputs ?? ["stderr"], options.rotation), ownFormat));
 }
 
 function openSinks(outputs: readonly string[], rotation: LogRotation | undefined): LineSink[] {

@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Command } from "commander";
 import { commandNames } from "../commands/command-names.js";
-import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
-import { serverHelp } from "./help.js";
+import { registerClientCommands } from "../commands/index.js";
+import { offlineProgram } from "../offline/program.js";
+import { flagDescription, SERVER_FLAGS, type FlagName } from "../server/flags.js";
+import { helpPage, isHelpTopic } from "./pages.js";
+import { BACKUP, COMMAND_GROUPS, MISHAPS, RESTORE, SET_UP } from "./tasks.js";
 
 /** The paragraph of a command or a flag, without line breaks. */
 function entryOf(name: string, help: string): string | undefined {
@@ -17,12 +21,12 @@ function entryOf(name: string, help: string): string | undefined {
 }
 
 test("the help lists every command with its summary", () => {
-  const help = serverHelp();
+  const help = helpPage("commands");
   for (const name of commandNames()) assert.match(entryOf(name, help) ?? "", new RegExp(`^${name} +[A-Z].{10,}`), name);
 });
 
 test("the help lists every flag that has an effect with its default and unit, and the names of the others", () => {
-  const help = serverHelp();
+  const help = helpPage("server");
   for (const name of Object.keys(SERVER_FLAGS) as FlagName[]) {
     const { help: text, default: usual, unit } = flagDescription(name);
     const entry = entryOf(`--${name}`, help);
@@ -37,29 +41,50 @@ test("the help lists every flag that has an effect with its default and unit, an
 
 test("a default has its unit, unless it is 0", () => {
   const shown = ["heartbeat-interval", "quota-backend-bytes", "name", "max-learners"].map(
-    (name) => /\[[^[]*\]$/.exec(entryOf(`--${name}`, serverHelp())!)?.[0],
+    (name) => /\[[^[]*\]$/.exec(entryOf(`--${name}`, helpPage("server"))!)?.[0],
   );
   assert.deepEqual(shown, ["[100 ms]", "[0]", '["default"]', "[1 learner]"]);
 });
 
 test("flags that a new member refuses are not listed as ignored", () => {
-  const [ignored, unsupported] = serverHelp().split("Accepted and ignored:")[1]!.split("Not supported:");
+  const [ignored, unsupported] = helpPage("server").split("Accepted and ignored:")[1]!.split("Not supported:");
   assert.doesNotMatch(ignored!, /--(discovery|proxy)(,|$)/m);
   assert.match(unsupported!, /^ +--discovery, --proxy /m);
 });
 
 test("each feature gate begins a line of the help", () => {
   for (const name of ["InitialCorruptCheck", "PriorityRequest", "AllAlpha"]) {
-    assert.match(serverHelp(), new RegExp(`^ +- ${name}:`, "m"));
+    assert.match(helpPage("server"), new RegExp(`^ +- ${name}:`, "m"));
   }
 });
 
 test("the help fits into the width of the terminal, or into 80 columns", () => {
   for (const columns of [undefined, 0, 50, 100, 200]) {
     const width = columns === undefined || columns === 0 ? 80 : columns;
-    const long = serverHelp(columns)
+    const long = helpPage("all", columns)
       .split("\n")
       .filter((line) => line.length > width && line.trim().includes(" "));
     assert.deepEqual(long, [], `${columns} columns`);
+  }
+});
+
+test("the overview fits a screen, and has each command in one group", () => {
+  assert.ok(helpPage("overview").split("\n").length <= 30);
+  assert.deepEqual(Object.values(COMMAND_GROUPS).flat().sort(), commandNames());
+});
+
+test("the tasks name only pages, commands and flags that exist", () => {
+  const client = new Command("walnut");
+  registerClientCommands(client, { env: {} } as never);
+  const commands = [...client.commands, ...offlineProgram(() => undefined).commands];
+  for (const [, line] of [...SET_UP, ...MISHAPS, ...BACKUP, ...RESTORE]) {
+    const [, first = "", second = ""] = line.split(" ");
+    const group = commands.find((each) => each.name() === first);
+    const command = group?.commands.length === 0 ? group : group?.commands.find((each) => each.name() === second);
+    assert.ok(first === "help" ? isHelpTopic(second) : first.startsWith("-") || command !== undefined, line);
+    const known =
+      command?.options.flatMap(({ short, long }) => [short, long]) ??
+      Object.keys(SERVER_FLAGS).map((name) => `--${name}`);
+    for (const flag of line.match(/(?<= )-\S+/g) ?? []) assert.ok(known.includes(flag), `${flag} in ${line}`);
   }
 });

@@ -1,0 +1,9 @@
+/** The name under which the program was started: the packages link etcd's names to it. */
+import { basename } from "node:path";
+
+/** Which of etcd's programs this process stands in for, if any. The executable has that name in `argv0`, a script after Node's. */
+export function standsInFor(): "server" | "client" | undefined {
+  const names = [process.argv0, process.argv[1] ?? ""].map((path) => basename(path));
+  if (names.some((name) => /^etcd(ctl|utl)/.test(name))) return "client";
+  return names.some((name) => name.startsWith("etcd")) ? "server" : undefined;
+}

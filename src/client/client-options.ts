@@ -11,41 +11,43 @@ export interface ClientOptions extends MessageLimits {
   /** Timeout of a call. */
   readonly callTimeoutMs: number;
   /** How long a call waits for a connection to any endpoint; until its own timeout when omitted. */
-  readonly connectTimeoutMs?: number;
+  readonly connectTimeoutMs?: number | undefined;
   /** Idle time before a keepalive ping is sent, at least 5,000; when omitted, 10,000 with several endpoints, else no pings. */
-  readonly keepAliveMs?: number;
+  readonly keepAliveMs?: number | undefined;
   /** Timeout of the answer to a ping, after which the connection is closed. */
-  readonly keepAliveTimeoutMs?: number;
+  readonly keepAliveTimeoutMs?: number | undefined;
   /**
    * With it, endpoints without a scheme use TLS too; without it, https endpoints are verified with the system's
    * certificate authorities.
    */
-  readonly tls?: ClientTls;
+  readonly tls?: ClientTls | undefined;
   /** For a cluster with authentication enabled. */
-  readonly user?: {
-    readonly name: string;
-    readonly password: string;
-    /** Returns the options of each call that requests a token. */
-    readonly loginOptions?: () => CallOptions;
-  };
+  readonly user?:
+    | {
+        readonly name: string;
+        readonly password: string;
+        /** Returns the options of each call that requests a token. */
+        readonly loginOptions?: (() => CallOptions) | undefined;
+      }
+    | undefined;
   /** A token that was issued elsewhere, such as a JWT, instead of `user`. It is never renewed. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** The variables that select a proxy, such as `HTTPS_PROXY` and `NO_PROXY`; those of the process when omitted. */
-  readonly proxyVariables?: Readonly<Record<string, string | undefined>>;
+  readonly proxyVariables?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
 /** Options of a single call. */
 export interface CallOptions {
   /** Replaces the client's `callTimeoutMs`; Infinity disables the timeout. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** Cancels the call: it rejects with the signal's reason. The server may execute the request anyway. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of a call that may change something. */
 export interface RequestOptions extends CallOptions {
   /** Repeats the call like a read when its answer was lost, so that it may be executed twice. */
-  readonly idempotent?: boolean;
+  readonly idempotent?: boolean | undefined;
 }
 
 export const CLIENT_OPTIONS = [

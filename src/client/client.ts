@@ -176,7 +176,7 @@ export class Client {
     service: Service,
     method: Method<Request, Response>,
     request: Request,
-    { isRead = false, ...options }: RequestOptions & { readonly isRead?: boolean } = {},
+    { isRead = false, ...options }: RequestOptions & { readonly isRead?: boolean | undefined } = {},
   ): Promise<Response> {
     return this.#calls.toAny(service, method, request, options, isRead);
   }

@@ -12,28 +12,28 @@ import type { ClientTls } from "./secure-credentials.js";
 /** Certificates and keys in PEM format, as text or bytes. */
 export interface EtcdTls {
   /** Certificate authorities that may sign the server's certificate; default: those of the system. */
-  readonly ca?: string | Uint8Array;
+  readonly ca?: string | Uint8Array | undefined;
   /** Certificate of this client, for servers that require one. */
-  readonly cert?: string | Uint8Array;
+  readonly cert?: string | Uint8Array | undefined;
   /** Private key of `cert`. */
-  readonly key?: string | Uint8Array;
+  readonly key?: string | Uint8Array | undefined;
   /** The name that the server's certificate must have; default: the host of the URL. */
-  readonly serverName?: string;
+  readonly serverName?: string | undefined;
   /** Accepts any certificate. The connection is encrypted, but may be to anybody. */
-  readonly anyServer?: boolean;
+  readonly anyServer?: boolean | undefined;
 }
 
 /** Options of `Etcd`. */
 export interface EtcdOptions {
   /** User and password, if authentication is enabled. */
-  readonly user?: string;
-  readonly password?: string;
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
   /** For URLs with `https:`. */
-  readonly tls?: EtcdTls;
+  readonly tls?: EtcdTls | undefined;
   /** Milliseconds until a call fails, if it has no `timeoutMs` of its own; default 5,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** The variables that select a proxy, such as `HTTPS_PROXY`; default: those of the process. `{}` for no proxy. */
-  readonly proxyVariables?: Readonly<Record<string, string | undefined>>;
+  readonly proxyVariables?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
 const OPTIONS = [

@@ -9,9 +9,9 @@ const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
 /** The limits among the options of a client. */
 export interface MessageLimits {
   /** Largest request that is sent; 2 MiB when omitted. */
-  readonly requestBytesMax?: number;
+  readonly requestBytesMax?: number | undefined;
   /** Largest response that is accepted, in streams too; no limit when omitted. */
-  readonly responseBytesMax?: number;
+  readonly responseBytesMax?: number | undefined;
 }
 
 /** Returns the message. @throws RpcError if it is too large */

@@ -16,12 +16,12 @@ import {
 
 /** PEM files, and how to verify the server. */
 export interface ClientTls {
-  readonly ca?: Uint8Array;
-  readonly cert?: Uint8Array;
-  readonly key?: Uint8Array;
-  readonly anyServer?: boolean;
+  readonly ca?: Uint8Array | undefined;
+  readonly cert?: Uint8Array | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly anyServer?: boolean | undefined;
   /** The name that servers' certificates must be for, instead of the endpoint's. */
-  readonly serverName?: string;
+  readonly serverName?: string | undefined;
 }
 
 /** TLS context of outgoing connections, and the check of the server's certificate. */

@@ -31,7 +31,7 @@ import type { Session } from "./session.js";
 
 /** Waits without a timeout, or until the signal. */
 export interface WaitOptions {
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export function withoutTimeout({ signal }: WaitOptions): CallOptions {

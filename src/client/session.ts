@@ -16,11 +16,11 @@ const TTL_SECONDS_DEFAULT = 60;
 /** The lease of a session: a new one by default. */
 export interface SessionOptions {
   /** TTL of the lease in seconds; 60 when omitted or not positive. The server may grant more. */
-  readonly ttlSeconds?: number;
+  readonly ttlSeconds?: number | undefined;
   /** Uses an existing lease, for example that of a previous process. */
-  readonly leaseId?: bigint;
+  readonly leaseId?: bigint | undefined;
   /** Cancels the opening. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export class Session {

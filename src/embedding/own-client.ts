@@ -1,5 +1,6 @@
 /** The client that `walnut.client` returns: connected to the program's own member. */
 import { readFileSync } from "node:fs";
+import { withoutUndefined } from "../base/optional.js";
 import { Etcd, type EtcdOptions, type EtcdTls } from "../client/index.js";
 import { leaseDeputies } from "../client/lease-deputy.js";
 import { type ClientTls, maybeIssueOwnClient } from "../host/tls.js";
@@ -14,7 +15,7 @@ export function openOwnClient(running: RunningMember, serverTls: ClientTls | und
   const wantsTls = options.tls !== undefined;
   const url = clientUrls.find((each) => isSecure(each) === wantsTls) ?? clientUrls[0]!;
   const tls = isSecure(url) ? { tls: ownTls(serverTls ?? {}, options.tls ?? {}) } : {};
-  const etcd = new Etcd(withLoopback(url), { proxyVariables: {}, ...options, ...tls });
+  const etcd = new Etcd(withLoopback(url), { proxyVariables: {}, ...withoutUndefined(options), ...tls });
   if (running.leaseDeputy !== undefined) leaseDeputies.set(etcd.client, running.leaseDeputy);
   return etcd;
 }
@@ -30,11 +31,11 @@ function withLoopback(url: string): string {
 function ownTls(server: ClientTls, given: EtcdTls): EtcdTls {
   const anyServer = given.ca === undefined && given.serverName === undefined;
   if (server.caKeyFile !== undefined && given.cert === undefined)
-    return { anyServer, ...maybeIssueOwnClient(server), ...given };
+    return { anyServer, ...maybeIssueOwnClient(server), ...withoutUndefined(given) };
   const certFile = server.clientCertFile ?? server.certFile;
   const keyFile = server.clientKeyFile ?? server.keyFile;
   const isRequired = server.clientCertAuth === true || server.trustedCaFile !== undefined;
   if (!isRequired || given.cert !== undefined || certFile === undefined || keyFile === undefined)
-    return { anyServer, ...given };
-  return { anyServer, cert: readFileSync(certFile), key: readFileSync(keyFile), ...given };
+    return { anyServer, ...withoutUndefined(given) };
+  return { anyServer, cert: readFileSync(certFile), key: readFileSync(keyFile), ...withoutUndefined(given) };
 }

@@ -3,6 +3,7 @@
  *
  * Invariant: the URL and the reasons of problems go only to a client that may read the member list.
  */
+import { withoutUndefined } from "../base/optional.js";
 import { ThreadBackup } from "../backup/continuous/thread/index.js";
 import type { Clock, Platform } from "../base/platform/index.js";
 import { absolutePath } from "../base/platform/node/systems.js";
@@ -41,7 +42,10 @@ export async function openBackup(
   checkOptions(backup);
   if (options.platform !== undefined)
     throwInvalidOptions('a backup reads the log from the real disk: leave out the option "backup" or "platform"');
-  const { name, dataDir, walDir } = { ...defaultOptions(absolutePath(options.dataDir)), ...options.member };
+  const { name, dataDir, walDir } = {
+    ...defaultOptions(absolutePath(options.dataDir)),
+    ...withoutUndefined(options.member),
+  };
   const service = await ThreadBackup.open({ ...backup, member: { name, dataDir, walDir } }, platform);
   return {
     service,

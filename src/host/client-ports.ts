@@ -4,6 +4,7 @@
  *
  * Invariant: URLs with the same host and port share one port. If it has an http and an https URL, the first byte of a connection decides.
  */
+import type { Optional } from "../base/optional.js";
 import {
   type ClientHttpOptions,
   type ClientPortDependencies,
@@ -45,7 +46,7 @@ export interface ClientPortsOptions {
   readonly clientTls: ClientTls | undefined;
   readonly clientLimits: ClientLimits | undefined;
   /** The JSON gateway, and the access rules for HTTP. */
-  readonly http: Partial<ClientHttpOptions> | undefined;
+  readonly http: Optional<ClientHttpOptions> | undefined;
   /** Whether there is a peer port, too, which needs some of the connections. */
   readonly servesPeers: boolean;
 }

@@ -1,4 +1,5 @@
 /** The options of a member in this process. */
+import type { Optional } from "../base/optional.js";
 import type { ClientHttpOptions } from "../server/api/index.js";
 import type { AutopilotPart } from "../autopilot/index.js";
 import type { BackupOptions } from "../backup/service/contract.js";
@@ -27,7 +28,7 @@ export interface ServerOptions {
   /** Path of the data directory, which is created if it is missing. Every member needs its own. */
   readonly dataDir: string;
   /** URLs to listen on for clients: `http://HOST:PORT` or `unix://PATH`, with TLS `https` or `unixs`. Port 0 selects a free port. `http://127.0.0.1:0` by default. */
-  readonly listenClientUrls?: readonly string[];
+  readonly listenClientUrls?: readonly string[] | undefined;
   /** URLs to listen on for HTTP only. `listenClientUrls` then serve only gRPC. */
   readonly listenClientHttpUrls?: readonly string[];
   /** Additional URLs to listen on for metrics and health. */
@@ -43,39 +44,39 @@ export interface ServerOptions {
   /** TLS between members: for https peer URLs. */
   readonly peerTls?: PeerTls | undefined;
   /** Timeouts of connections between members. */
-  readonly peerTimeouts?: PeerTimeouts;
+  readonly peerTimeouts?: PeerTimeouts | undefined;
   /** Connect to other members from the first advertised IP address that is not a loopback address (etcd's feature gate `SetMemberLocalAddr`). */
-  readonly dialFromAdvertisedAddress?: boolean;
+  readonly dialFromAdvertisedAddress?: boolean | undefined;
   /** Tokens and password hashes: etcd's `--auth-token`, `--auth-token-ttl` and `--bcrypt-cost`, with its defaults. */
-  readonly auth?: Partial<CredentialsOptions>;
+  readonly auth?: Optional<CredentialsOptions> | undefined;
   /** The JSON gateway and the access rules for HTTP: etcd's `--enable-grpc-gateway`, `--cors` and `--host-whitelist`, with its defaults. */
-  readonly http?: Partial<ClientHttpOptions>;
+  readonly http?: Optional<ClientHttpOptions> | undefined;
   /** All other options of the member, as in etcd's flags. */
-  readonly member?: Partial<Omit<MemberOptions, "dataDir" | "advertiseClientUrls">>;
+  readonly member?: Optional<Omit<MemberOptions, "dataDir" | "advertiseClientUrls">> | undefined;
   /** Turns autopilot on. */
   readonly autopilot?: AutopilotOptions | undefined;
   /** Backs the cluster up continuously to a URL. */
   readonly backup?: BackupOptions | undefined;
   /** `"silent"` (the default), the format and outputs of the log, or a custom logger. */
-  readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log };
+  readonly log?: "silent" | NonNullable<NodePlatformOptions["log"]> | { readonly custom: Log } | undefined;
   /** Do not sync files to the disk: acknowledged writes are lost in a power failure (etcd's `--unsafe-no-fsync`). For tests. */
-  readonly unsafeNoFsync?: boolean;
+  readonly unsafeNoFsync?: boolean | undefined;
   /** Path of a file or named pipe that gets a JSON line for each request (docs/operate/request-log.md). */
   readonly requestLog?: string | undefined;
   /** Serve profiles of this process below `/debug/pprof/` on the client URLs (etcd's `--enable-pprof`). */
-  readonly enablePprof?: boolean;
+  readonly enablePprof?: boolean | undefined;
   /** Report NOT_SERVING in the health service while the member defragments (etcd's feature gate `StopGRPCServiceOnDefrag`). */
-  readonly stopServiceOnDefragmentation?: boolean;
+  readonly stopServiceOnDefragmentation?: boolean | undefined;
   /** Milliseconds after which a unary call is logged as slow (etcd's `--warning-unary-request-duration`); 300 by default. */
-  readonly slowCallMs?: number;
+  readonly slowCallMs?: number | undefined;
   /** Replaces Node's disk, clock, network and random numbers. For tests. */
-  readonly platform?: Platform;
+  readonly platform?: Platform | undefined;
   /** Include metrics of the whole process, such as its memory. For a process that only runs the member. */
-  readonly processMetrics?: boolean;
+  readonly processMetrics?: boolean | undefined;
   /** Include the duration of every call in the metrics (etcd's `--metrics extensive`). */
-  readonly extensiveMetrics?: boolean;
+  readonly extensiveMetrics?: boolean | undefined;
   /** Called during a long start. */
-  readonly onBootProgress?: (progress: BootProgress) => void;
+  readonly onBootProgress?: ((progress: BootProgress) => void) | undefined;
   /** Called when the member has failed, because of a disk error or a bug. It acknowledges no further writes: stop it, and end the process. */
-  readonly onFailure?: (error: unknown) => void;
+  readonly onFailure?: ((error: unknown) => void) | undefined;
 }

@@ -2,6 +2,7 @@
  * Everything around a member in this process: its open ports, its credentials and its metrics. The ports are bound before the member starts, and
  * serve when there is one.
  */
+import { withoutUndefined } from "../base/optional.js";
 import { urlAsPathFault } from "../base/url-as-path.js";
 import {
   ClientUsage,
@@ -103,7 +104,7 @@ export class Surroundings {
     }
     const dataDir = absolutePath(options.dataDir);
     const metrics = new PrometheusMetrics({
-      features: { ...options.member, dialFromAdvertisedAddress, stopServiceOnDefragmentation },
+      features: { ...withoutUndefined(options.member), dialFromAdvertisedAddress, stopServiceOnDefragmentation },
       processFigures: options.processMetrics ?? false,
       extensive: options.extensiveMetrics ?? false,
       figures: {
@@ -202,7 +203,7 @@ export class Surroundings {
       ...defaults,
       initialCluster: new Map([[name, peerUrls]]),
       initialAdvertisePeerUrls: peerUrls,
-      ...options.member,
+      ...withoutUndefined(options.member),
       ...more,
       clientCertAuth: authenticatesByCertificate(options),
       advertiseClientUrls: options.advertiseClientUrls ?? this.ports.clientUrls,
@@ -286,7 +287,7 @@ export class Surroundings {
 }
 
 const credentialsOf = ({ auth }: ServerOptions, platform: Platform): Promise<Credentials> =>
-  openCredentials(platform, { ...AUTH_DEFAULTS, ...auth });
+  openCredentials(platform, { ...AUTH_DEFAULTS, ...withoutUndefined(auth) });
 
 /** Whether clients log in with their certificates. With a generated server certificate they cannot. */
 function authenticatesByCertificate({ clientTls, member }: ServerOptions): boolean {

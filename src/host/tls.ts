@@ -29,21 +29,21 @@ export interface PortTlsOptions {
   /** Instead of `certFile` and `keyFile`: the key of an authority in `trustedCaFile`, with which the member issues its own certificate at each start and daily. */
   readonly caKeyFile?: string | undefined;
   /** Host names and addresses for that certificate, in addition to those of the port's URLs and localhost. */
-  readonly certificateHosts?: readonly string[];
+  readonly certificateHosts?: readonly string[] | undefined;
   /** Whether a client certificate is required. */
-  readonly clientCertAuth?: boolean;
+  readonly clientCertAuth?: boolean | undefined;
   /** A list of revoked certificates, PEM or DER. */
   readonly crlFile?: string | undefined;
   /** Common names allowed in the other side's certificate; any if empty. Excludes `allowedHostnames`. */
-  readonly allowedCommonNames?: readonly string[];
+  readonly allowedCommonNames?: readonly string[] | undefined;
   /** Host names or addresses, one of which the other side's certificate must be valid for; any if empty. */
-  readonly allowedHostnames?: readonly string[];
+  readonly allowedHostnames?: readonly string[] | undefined;
   /** Use a self-signed certificate, generated in the data directory. Certificates of the other side are not verified then. */
-  readonly auto?: boolean;
+  readonly auto?: boolean | undefined;
   /** Validity period of the generated certificate in years; 1 by default. */
-  readonly selfSignedValidityYears?: number;
+  readonly selfSignedValidityYears?: number | undefined;
   /** Cipher suites for TLS 1.2, by Go's names; Go's default set if empty. */
-  readonly cipherSuites?: readonly string[];
+  readonly cipherSuites?: readonly string[] | undefined;
   /** TLS1.2 by default. */
   readonly minVersion?: TlsVersion | undefined;
   readonly maxVersion?: TlsVersion | undefined;
@@ -55,7 +55,7 @@ export type ClientTls = PortTlsOptions;
 /** TLS options for connections between members. */
 export interface PeerTls extends PortTlsOptions {
   /** Accepts certificates that do not contain the address from which the member connects. */
-  readonly anyClientAddress?: boolean;
+  readonly anyClientAddress?: boolean | undefined;
   /** The name that certificates of other members must be valid for, instead of the host in their URL. */
   readonly serverName?: string | undefined;
 }

@@ -1,4 +1,5 @@
 /** The configuration of a member, with its defaults. */
+import type { Complete } from "../base/optional.js";
 import { isLocalTarget, NONE } from "./ids.js";
 import { RaftError } from "./errors.js";
 import type { RaftLogger } from "./logger.js";
@@ -18,43 +19,43 @@ export interface RaftConfig {
    * Index up to which the application has applied the log; later entries are returned again. It may be greater than the hard state's commit index
    * (which is not synced), but not than the last index of the log.
    */
-  readonly applied?: number;
+  readonly applied?: number | undefined;
   /** Request writes and applies by messages, and receive their results as messages, instead of `advance()`. */
-  readonly asyncStorageWrites?: boolean;
+  readonly asyncStorageWrites?: boolean | undefined;
   /** Maximum encoded size of the entries in one append message. Zero: one entry per message. */
   readonly maxSizePerMessage: number;
   /** Maximum encoded size of committed entries that are returned but not applied yet. Zero or undefined: the value of `maxSizePerMessage`. */
-  readonly maxCommittedSizePerReady?: number;
+  readonly maxCommittedSizePerReady?: number | undefined;
   /** Maximum payload of unapplied entries in the leader's log; above it, proposals are dropped. Zero or undefined: no limit. */
-  readonly maxUncommittedEntriesSize?: number;
+  readonly maxUncommittedEntriesSize?: number | undefined;
   /** Maximum number of append messages in flight to one follower. */
   readonly maxInflightMessages: number;
   /** Maximum payload of append messages in flight to one follower. Zero or undefined: no limit. */
-  readonly maxInflightBytes?: number;
+  readonly maxInflightBytes?: number | undefined;
   /** A leader without messages from a quorum for an election timeout steps down; a follower with an active leader does not vote for others. */
-  readonly checkQuorum?: boolean;
+  readonly checkQuorum?: boolean | undefined;
   /** Run a pre-vote before an election. */
-  readonly preVote?: boolean;
+  readonly preVote?: boolean | undefined;
   /** Default: `safe`. */
-  readonly readOnlyOption?: ReadOnlyOption;
+  readonly readOnlyOption?: ReadOnlyOption | undefined;
   /** A leader confirms the read of a follower at once if the two are a quorum. */
-  readonly countsReader?: boolean;
+  readonly countsReader?: boolean | undefined;
   /** A follower sends its term with its own proposals. Any raft then appends them only in that term, and never forwards them again. */
-  readonly bindsProposals?: boolean;
+  readonly bindsProposals?: boolean | undefined;
   /** Of two pre-candidates with equal logs, the one with the higher ID gives up, so that they do not split the vote. */
-  readonly yieldsInPreVote?: boolean;
+  readonly yieldsInPreVote?: boolean | undefined;
   /** A follower drops proposals instead of forwarding them to the leader. */
-  readonly disableProposalForwarding?: boolean;
+  readonly disableProposalForwarding?: boolean | undefined;
   /** A leader accepts configuration changes that are invalid for the applied configuration; the application must ensure that they are valid later. */
-  readonly disableConfChangeValidation?: boolean;
+  readonly disableConfChangeValidation?: boolean | undefined;
   /** A leader that is removed or demoted to learner becomes a follower at once. */
-  readonly stepDownOnRemoval?: boolean;
+  readonly stepDownOnRemoval?: boolean | undefined;
   readonly log: RaftLogger;
   readonly random: { below(bound: number): number };
 }
 
 /** A configuration with all defaults filled in. */
-export type CompleteConfig = Required<RaftConfig>;
+export type CompleteConfig = Complete<RaftConfig>;
 
 /**
  * Fills in the defaults and validates the configuration.

@@ -1,4 +1,5 @@
 /** The options of members in memory, with their defaults for tests. */
+import { withoutUndefined } from "../base/optional.js";
 import { OPTIONS, type Table } from "../embedding/options/forms.js";
 import type { EtcdVersion, ServerOptions } from "../host/index.js";
 import { unknownOption, warnOfUnknown } from "./option-names.js";
@@ -9,7 +10,7 @@ export type StartEtcdOptions = Pick<
   "listenClientUrls" | "clientLimits" | "auth" | "http" | "member" | "log"
 > & {
   /** The version of etcd to act as; 3.6 by default. */
-  readonly emulate?: EtcdVersion;
+  readonly emulate?: EtcdVersion | undefined;
 };
 
 const NAMES: Readonly<Record<keyof StartEtcdOptions, true>> = {
@@ -33,11 +34,11 @@ const BCRYPT_COST = 4;
 export function withTestDefaults({ emulate, ...options }: StartEtcdOptions): Omit<StartEtcdOptions, "emulate"> {
   return {
     ...options,
-    auth: { bcryptCost: BCRYPT_COST, ...options.auth },
+    auth: { bcryptCost: BCRYPT_COST, ...withoutUndefined(options.auth) },
     member: {
       segmentBytes: SEGMENT_BYTES,
       leasesPauseInStalls: false, // a test that blocks the event loop loses its leases, as with a server in another process
-      ...options.member,
+      ...withoutUndefined(options.member),
       emulate: emulate ?? options.member?.emulate,
     },
   };

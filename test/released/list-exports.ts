@@ -71,7 +71,7 @@ function membersOf(checker: Checker, type: Type, depth: number): string[] {
 }
 
 /** Whether a property is neither private nor marked as internal, and comes neither from JavaScript nor from another package. */
-function isPublic(checker: Checker, property: TypeSymbol): boolean {
+export function isPublic(checker: Checker, property: TypeSymbol): boolean {
   const { name, declarations } = property;
   const isForeign =
     declarations.length > 0 && declarations.every(({ path }) => /\/node_modules\/|^bundled:/.test(path));

@@ -21,7 +21,9 @@ const GRANT_SHARE_MAX = 3 / 4;
 
 /** A call whose signal is read only if it has to wait, because creating a signal takes time. */
 interface Cancelable {
-  readonly signal?: { readonly aborted: boolean; addEventListener(type: "abort", listener: () => void): void };
+  readonly signal?:
+    | { readonly aborted: boolean; addEventListener(type: "abort", listener: () => void): void }
+    | undefined;
 }
 
 /** The rooms that wait, by host and by connection, in the order of their turns. */

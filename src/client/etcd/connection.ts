@@ -23,7 +23,7 @@ export interface WriteOptions extends CallOptions {
    * Repeats the call when its answer was lost, so that it may be executed twice. Set it where that has the same effect,
    * as with most puts and deletes. Without it, the call fails with `WRITE_UNCERTAIN`.
    */
-  readonly idempotent?: boolean;
+  readonly idempotent?: boolean | undefined;
 }
 
 export const WRITE_OPTIONS = ["idempotent"] as const;
@@ -32,7 +32,7 @@ const RETRY_MS = { first: 20, max: 500 };
 
 type Call<Result> = (
   client: Client,
-  options: { timeoutMs: number; signal?: AbortSignal; idempotent?: boolean },
+  options: { timeoutMs: number; signal?: AbortSignal; idempotent?: boolean | undefined },
 ) => Promise<Result>;
 
 export class Connection {

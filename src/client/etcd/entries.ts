@@ -24,7 +24,7 @@ export interface Entry<Value> {
 /** Several keys: all with a prefix, or those in `[from, to)`; without `to`, all from `from` on. */
 export type KeyRange =
   | { readonly prefix: string | Uint8Array }
-  | { readonly from: string | Uint8Array; readonly to?: string | Uint8Array };
+  | { readonly from: string | Uint8Array; readonly to?: string | Uint8Array | undefined };
 
 /** A stored key, and the bytes of its value. */
 type Pair = Pick<KeyValue, "key" | "value">;

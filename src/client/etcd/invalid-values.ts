@@ -21,7 +21,7 @@ export class InvalidValueError extends TypeError {
 /** The option of calls that go on after an invalid value. */
 export interface InvalidValueOptions {
   /** Called for each value that is left out because it is invalid. By default, the process gets a warning. */
-  readonly onInvalid?: (error: InvalidValueError) => void;
+  readonly onInvalid?: ((error: InvalidValueError) => void) | undefined;
 }
 
 /** What to call for an invalid value. @throws TypeError */

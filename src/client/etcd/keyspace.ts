@@ -34,9 +34,9 @@ import {
 /** Options of a put. */
 export interface PutOptions extends WriteOptions {
   /** Deletes the key when this lease ends. */
-  readonly lease?: LeaseLike;
+  readonly lease?: LeaseLike | undefined;
   /** Returns the entry before the change. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
 }
 
 const PUT_OPTIONS = ["lease", "previous", ...WRITE_OPTIONS];
@@ -53,7 +53,7 @@ export interface PutResult<Value = string> {
 /** Options of a delete. */
 export interface DeleteOptions extends WriteOptions {
   /** Returns the deleted entries. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
 }
 
 /** What a delete has done. */

@@ -7,9 +7,9 @@ import type { InvalidValueError } from "./invalid-values.js";
 /** Options of a read. */
 export interface ReadOptions extends CallOptions {
   /** Reads the store as it was at this revision; default: the newest. */
-  readonly revision?: number;
+  readonly revision?: number | undefined;
   /** Lets any member answer from its own data, which may be out of date: faster, and possible without a leader. */
-  readonly serializable?: boolean;
+  readonly serializable?: boolean | undefined;
 }
 
 export const READ_OPTIONS = ["revision", "serializable"] as const;
@@ -17,17 +17,17 @@ export const READ_OPTIONS = ["revision", "serializable"] as const;
 /** Options of a read of several keys. */
 export interface ListOptions extends ReadOptions {
   /** The most entries to return; default: all. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** From the last key to the first. */
-  readonly reverse?: boolean;
+  readonly reverse?: boolean | undefined;
   /** Entries per call; default 1,000. */
-  readonly pageSize?: number;
+  readonly pageSize?: number | undefined;
 }
 
 /** Options of a read of several keys with their values. */
 export interface EntriesOptions extends ListOptions {
   /** Called for each invalid value, which is then left out. Without it, the read fails. */
-  readonly onInvalid?: (error: InvalidValueError) => void;
+  readonly onInvalid?: ((error: InvalidValueError) => void) | undefined;
 }
 
 export const LIST_OPTIONS = [...READ_OPTIONS, "limit", "reverse", "pageSize"] as const;

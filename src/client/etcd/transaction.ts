@@ -118,7 +118,7 @@ export class Transaction<
   put(
     key: string | Uint8Array,
     value: Input,
-    options: { readonly lease?: LeaseLike } = {},
+    options: { readonly lease?: LeaseLike | undefined } = {},
   ): Transaction<Value, [...Results, undefined], Then, Input> {
     const put = {
       ...PutRequest.create(),

@@ -34,17 +34,17 @@ export type Change<Value> = PutChange<Value> | DeleteChange<Value>;
 /** Options of a watch. */
 export interface WatchOptions extends CallOptions, InvalidValueOptions {
   /** First yields the present entries as puts, then every change since. */
-  readonly current?: boolean;
+  readonly current?: boolean | undefined;
   /** First yields the changes from this store revision on; default: only new changes. */
-  readonly fromRevision?: number;
+  readonly fromRevision?: number | undefined;
   /** Adds the previous entry to each change. */
-  readonly previous?: boolean;
+  readonly previous?: boolean | undefined;
 }
 
 /** Options of a watch that calls a function. */
 export interface WatchCallbackOptions extends WatchOptions {
   /** Called with the error of the watch or the function, or the reason of the signal. The watch has ended. */
-  readonly onError?: (error: unknown) => void;
+  readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 export const WATCH_OPTIONS = ["current", "fromRevision", "previous", "onInvalid"] as const;

@@ -1,4 +1,5 @@
 /** The client: the namespace of all keys, and the services for the cluster. */
+import type { Optional } from "../../base/optional.js";
 import { Role, User } from "./auth.js";
 import { Namespace } from "./namespace.js";
 import { DEFAULT_HOST, type IOptions } from "./options.js";
@@ -13,7 +14,7 @@ export class Etcd3 extends Namespace {
   readonly cluster: ClusterClient;
 
   /** @param options default: one host, `127.0.0.1:2379` */
-  constructor(options?: Partial<IOptions>) {
+  constructor(options?: Optional<IOptions>) {
     const pool = new ConnectionPool(options ?? { hosts: DEFAULT_HOST });
     super(Buffer.alloc(0), pool);
     this.auth = new AuthClient(pool);

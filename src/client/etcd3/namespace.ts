@@ -1,4 +1,5 @@
 /** Keys with a common prefix, and everything that can be done with them. */
+import type { Optional } from "../../base/optional.js";
 import { ComparatorBuilder, type comparator, type compareTarget } from "./builders/comparator-builder.js";
 import { MultiRangeBuilder, SingleRangeBuilder } from "./builders/range-builders.js";
 import { DeleteBuilder, PutBuilder } from "./builders/write-builders.js";
@@ -64,7 +65,7 @@ export class Namespace {
   }
 
   /** A software transaction. */
-  stm(options?: Partial<ISTMOptions>): SoftwareTransaction {
+  stm(options?: Optional<ISTMOptions>): SoftwareTransaction {
     const settings = {
       ...options,
       isolation: options?.isolation ?? Isolation.SerializableSnapshot,

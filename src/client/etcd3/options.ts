@@ -1,4 +1,5 @@
 /** Options of the client and of its calls, and what they mean to the client below. */
+import type { Optional } from "../../base/optional.js";
 import type { ClientOptions } from "../index.js";
 import { warnIfMisspelt, warnOfIgnored } from "./ignored.js";
 import type { CallContext } from "./rpc/call-context.js";
@@ -7,9 +8,9 @@ import { textOf } from "./rpc/field-values.js";
 /** Options of a single call. */
 export interface ICallOptions {
   /** Time at which the call fails, as a date or in milliseconds since 1970. */
-  deadline?: Date | number;
+  deadline?: Date | number | undefined;
   /** Cancels the call. The server may execute the request anyway. */
-  signal?: AbortSignal;
+  signal?: AbortSignal | undefined;
 }
 
 /** Options of calls, or a function that returns them for each call. */
@@ -25,35 +26,41 @@ export interface IOptions {
   /** `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`; one or several. Default: `127.0.0.1:2379`. */
   hosts: string[] | string;
   /** PEM files for TLS. With them, all hosts use TLS. */
-  credentials?: {
-    rootCertificate: Buffer;
-    privateKey?: Buffer;
-    certChain?: Buffer;
-  };
-  auth?: {
-    username: string;
-    password: string;
-    /** Options of the call that requests a token. They take precedence over `defaultCallOptions`. */
-    callOptions?: CallOptionsFactory;
-  };
+  credentials?:
+    | {
+        rootCertificate: Buffer;
+        privateKey?: Buffer | undefined;
+        certChain?: Buffer | undefined;
+      }
+    | undefined;
+  auth?:
+    | {
+        username: string;
+        password: string;
+        /** Options of the call that requests a token. They take precedence over `defaultCallOptions`. */
+        callOptions?: CallOptionsFactory | undefined;
+      }
+    | undefined;
   /** Options of each call. Those of a single call take precedence. */
-  defaultCallOptions?: CallOptionsFactory;
+  defaultCallOptions?: CallOptionsFactory | undefined;
   /** How long a call waits for a connection, in milliseconds. Default: 5,000. */
-  dialTimeout?: number;
+  dialTimeout?: number | undefined;
   /**
    * Channel options of gRPC. `grpc.keepalive_time_ms`, `grpc.keepalive_timeout_ms` and `grpc.ssl_target_name_override`
    * have an effect; the others are ignored.
    */
-  grpcOptions?: Readonly<Record<string, unknown>>;
+  grpcOptions?: Readonly<Record<string, unknown>> | undefined;
   /**
    * `global` runs each call: a policy with retries also repeats writes. `host` and `watchBackoff` are accepted and
    * ignored, because the client itself prefers hosts that answer, and reopens watches.
    */
-  faultHandling?: {
-    host?: (hostname: string) => unknown;
-    global?: IFaultPolicy;
-    watchBackoff?: unknown;
-  };
+  faultHandling?:
+    | {
+        host?: ((hostname: string) => unknown) | undefined;
+        global?: IFaultPolicy | undefined;
+        watchBackoff?: unknown;
+      }
+    | undefined;
 }
 
 const DIAL_TIMEOUT_MS = 5_000;
@@ -70,14 +77,14 @@ const KNOWN: Readonly<Record<keyof IOptions, true>> = {
 };
 
 /** Each address of gRPC's lists, `ipv4:A,B` and `ipv6:A,B`, is a host. */
-export function hostsOf({ hosts }: Partial<IOptions>): readonly string[] {
+export function hostsOf({ hosts }: Optional<IOptions>): readonly string[] {
   return [hosts ?? DEFAULT_HOST]
     .flat()
     .flatMap((host) => (/^ipv[46]:(?!\d+$)/.test(host) ? host.slice("ipv4:".length).split(",") : [host]));
 }
 
 /** @throws TypeError without hosts */
-export function clientOptionsOf(options: Partial<IOptions>): ClientOptions {
+export function clientOptionsOf(options: Optional<IOptions>): ClientOptions {
   for (const name of Object.keys(options)) {
     if (!Object.hasOwn(KNOWN, name)) warnIfMisspelt("option", name, Object.keys(KNOWN));
   }
@@ -141,7 +148,10 @@ const CALL_OPTIONS = ["deadline", "signal"];
 const GRPC_JS_OPTIONS = ["credentials", "host", "interceptors", "interceptor_providers", "parent", "propagate_flags"];
 
 /** The options of a call for the client below. */
-export function timeoutOf(options: ICallOptions): { readonly timeoutMs: number; readonly signal?: AbortSignal } {
+export function timeoutOf(options: ICallOptions): {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+} {
   for (const [name, value] of Object.entries(options) as [string, unknown][]) {
     if (CALL_OPTIONS.includes(name) || !value || (Array.isArray(value) && value.length === 0)) continue;
     if (GRPC_JS_OPTIONS.includes(name)) warnOfIgnored(`the call option "${name}"`, "it does not use grpc-js");

@@ -1,4 +1,5 @@
 /** Turns the options that a program wrote into those of the server, of its thread and of its client. */
+import type { Complete } from "../../base/optional.js";
 import type { EtcdOptions } from "../../client/index.js";
 import type { ServerOptions } from "../../host/index.js";
 import { CLUSTER, OPTIONS } from "./forms.js";
@@ -11,7 +12,7 @@ const LOG_LEVELS = ["debug", "info", "warn", "error"];
 export interface ReadOptions {
   readonly server: ServerOptions;
   /** Undefined for a member in this thread. */
-  readonly worker: Required<WorkerOptions> | undefined;
+  readonly worker: Complete<WorkerOptions> | undefined;
   readonly signal: AbortSignal | undefined;
   readonly client: EtcdOptions;
 }
@@ -85,7 +86,7 @@ function expandedLog(log: unknown, warnings: string[]): unknown {
   return {};
 }
 
-function workerOptions(worker: unknown): Required<WorkerOptions> {
+function workerOptions(worker: unknown): Complete<WorkerOptions> {
   if (typeof worker !== "object")
     reject(`the option "worker" must be true, false or an object, found ${kindOf(worker)}`);
   const { blockedMsMax = BLOCKED_MS_MAX } = worker as WorkerOptions;

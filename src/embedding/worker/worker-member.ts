@@ -4,6 +4,7 @@
  * Invariant: a start that fails, and `stop`, settle only when the thread has exited, so its files and ports are free.
  */
 import { MessageChannel, Worker } from "node:worker_threads";
+import type { Complete } from "../../base/optional.js";
 import { describeError, unreachable } from "../../base/errors.js";
 import { DiskError } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
@@ -34,7 +35,7 @@ export class WorkerMember {
   /** @throws as `Walnut.start`; MemberError `OPTIONS_INVALID` for an option that cannot cross to the thread, `WORKER_ENDED` */
   static async start(
     options: ServerOptions,
-    { blockedMsMax }: Required<WorkerOptions>,
+    { blockedMsMax }: Complete<WorkerOptions>,
     host: Host,
   ): Promise<RunningMember> {
     const sent = sendableOptions(options);

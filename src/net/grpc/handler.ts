@@ -151,16 +151,16 @@ export type Handler =
        * Whether answers can be much larger than their requests, so that only `runningCallsMax` calls of a connection run at
        * once. Such a call must not wait for other calls. Under a memory limit, its request waits for room if it is large.
        */
-      readonly hasLargeAnswers?: boolean;
+      readonly hasLargeAnswers?: boolean | undefined;
       /** Whether its answers are sent before the queued data of other calls on the connection. For small ones that must not be late. */
-      readonly isUrgent?: boolean;
+      readonly isUrgent?: boolean | undefined;
       /** Returns the answer, a promise, or undefined to answer later through the call, which needs no promise. */
       readonly handle: (request: Uint8Array, call: UnaryCall) => Uint8Array | Promise<Uint8Array> | undefined;
     }
   | {
       readonly kind: "serverStreaming";
       /** As for unary calls; a call counts until its first message. */
-      readonly hasLargeAnswers?: boolean;
+      readonly hasLargeAnswers?: boolean | undefined;
       /**
        * The next message is requested when the client can receive it: then at most `UNSENT_BYTES_MAX` of the last
        * messages are not sent yet, and must not change. `return` is called when the call is aborted.
@@ -171,7 +171,7 @@ export type Handler =
       /** Client streaming is a bidirectional call with one answer. */
       readonly kind: "bidirectional";
       /** As for unary calls. */
-      readonly isUrgent?: boolean;
+      readonly isUrgent?: boolean | undefined;
       readonly handle: (stream: MessageStream, call: Call) => void;
     };
 

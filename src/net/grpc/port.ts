@@ -36,9 +36,9 @@ export interface SharedPortDependencies {
   readonly http?: HttpServer | undefined;
   readonly tls?: PortTls | undefined;
   /** Accepts clients without TLS as well. Without `tls`, they are always accepted. */
-  readonly allowPlaintext?: boolean;
+  readonly allowPlaintext?: boolean | undefined;
   /** @deprecated The former name of `allowPlaintext`. */
-  readonly plainToo?: boolean;
+  readonly plainToo?: boolean | undefined;
 }
 
 /** TLS settings of a port, and the check of client certificates. */
@@ -85,7 +85,7 @@ export interface PortLimits {
   /** Maximum number of connections; unlimited by default. Further ones are closed immediately. */
   readonly connectionsMax?: number | undefined;
   /** Called for each connection that was closed because of the limit. */
-  readonly onFull?: () => void;
+  readonly onFull?: (() => void) | undefined;
 }
 
 /** Connections that can wait before the port serves; further ones are closed, and clients retry. */

@@ -44,8 +44,8 @@ export interface GrpcServerOptions {
   readonly keepAliveMs: number;
   readonly keepAliveTimeoutMs: number;
   /** Whether gzip-compressed messages are accepted, and answered with compressed ones. Default: true, as in etcd. */
-  readonly gzip?: boolean;
-  readonly limits?: GrpcLimits;
+  readonly gzip?: boolean | undefined;
+  readonly limits?: GrpcLimits | undefined;
 }
 
 /** The default options. Only `messageBytesMax` has no default. */
@@ -61,14 +61,14 @@ export interface GrpcServerDependencies {
   readonly clock: Clock;
   readonly handlers: HandlerTable;
   readonly mapError: ErrorMapper;
-  readonly observer?: CallObserver;
+  readonly observer?: CallObserver | undefined;
   readonly meters?: Meters | undefined;
   /** Limits the memory of large calls over all connections. */
   readonly memory?: WorkMemory | undefined;
   /** For warnings about clients that reach a limit. */
   readonly log?: Log | undefined;
   /** Handles HTTP/2 requests other than gRPC: an `HttpServer`. Without it they are rejected. */
-  readonly plain?: HttpCallService;
+  readonly plain?: HttpCallService | undefined;
 }
 
 /** Serves gRPC on the connections that are passed to `accept`. */

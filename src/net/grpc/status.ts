@@ -54,7 +54,7 @@ export class GrpcError extends Error {
   constructor(
     status: GrpcStatus,
     text: string,
-    options?: ErrorOptions & { readonly metadata?: Readonly<Record<string, string | Uint8Array>> },
+    options?: ErrorOptions & { readonly metadata?: Readonly<Record<string, string | Uint8Array>> | undefined },
   ) {
     super(`${GRPC_STATUS_NAMES[status]}: ${text}`, options);
     this.status = status;

@@ -13,6 +13,7 @@
 import http from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { type Optional, withoutUndefined } from "../../base/optional.js";
 import { remoteText } from "../../base/addresses.js";
 import { HeaderMemory } from "../../base/header-memory.js";
 import { mebibytes } from "../../base/units.js";
@@ -55,14 +56,14 @@ export type UpgradeHandler = (upgrade: HttpUpgrade) => boolean;
 
 export interface HttpServerOptions {
   readonly bodyBytesMax: number;
-  readonly gate?: HttpGate;
-  readonly upgrade?: UpgradeHandler;
+  readonly gate?: HttpGate | undefined;
+  readonly upgrade?: UpgradeHandler | undefined;
   /** Status of the redirect from a path that is not clean; default: 301. */
-  readonly redirectStatus?: () => 301 | 307;
+  readonly redirectStatus?: (() => 301 | 307) | undefined;
   /** Default: `HTTP_LIMITS`. */
-  readonly limits?: Partial<HttpLimits>;
+  readonly limits?: Optional<HttpLimits> | undefined;
   /** Called when a connection ends because of invalid HTTP or an unfinished head. */
-  readonly onBroken?: (peer: string, why: string) => void;
+  readonly onBroken?: ((peer: string, why: string) => void) | undefined;
 }
 
 /** Memory for large heads of all connections together. */
@@ -88,7 +89,7 @@ export class HttpServer<Streamed extends StreamedAnswer = never> {
     this.#options = options;
     this.#host = {
       clock: dependencies.clock,
-      limits: { ...HTTP_LIMITS, ...options.limits },
+      limits: { ...HTTP_LIMITS, ...withoutUndefined(options.limits) },
       bodyBytesMax: options.bodyBytesMax,
       memory: new HeaderMemory(HEAD_MEMORY_BYTES),
       answer: (target, request) => this.answer(target, request),

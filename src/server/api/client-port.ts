@@ -1,4 +1,5 @@
 /** The client ports of a member: gRPC and HTTP on one address or on two, and metrics on a port of their own. */
+import { type Optional, withoutUndefined } from "../../base/optional.js";
 import { REQUEST_OVERHEAD_BYTES } from "../../base/limits.js";
 import {
   BoundPort,
@@ -65,7 +66,7 @@ export interface ClientPortOptions extends Partial<GrpcServerOptions> {
   /** Default: both. */
   readonly traffic?: ClientTraffic;
   /** Default: etcd's. */
-  readonly http?: Partial<ClientHttpOptions> | undefined;
+  readonly http?: Optional<ClientHttpOptions> | undefined;
   readonly tls?: PortTls | undefined;
   /** Accepts clients without TLS as well. */
   readonly allowPlaintext?: boolean;
@@ -99,7 +100,9 @@ export function serveClientPort(
   const own = createHandlers(dependencies);
   const handlers = dependencies.wrap?.(own) ?? own;
   const http =
-    traffic === "grpc" ? undefined : httpServer(dependencies, handlers, { ...CLIENT_HTTP_DEFAULTS, ...httpOptions });
+    traffic === "grpc"
+      ? undefined
+      : httpServer(dependencies, handlers, { ...CLIENT_HTTP_DEFAULTS, ...withoutUndefined(httpOptions) });
   if (traffic === "http") return serveHttp(port, dependencies, http!, { tls, allowPlaintext }, options);
   const grpc = new GrpcServer(
     { ...GRPC_SERVER_DEFAULTS, messageBytesMax: messageBytesMax(dependencies), ...options },

@@ -2,6 +2,7 @@
  * What the client and metrics ports answer while they have no member behind them: the process is alive, but not ready, and says why. Only with
  * autopilot, where that can rightly last for hours; otherwise connections wait for the start.
  */
+import { withoutUndefined } from "../../base/optional.js";
 import { kibibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { ClientSecurity, Handler } from "../../net/grpc/handler.js";
@@ -59,7 +60,10 @@ export function serveStandIn(
   const { clock } = dependencies;
   const reason: Reason = (security) => dependencies.reason(security, isStranger(dependencies, security));
   const http = new HttpServer(
-    { bodyBytesMax: MESSAGE_BYTES_MAX, gate: createGate({ ...CLIENT_HTTP_DEFAULTS, ...rules }, () => false) },
+    {
+      bodyBytesMax: MESSAGE_BYTES_MAX,
+      gate: createGate({ ...CLIENT_HTTP_DEFAULTS, ...withoutUndefined(rules) }, () => false),
+    },
     { clock, table: { get: (path) => pageOn(dependencies, endpointAt(path, reason, dependencies)) } },
   );
   const grpc = new GrpcServer(

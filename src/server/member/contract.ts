@@ -49,9 +49,9 @@ export const SERVED_VERSION = SERVERS["3.5"].release;
 /** Who makes a call, and until when the result is needed. */
 export interface CallContext {
   /** Aborted when the caller has disconnected or its deadline has passed. This does not cancel a proposal that was already made. */
-  readonly signal?: AbortSignalLike;
+  readonly signal?: AbortSignalLike | undefined;
   /** The caller's auth token, if it sent one. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /**
    * The common name of the caller's verified certificate. It is used as the user name only if there is no token and client certificates are
    * required (`--client-cert-auth`). Must be undefined for calls of the JSON gateway (metadata `grpcgateway-accept`), where the certificate is

@@ -37,14 +37,14 @@ export interface AppendedKeys {
 
 /** Options of `compactBolt`. */
 export interface CompactOptions {
-  readonly initialMapBytes?: number;
+  readonly initialMapBytes?: number | undefined;
   /** Whether a server is running at the same time: then the copy only uses idle time. */
-  readonly beside?: boolean;
+  readonly beside?: boolean | undefined;
   /** Counts that server's writes. */
   readonly writes?: (() => number) | undefined;
   readonly appended?: AppendedKeys | undefined;
   /** Called regularly with the number of keys copied so far. */
-  readonly onProgress?: (keys: number) => void;
+  readonly onProgress?: ((keys: number) => void) | undefined;
 }
 
 /**

@@ -218,7 +218,7 @@ export class BoltDatabase implements TransactionHost {
   /**
    * Begins a read transaction on the newest commit, durable or not yet; with `durable`, on the newest durable one.
    */
-  beginRead(options: { readonly durable?: boolean } = {}): ReadTransaction {
+  beginRead(options: { readonly durable?: boolean | undefined } = {}): ReadTransaction {
     this.assertOpen();
     const transaction = new ReadTransaction(this, options.durable === true ? this.#durable : this.#current);
     this.#readers.add(transaction);

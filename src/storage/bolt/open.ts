@@ -25,29 +25,29 @@ import type { State } from "./transaction.js";
 /** Options of `openBolt`. Sizes are in bytes. */
 export interface BoltOptions {
   /** Uses a shared lock and never writes. */
-  readonly readOnly?: boolean;
+  readonly readOnly?: boolean | undefined;
   /** False rejects a file that does not exist; otherwise it is created atomically. */
-  readonly create?: boolean;
+  readonly create?: boolean | undefined;
   /** Size of the page cache; 256 MiB by default. */
-  readonly cacheBytes?: number;
+  readonly cacheBytes?: number | undefined;
   /** Page size of a new file; an existing one keeps its own. */
-  readonly pageSize?: number;
+  readonly pageSize?: number | undefined;
   /** See `DatabaseSettings`. */
-  readonly initialMapBytes?: number;
+  readonly initialMapBytes?: number | undefined;
   /** See `DatabaseSettings`; only for a temporary file. */
-  readonly sync?: boolean;
+  readonly sync?: boolean | undefined;
   /** See `DatabaseSettings`; true when omitted. */
-  readonly syncFreeList?: boolean;
+  readonly syncFreeList?: boolean | undefined;
   /**
    * False, with `readOnly`, does not load the free pages: `stats` then reports none. This saves a traversal of all pages when the file has
    * no free list.
    */
-  readonly loadFreeList?: boolean;
+  readonly loadFreeList?: boolean | undefined;
   /**
    * Opens the state of this transaction, which one of the two meta pages must have; by default the newer one. A newer transaction is given up by
    * the first commit, or by `makeDurable`. A commit that followed it may have reused pages of this state, so check its content first.
    */
-  readonly txid?: number;
+  readonly txid?: number | undefined;
 }
 
 /** Suffix of the temporary file for a new database. etcd, too, removes `db.tmp*` when it starts. */

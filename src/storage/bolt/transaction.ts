@@ -19,7 +19,7 @@ export interface CommitOptions {
    * Whether this commit writes the free list; defaults to the database's option `syncFreeList`. The last commit before a file is closed
    * should write it, so that the next opening does not have to search for free pages.
    */
-  readonly freeList?: boolean;
+  readonly freeList?: boolean | undefined;
 }
 
 /** The part of a database that a transaction uses. */

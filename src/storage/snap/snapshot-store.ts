@@ -38,8 +38,8 @@ export interface SnapshotTimings {
 /** Options of a `SnapshotStore`. */
 export interface SnapshotStoreOptions {
   /** Renames and removes nothing: for tools that only inspect. */
-  readonly readOnly?: boolean;
-  readonly timings?: SnapshotTimings;
+  readonly readOnly?: boolean | undefined;
+  readonly timings?: SnapshotTimings | undefined;
 }
 
 /** Prefix of temporary files; etcd, too, removes them when it starts. */

@@ -81,13 +81,13 @@ export type OnProgress = (progress: ReadProgress) => void;
 
 /** Options of `openWal`, in addition to those of the writer. */
 export interface OpenOptions extends WalOptions {
-  readonly onProgress?: OnProgress;
+  readonly onProgress?: OnProgress | undefined;
   /** See `ReadOptions`. */
   readonly zerosFrom?: LogPlace | undefined;
   /** If the segments between the first and the last have more bytes, the data of entries is read on each access, until its segment is released. */
   readonly keptBytesMax?: number | undefined;
   /** Called after the log was read and before anything is changed; when it fails, the log stays unchanged. */
-  readonly beforeChange?: (contents: WalContents) => void | Promise<void>;
+  readonly beforeChange?: ((contents: WalContents) => void | Promise<void>) | undefined;
 }
 
 /** Whether there is a log: the folder holds a file that ends in `.wal` (etcd's `haveWAL`). */

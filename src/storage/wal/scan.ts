@@ -37,10 +37,10 @@ export type ScannedRecord = Place &
 /** Options of `scanWal`. */
 export interface ScanOptions {
   /** Segments that end before this index are skipped. */
-  readonly fromIndex?: number;
-  readonly onProgress?: (progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void;
+  readonly fromIndex?: number | undefined;
+  readonly onProgress?: ((progress: { readonly bytesRead: number; readonly bytesTotal: number }) => void) | undefined;
   /** Called for a segment that a running server has purged before its turn. Without it, that is an error once records were returned. */
-  readonly onPurged?: (segment: SegmentName) => void;
+  readonly onPurged?: ((segment: SegmentName) => void) | undefined;
 }
 
 /** Number of chunks before other work gets a turn. */

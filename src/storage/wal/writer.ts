@@ -42,15 +42,15 @@ export interface WalDependencies {
 /** Options of a writer. Times are in milliseconds, sizes in bytes. */
 export interface WalOptions {
   /** A segment that reached this size is followed by a new one; etcd's 64,000,000 when omitted. */
-  readonly segmentBytes?: number;
+  readonly segmentBytes?: number | undefined;
   /** A sync that takes longer is logged as a warning. */
-  readonly slowSyncMs?: number;
+  readonly slowSyncMs?: number | undefined;
   /** Called with the duration of each sync, in milliseconds. */
-  readonly onSync?: (tookMs: number) => void;
+  readonly onSync?: ((tookMs: number) => void) | undefined;
   /** Called before each write with the time it took to encode the records, in milliseconds, and their number. */
-  readonly onEncoded?: (tookMs: number, recordCount: number) => void;
+  readonly onEncoded?: ((tookMs: number, recordCount: number) => void) | undefined;
   /** Whether the next segment is prepared before it is needed; true when omitted. */
-  readonly prepareNextSegment?: boolean;
+  readonly prepareNextSegment?: boolean | undefined;
 }
 
 /** A segment that this process has open and locked. */
@@ -86,7 +86,7 @@ export interface SaveOptions {
    * Nothing else in the process has work until this save is durable. Then it may be written on the caller's thread, which blocks
    * until it is on the disk; this saves about 30 µs. False when omitted.
    */
-  readonly alone?: boolean;
+  readonly alone?: boolean | undefined;
 }
 
 type Operation =

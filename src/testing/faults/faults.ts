@@ -9,15 +9,15 @@ import { withFaults } from "./faulty-handlers.js";
 /** Which calls a fault affects. */
 export interface FaultOptions {
   /** Number of calls; then the fault ends by itself. Without it, the fault lasts until it is ended. */
-  readonly times?: number;
+  readonly times?: number | undefined;
 }
 
 /** The error of a refused call. */
 export interface RefusalOptions extends FaultOptions {
   /** Default: `unavailable`, which clients may retry. */
-  readonly status?: keyof typeof GrpcStatus;
+  readonly status?: keyof typeof GrpcStatus | undefined;
   /** The text for the client; default `etcdserver: no leader`. */
-  readonly message?: string;
+  readonly message?: string | undefined;
 }
 
 const FAULT_OPTIONS = ["times"] as const satisfies readonly (keyof FaultOptions)[];

@@ -20,9 +20,9 @@ export { lowerRuntimeThreads } from "./runtime-threads.js";
 /** Options of `nodePlatform`. */
 export interface NodePlatformOptions {
   /** Never syncs: written data survives the end of the process, but not a power failure. */
-  readonly unsafeNoFsync?: boolean;
+  readonly unsafeNoFsync?: boolean | undefined;
   /** Output of the log. To use your own log, pass it as `Platform["log"]` instead. */
-  readonly log?: LogOptions;
+  readonly log?: LogOptions | undefined;
 }
 
 /** The real environment. */

@@ -18,13 +18,13 @@ import { positionInSource } from "./source-positions.js";
 /** Where and how a log is written. */
 export interface LogOptions {
   /** Lines below this level are not written; `info` when omitted. */
-  readonly level?: LogLevel;
+  readonly level?: LogLevel | undefined;
   /**
    * Outputs, as in etcd's `--log-outputs`: `stderr`, `stdout`, `default` (stderr), `systemd/journal` (stderr, which systemd forwards to it),
    * or files, by path or `file://`; stderr when omitted. An output that is listed twice gets each line once.
    */
-  readonly outputs?: readonly string[];
-  readonly format?: "json" | "console";
+  readonly outputs?: readonly string[] | undefined;
+  readonly format?: "json" | "console" | undefined;
   /** Rotates log files when they are full; without it, they grow without a limit. */
   readonly rotation?: LogRotation | undefined;
 }

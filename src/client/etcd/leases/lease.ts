@@ -7,7 +7,7 @@ import { describe } from "../values.js";
 /** Options of a lease. */
 export interface LeaseOptions extends CallOptions {
   /** How long the lease lasts without a renewal, in seconds; default 15. The server may grant more. */
-  readonly ttlSeconds?: number;
+  readonly ttlSeconds?: number | undefined;
 }
 
 export const LEASE_OPTIONS = ["ttlSeconds"] as const;

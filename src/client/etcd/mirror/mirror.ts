@@ -15,7 +15,7 @@ import type { Source } from "./source.js";
 /** Options of a mirror. Its `signal` closes it; `timeoutMs` applies to each of its calls. */
 export interface MirrorOptions extends CallOptions, InvalidValueOptions {
   /** Entries per call when the range is read; default 1,000. */
-  readonly pageSize?: number;
+  readonly pageSize?: number | undefined;
 }
 
 export const MIRROR_OPTIONS = ["pageSize", "onInvalid"] as const;

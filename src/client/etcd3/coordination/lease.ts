@@ -28,7 +28,7 @@ export type LeaseState = (typeof LeaseState)[keyof typeof LeaseState];
 /** Options of a lease, and of the calls that it makes. */
 export interface ILeaseOptions extends ICallOptions {
   /** Whether the lease is renewed by itself. Default: true. */
-  autoKeepAlive?: boolean;
+  autoKeepAlive?: boolean | undefined;
 }
 
 /** A lease. Keys that are put with it are deleted when it ends. */

@@ -26,7 +26,7 @@ export interface ISTMOptions {
   /** Default: `SerializableSnapshot`. */
   isolation: Isolation;
   /** Options of the commit. */
-  callOptions?: ICallOptions;
+  callOptions?: ICallOptions | undefined;
 }
 
 /** Runs a function as a transaction. All its reads and writes must go through the object that it is given. */

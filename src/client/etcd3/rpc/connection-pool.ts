@@ -6,6 +6,7 @@
  * - Closing ends all streams, and everything that was registered with `onClose`.
  */
 import { Readable } from "node:stream";
+import type { Optional } from "../../../base/optional.js";
 import { Client } from "../../index.js";
 import { type Method, methodOf } from "../../../base/proto/descriptors.js";
 import { ClientClosedError, GRPCUnavailableError } from "../errors/errors.js";
@@ -50,7 +51,7 @@ interface Stream {
 
 export class ConnectionPool implements ICallable<string> {
   readonly callOptionsFactory: CallOptionsFactory | undefined;
-  readonly #options: Partial<IOptions>;
+  readonly #options: Optional<IOptions>;
   readonly #client: Client;
   readonly #hosts: readonly string[];
   readonly #policy: NonNullable<IOptions["faultHandling"]>["global"];
@@ -58,7 +59,7 @@ export class ConnectionPool implements ICallable<string> {
   #mock: Partial<ICallable<never>> | undefined;
   #closed = false;
 
-  constructor(options: Partial<IOptions>) {
+  constructor(options: Optional<IOptions>) {
     this.#options = options;
     this.#client = new Client(clientOptionsOf(options));
     this.#hosts = hostsOf(options);
@@ -67,7 +68,7 @@ export class ConnectionPool implements ICallable<string> {
   }
 
   /** As the program gave them. */
-  get options(): Partial<IOptions> {
+  get options(): Optional<IOptions> {
     return this.#options;
   }
 

@@ -253,7 +253,10 @@ export class Autopilot {
     const self = { name: options.name, peerUrls: options.initialAdvertisePeerUrls };
     const cause = asideCauseOf(String(error.code), isListed(await lists.refresh(), self));
     if (cause === undefined) return undefined;
-    const finding = cause === "removed" ? "this member was removed from the cluster, but is on the list" : error.detail;
+    const finding =
+      cause === "removed"
+        ? "this member was removed from the cluster, but is still on the list of members"
+        : error.detail;
     return { kind: "set-aside", cause, finding, clusterId: this.#clusterId };
   }
 }

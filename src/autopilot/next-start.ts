@@ -31,5 +31,5 @@ export type RunEnd =
 export const GIVEN_UP: Unusable = {
   kind: "set-aside",
   cause: "kept",
-  finding: "a person has given up this member's data",
+  finding: "an operator has chosen to set this member's data aside",
 };

@@ -282,7 +282,7 @@ test(
     const own = walnut().command;
     const link = join(testServers.folder, "etcd");
     symlinkSync(own.at(-1)!, link);
-    const asEtcd = own.with(-1, link);
+    const asEtcd = [...own.slice(0, -1), link];
 
     const shown = await onTerminal([...own, ...flags], "Stop it with Ctrl-C");
     assert.match(shown, /^\d\d:\d\d:\d\d INFO {2}starting an etcd server .* name=/m);

@@ -47,7 +47,7 @@ class Options {
       const inner = checker.getTypeOfSymbol(property)!;
       const place = relative(PROJECT, property.declarations[0]?.path ?? "");
       const isOptional =
-        (property.flags & (SymbolFlags.Optional | SymbolFlags.Method)) === Number(SymbolFlags.Optional);
+        (property.flags & SymbolFlags.Optional) !== 0 && (property.flags & SymbolFlags.Method) === 0;
       if (isMade && isOptional && OPTIONS.test(symbol?.name ?? "") && !MESSAGES.test(place)) {
         this.found.push([`${place}: ${symbol?.name}.${property.name}`, this.#acceptsUndefined(inner)]);
       }

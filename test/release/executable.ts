@@ -33,7 +33,7 @@ const ON_FILES: readonly (readonly [command: string, output: RegExp])[] = [
   ["snapshot restore backup.db --data-dir=restored.etcd", /^/],
   ["hashkv restored.etcd/member/snap/db", /^\d+, 3,/],
   ["snapshot restore backup.db --data-dir=survivor.etcd", /^/],
-  ["autopilot continue survivor.etcd --yes", /The order lies in the data directory/],
+  ["autopilot continue survivor.etcd --yes", /The order is saved in the data directory/],
   ["autopilot set-aside survivor.etcd --yes", /member\.kept-/],
   ["check v2store --data-dir=default.etcd", /No custom content/],
   ["defrag --data-dir=default.etcd", /^/],

@@ -54,3 +54,11 @@ test("the nightly run goes on after a failure, and ends with the command that re
   assert.match(stdout, /^FAILED .* sim\npassed .* kill\n\n.*\n +npm run sim -- --from 7 .*\n\n1 passed, 1 failed/m);
   assert.equal(run("scripts/nightly.mjs kill", { PATH: folder }).status, 0);
 });
+
+test("npm start leaves Node's flags to the command, so that both have the same heap", () => {
+  const { scripts, bin } = JSON.parse(readFileSync(join(PROJECT, "package.json"), "utf8")) as Record<
+    "scripts" | "bin",
+    Record<string, string>
+  >;
+  assert.equal(scripts["start"], `node ${bin["walnut"]}`);
+});

@@ -23,7 +23,7 @@ interface Failure {
 }
 
 const NOT_REACHED: Failure = { code: "BACKUP_NOT_FOUND", detail: "its log does not reach back to this member's" };
-const TOO_MANY: Failure = { code: "BACKUP_NOT_FOUND", detail: "they would need too much memory" };
+const TOO_MANY: Failure = { code: "BACKUP_NOT_FOUND", detail: "the entries would need too much memory" };
 
 /** What the last look at the backup has shown. */
 export interface BackupFacts extends BackupComparison {

@@ -93,20 +93,20 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
     if (holding.length === silent.length)
       return waitFor(
         "no-answer",
-        `there are files at ${namesOf(holding)}, but no member runs yet. The log there says why`,
+        `there are files at ${namesOf(holding)}, but no member runs yet. See the log of ${namesOf(holding)} for the reason`,
       );
     return (
       tlsWait(silent) ??
       waitFor(
         "no-answer",
-        `no answer from ${namesOf(silent)}. A cluster is founded only when all listed members have answered that they are empty`,
+        `no answer from ${namesOf(silent)}. A new cluster is bootstrapped only after all listed members have confirmed that they have no data`,
       )
     );
   }
   if (isExpected) {
     return (listenedMs < timing.givenUpMs ? waitFor : askFor)(
       "expected",
-      "all listed members are empty, but a running cluster asks for this one. To join it, put all its members on the list",
+      "all listed members are empty, but a running cluster is trying to reach this member. To join that cluster, put all its members on the list",
     );
   }
   if (facts.nearbyFolder !== undefined) {
@@ -128,7 +128,10 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
   const agrees = ({ report }: Answer): boolean =>
     report!.standing.kind === "empty" && report!.standing.agreed === cluster.clusterId;
   if (others.every(agrees)) return found(self, cluster);
-  return waitFor("agreement", "all listed members are empty; a cluster is founded when each of them has seen that");
+  return waitFor(
+    "agreement",
+    "all listed members are empty; they bootstrap a new cluster once every member has confirmed this",
+  );
 }
 
 function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }: ArrivalFacts): Wait | undefined {
@@ -152,7 +155,7 @@ function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }:
   if (list.places.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs) return undefined;
   return waitFor(
     "listening",
-    "this member is empty and alone on its list; it founds a cluster unless a running one asks for it",
+    "this member has no data and is the only listed member; it bootstraps a new cluster unless a running cluster contacts it first",
   );
 }
 
@@ -178,7 +181,7 @@ function joinAsListed(self: Self, others: readonly Answer[]): Arrival | undefine
     kind: "join",
     cluster: listing[0]!,
     memberId: own[0]!.id,
-    reason: "the cluster lists this member under an ID that has never served",
+    reason: "the cluster lists this member under an ID that was never used, so the member joins with that ID",
   };
 }
 

@@ -113,7 +113,7 @@ function foreignList(facts: ClusterFacts): Wait | undefined {
   if (votersOf(facts).some((member) => isListed(facts.list, member))) return undefined;
   return askFor(
     "list-foreign",
-    `the list ${facts.list.text} names no voter of this cluster. Keep one on it until the new members have joined`,
+    `the list ${facts.list.text} names no voter of this cluster. Keep at least one current voter on the list until the new members have joined`,
   );
 }
 
@@ -130,10 +130,15 @@ function replace(facts: ClusterFacts): Change | Wait | undefined {
   const rivals = admissible(facts).flatMap((newcomer) => rivalsOf(facts, newcomer));
   const gone = rivals.find((rival) => !isAlive(facts, rival));
   if (gone !== undefined)
-    return { kind: "remove", id: gone.id, reason: `${describe(gone)} is silent, and an empty member has its place` };
+    return {
+      kind: "remove",
+      id: gone.id,
+      reason: `${describe(gone)} does not respond, and a member without data has started in its place`,
+    };
   const [living] = rivals;
   return (
-    living && waitFor("old-id-alive", `an empty member has the name or URL of ${describe(living)}, which is not silent`)
+    living &&
+    waitFor("old-id-alive", `an empty member has the name or URL of ${describe(living)}, which still responds`)
   );
 }
 
@@ -149,7 +154,7 @@ function promote(facts: ClusterFacts): Change | Wait | undefined {
     return {
       kind: "give-up",
       id: stuck.id,
-      reason: `the learner ${describe(stuck)} does not catch up, and another member waits`,
+      reason: `the learner ${describe(stuck)} does not catch up, and another member is waiting to join`,
     };
   }
   const [learner] = learners;
@@ -250,13 +255,13 @@ function makeWay(facts: ClusterFacts): Change | Wait | undefined {
   if (successor === undefined) {
     return waitFor(
       "successor",
-      "this leader is not on the list; it hands over when a listed voter with autopilot keeps up",
+      "this leader is not on the list of members; it transfers its leadership once a listed voter with autopilot has caught up",
     );
   }
   return {
     kind: "transfer",
     id: successor.id,
-    reason: `this leader is not on the list, and ${describe(successor)} is`,
+    reason: `this leader is not on the list of members, so ${describe(successor)} takes over`,
   };
 }
 
@@ -269,7 +274,7 @@ function admit(facts: ClusterFacts): Change | undefined {
     kind: "add",
     id: process,
     peerUrls,
-    reason: `${name} is on the list and empty; it is added as the learner ${memberIdText(process)}`,
+    reason: `${name} is on the list of members and has no data; it is added as the learner ${memberIdText(process)}`,
   };
 }
 
@@ -286,7 +291,10 @@ function explainRest(facts: ClusterFacts): Wait | undefined {
   if (lists !== undefined) return lists;
   const unknown = newcomers.filter(({ isAllowed }) => !isAllowed);
   if (unknown.length > 0)
-    return askFor("no-credentials", `no valid password of root from ${namesOf(unknown)}: see the log there`);
+    return askFor(
+      "no-credentials",
+      `${namesOf(unknown)} cannot join without the valid password of root: check --autopilot-root-password-file there`,
+    );
   const other = otherCluster(facts);
   if (other !== undefined) return other;
   const isMissing = (answer: Answer): boolean =>
@@ -297,7 +305,7 @@ function explainRest(facts: ClusterFacts): Wait | undefined {
     tlsWait(missing) ??
     waitFor(
       "no-answer",
-      `no answer from ${namesOf(missing)}. A member takes its place when it is started, with or without its data`,
+      `no answer from ${namesOf(missing)}. Start each missing member: it rejoins the cluster with or without its data`,
     )
   );
 }
@@ -325,7 +333,7 @@ function yieldToPriority(facts: ClusterFacts, isBusy: boolean): Change | undefin
     answer?.cluster !== undefined && (!isBusy || managesMembers(answer));
   const successor = bestSuccessor(facts, workingVoters(facts).filter(isFit));
   if (successor === undefined || priorityOf(successor) <= facts.leaderPriority) return undefined;
-  const reason = `${describe(successor)} has the leader priority ${priorityOf(successor)}, and this member ${facts.leaderPriority}`;
+  const reason = `${describe(successor)} has the leader priority ${priorityOf(successor)}, and this member has only ${facts.leaderPriority}`;
   return { kind: "transfer", id: successor.id, reason };
 }
 
@@ -345,7 +353,7 @@ function decideAsFollower(facts: ClusterFacts): Change | Wait | undefined {
     (members.some((member) => isUnwanted(facts, member)) && unconfirmedVoters(facts).length === 0);
   const wait = differingLists(facts);
   if (wait !== undefined || !hasWork) return wait ?? listsWait(list, facts.newcomers) ?? unlistedWait(facts);
-  const reason = `the members must be changed, and the leader ${describe(leading)} has no autopilot for them`;
+  const reason = `the membership must be changed, but the leader ${describe(leading)} runs without --autopilot=members`;
   return facts.sinceTransferMs < transferPauseMs(facts)
     ? waitFor("leadership", reason)
     : { kind: "transfer", id: selfId, reason };

@@ -63,7 +63,9 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
   if (present.length > 0 && voters.length > 1 && count >= majorityOf(voters.length)) {
     const waiting = present.filter(({ cluster }) => cluster === undefined);
     const next =
-      waiting.length === 0 ? advice : `The start of ${namesOf(waiting)} has not ended: the log there says why`;
+      waiting.length === 0
+        ? advice
+        : `The start of ${namesOf(waiting)} has not finished: see the log there for the reason`;
     return askFor("no-election", `a majority of the voters has its data, but has elected no leader. ${next}`);
   }
   const better = present.find((answer) => {
@@ -75,7 +77,7 @@ export function objectionToForce(facts: QuorumFacts, yieldsTo: (answer: Answer) 
   if (better === undefined) return undefined;
   return askFor(
     NO_QUORUM,
-    `${lossOf(facts)} If a majority is gone for good, continue from ${namesOf([better])}, which has all that this member has: ` +
+    `${lossOf(facts)} If a majority is gone for good, continue from ${namesOf([better])}, which has all the data that this member has: ` +
       "`walnut doctor --endpoints` with the client URLs prints the command",
   );
 }

@@ -209,9 +209,14 @@ function withoutAnswer(facts: ReturnFacts, { url, failure }: BackupFacts): Wait 
   if (facts.waitedMs < STORE_TIMEOUT_MS)
     return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
   if (facts.force === undefined || facts.isOnlyVoter) return undefined;
-  return offer(facts, BACKUP_UNREAD, `${reason}. The member goes on alone as soon as the store answers`, {
-    continue: `does not wait for that. It ${forceEffect(facts.own)}, also those in the backup`,
-  });
+  return offer(
+    facts,
+    BACKUP_UNREAD,
+    `${reason}. The member continues as the only voter as soon as the backup store responds`,
+    {
+      continue: `does not wait for the backup store. It ${forceEffect(facts.own)}. Newer writes in the backup are lost, too`,
+    },
+  );
 }
 
 function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined {
@@ -238,7 +243,7 @@ function backupWait(facts: ReturnFacts, { url, end, failure }: BackupFacts, caus
   const { own, members, answers, waitedMs, timing } = facts;
   const finding = `the backup at ${url} ${clause}`;
   if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
-    return waitFor(cause, `${finding}. The other members are asked`);
+    return waitFor(cause, `${finding}. This member is asking the other members for their state`);
   const mayRestore = failure?.code !== "BACKUP_WRONG_KEY";
   const situation = [
     `${finding}. This member does not serve its old data, and changes nothing`,
@@ -251,8 +256,8 @@ function backupWait(facts: ReturnFacts, { url, end, failure }: BackupFacts, caus
       ? setAsideEffect("joins the others, or restores the backup once all members are empty")
       : undefined,
     continue:
-      "serves this member's data, and gives the backup to it. Writes that only the backup has are no longer served, and the revision " +
-      "may go back, so restart the clients. Stop the members of the other side first",
+      "serves this member's data, and continues the backup from that data. Writes that only the backup has are no longer served, and the revision " +
+      "may go back, so restart the clients. First stop any members that have the backup's data",
   });
 }
 
@@ -266,5 +271,8 @@ function goOn(facts: ReturnFacts): Return {
   );
   if (waitedMs >= (force === "flag" && silent.length > 0 ? timing.givenUpMs : timing.silentMs))
     return { kind: "force" };
-  return waitFor("before-force", "this member goes on alone in a few seconds, unless the other members answer");
+  return waitFor(
+    "before-force",
+    "this member becomes the only voter in a few seconds, unless the other members answer",
+  );
 }

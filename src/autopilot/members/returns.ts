@@ -79,7 +79,7 @@ export class Returns {
           journal.onAction(
             "members",
             "force",
-            `this member goes on as the only voter, with the entries up to ${own.last.index}`,
+            `this member continues as the only voter, with the entries up to ${own.last.index}`,
           );
           return run.startAgain({ kind: "force" });
       }
@@ -120,7 +120,7 @@ async function noteBackup(
   notes.learn(seen);
   if (seen.relation !== "unknown") return notes.save();
   run.context.platform.log.warn(
-    "starting without an answer from the backup; the two are compared when the store is back",
+    "starting without an answer from the backup; the member compares its data with the backup when the store responds again",
     {
       error: seen.failure?.detail,
     },
@@ -135,7 +135,7 @@ async function handOver(run: Run, clusterId: string): Promise<void> {
     await run.race(backup!.handOver(clusterId));
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
-    journal.onAction("members", "drop-order", `the backup cannot be given to this cluster: ${error.detail}`);
+    journal.onAction("members", "drop-order", `this cluster cannot take over the backup: ${error.detail}`);
   }
 }
 
@@ -154,7 +154,13 @@ export async function mayForceUnread(run: Run): Promise<boolean> {
       orders.force = undefined;
       return false;
     }
-    await run.waitOrChoice("members", waitFor("before-force", "this member is forced unless the other members answer"));
+    await run.waitOrChoice(
+      "members",
+      waitFor(
+        "before-force",
+        "this member forces a new cluster with itself as the only voter, unless the other members answer",
+      ),
+    );
   }
   return true;
 }

@@ -77,7 +77,7 @@ export class Orders {
     if (order === undefined) return undefined;
     const now = this.#platform.clock.wallNow();
     const chosen = choices.find(({ kind, state }) => kind === order.kind && state === order.state);
-    if (chosen === undefined) this.#drop(order, "the situation is no longer the one that it showed");
+    if (chosen === undefined) this.#drop(order, "the situation has changed since the command was run");
     else if (now - (order.at ?? now) <= ORDER_MINUTES_MAX * 60_000) return chosen;
     else this.#drop(order, `it was run more than ${ORDER_MINUTES_MAX} minutes ago`);
     return undefined;

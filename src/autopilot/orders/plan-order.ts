@@ -25,8 +25,8 @@ export interface PlannedOrder {
 }
 
 const LEFT =
-  `The order lies in the data directory. If the member is stopped, start it within ${ORDER_MINUTES_MAX} minutes, with --autopilot. It ` +
-  "carries the order out once, unless it finds another situation. If you go on with the other members instead, cancel the order: delete " +
+  `The order is saved in the data directory. If the member is stopped, start it within ${ORDER_MINUTES_MAX} minutes, with --autopilot. It ` +
+  "carries the order out once, unless the situation has changed by then. If you go on with the other members instead, cancel the order: delete " +
   "the file autopilot-order.* in that directory";
 
 /** Changes nothing. @param dataDir has a folder `member` @throws AutopilotError `AUTOPILOT_NO_CHOICE`; DiskError */
@@ -77,7 +77,7 @@ async function mustBeStopped(disk: Disk, { dbPath }: Layout, kind: OrderKind, wa
   refuse(
     kind === "set-aside"
       ? "the member runs, and does not wait for a decision. To give up its data anyway, stop it first"
-      : "the member runs, and does not wait for a decision. It does so only with --autopilot, after some seconds without a leader. " +
+      : "the member runs, and does not wait for a decision. A member waits for one only with --autopilot, after some seconds without a leader. " +
           "`walnut doctor --endpoints` shows the state of the cluster, and the steps for members without autopilot",
   );
 }

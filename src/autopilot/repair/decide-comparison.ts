@@ -53,8 +53,8 @@ export function decideComparison(facts: ComparisonFacts): Comparison | undefined
   }
   return askFor(
     "corrupt-alarm",
-    "a majority has the same keys, but the CORRUPT alarm is active. Unless it goes with the repair of the member that it names, " +
-      "check the cluster with `walnut doctor --endpoints`, and end it with `walnut alarm disarm`",
+    "a majority has the same keys, but the CORRUPT alarm is active. If the alarm remains after the member that it names is repaired, " +
+      "check the cluster with `walnut doctor --endpoints`, and clear the alarm with `walnut alarm disarm`",
   );
 }
 
@@ -64,7 +64,7 @@ function withoutMajority(facts: ComparisonFacts, voters: readonly Member[], grou
   if (group.length + missing.length >= majorityOf(voters.length) && !facts.isOverdue) {
     return waitFor("undecided", `the keys of the members differ; only ${namesOf(missing)} can tell which are right`);
   }
-  const reason = "the keys of the members differ, and no majority has the same";
+  const reason = "the keys of the members differ, and no majority has the same keys";
   if (facts.alarms.length === 0) return { kind: "alarm", reason };
   return askFor(
     "no-majority",

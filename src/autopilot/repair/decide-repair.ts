@@ -52,7 +52,7 @@ export function decideRepair(facts: RepairFacts): Repair {
     // Without any file, a start could found a new cluster.
     if (sign === "refused" || diagnosis.log === "missing") return { kind: "exit" };
     if (!hasLostEntries)
-      return facts.repeats ?? { kind: "restart", reason: `${finding}; a start needs no help with that` };
+      return facts.repeats ?? { kind: "restart", reason: `${finding}; a normal restart handles that` };
   }
   const answers = facts.answers.filter((answer) => isOfSameCluster(diagnosis, answer));
   const foreign = answers.length > 0 ? [] : facts.answers.filter(({ cluster }) => cluster !== undefined);
@@ -68,7 +68,7 @@ export function decideRepair(facts: RepairFacts): Repair {
     return { ...exit("would-lose", "a repair may lose writes that no other member has"), mayRestore };
   }
   const isLogSound = sign !== "borrowed" && diagnosis.log === "whole";
-  const cannotRejoin = exit("cannot-rejoin", "only the part members of autopilot could give this member a new ID");
+  const cannotRejoin = exit("cannot-rejoin", "this member needs a new ID, which requires --autopilot=members");
   if (own === undefined && !isLogSound && !facts.mayRejoin) return cannotRejoin;
   if (facts.repeats !== undefined) return facts.repeats;
   if (own !== undefined) return own;
@@ -88,7 +88,7 @@ export function decideRepair(facts: RepairFacts): Repair {
 function ownWay({ sign, diagnosis, finding }: RepairFacts): Repair | undefined {
   const { way, log, isOnlyVoter } = diagnosis;
   if (way === "rebuild" && (log === "whole" || isOnlyVoter))
-    return { kind: "rebuild", reason: `${finding}; db is made again from the log` };
+    return { kind: "rebuild", reason: `${finding}; the database is rebuilt from the log` };
   // At a start, a log that is missing may be in a --wal-dir that was left out.
   if (way === undefined || !isOnlyVoter || (log === "missing" && sign === "refused")) return undefined;
   return { kind: "fix", reason: `${finding}; doctor has a repair that loses nothing` };

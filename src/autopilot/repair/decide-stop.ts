@@ -47,7 +47,7 @@ export function decideStop(facts: StopFacts): Stop {
   if (support.kind === "wait") return handOver(facts) ?? support;
   if ((facts.mayRejoin && support.canAdd) || (findings.log === undefined && support.sources.length > 0))
     return { kind: "stop" };
-  return fromLog(byHand("cannot-rejoin", "only the part members of autopilot could give it a new ID"));
+  return fromLog(byHand("cannot-rejoin", "it would need a new ID, which requires --autopilot=members"));
 }
 
 /** A follower that needs a snapshot would reject those of this leader, and so never support it. */
@@ -58,6 +58,10 @@ function handOver(facts: StopFacts): Stop | undefined {
     .filter((voter) => isSound(voter) && runningOf(voter.answer)?.hasQuorum !== false)
     .toSorted((a, b) => (runningOf(b.answer)?.storedIndex ?? 0) - (runningOf(a.answer)?.storedIndex ?? 0));
   return (
-    best && { kind: "transfer", id: best.id, reason: `db of this leader is damaged, and not that of ${best.name}` }
+    best && {
+      kind: "transfer",
+      id: best.id,
+      reason: `the database of this leader is damaged, so ${best.name} takes over`,
+    }
   );
 }

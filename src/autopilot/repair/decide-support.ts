@@ -63,7 +63,7 @@ export const isSound = (voter: Supporter): boolean => filesOf(voter) === "sound"
 export function decideSupport(facts: SupportFacts): Supported | Compare | Wait {
   const { finding, answers, hashes } = facts;
   const view = answers.map(runningOf).find((peer) => peer?.hasQuorum === true);
-  const wayOut = `If they stay away, stop the members that do not serve: ${facts.doctor} prints the ways out, and more with the other directories`;
+  const wayOut = `If the other members do not return, stop the members that do not serve: ${facts.doctor} prints the ways out. Give it the data directories of the other members, too, for more options`;
   const noQuorum = (): Wait => {
     const reason = `${finding}. Nothing is changed until a majority without this member runs, one of them with autopilot`;
     return facts.isOverdue ? askFor("no-quorum", `${reason}. ${wayOut}`) : waitFor("no-quorum", reason);

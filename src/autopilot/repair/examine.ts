@@ -66,7 +66,7 @@ async function examine(platform: Platform, directory: Directory, hasFailedToStar
       const copy = await readDatabase(quiet, copyPath);
       if (copy.state !== "ok") return copy.state === "damaged" ? copy.refusal.detail : `it is ${copy.state}`;
       const recovery = copyRecovery({ path: copyPath, content: copy.content, compared: [] }, facts);
-      if (recovery === undefined) return "it does not have this member";
+      if (recovery === undefined) return "its member list lacks this member";
       return async (moveAside) => void (await repairDirectory(platform, facts, recovery, optionsWith(moveAside)));
     },
   };

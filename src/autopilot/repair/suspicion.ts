@@ -31,7 +31,8 @@ export const withoutAdvice = (detail: string): string => detail.split(/; |\. (?=
 export function suspicionOf(error: unknown, hasServed: boolean): Suspicion | undefined {
   if (!(error instanceof CodedError)) return undefined;
   const sign = SIGNS[String(error.code)];
-  if (sign === "inconsistent") return { sign, error, finding: "the keys of this member differ from another's" };
+  if (sign === "inconsistent")
+    return { sign, error, finding: "the keys of this member differ from those of another member" };
   if (sign !== undefined) return { sign, error, finding: error.detail };
   for (let cause: unknown = error; cause instanceof CodedError; cause = cause.cause) {
     const isGone = hasServed && cause instanceof DiskError && cause.code === "DISK_NOT_FOUND";

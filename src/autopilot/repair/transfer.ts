@@ -120,7 +120,11 @@ export class Sender {
 
   async #send(to: ClusterMember, transfer: bigint): Promise<void> {
     const { clusterId, files } = this.#member;
-    this.#run.context.journal.onAction("repair", "send", `${to.name} (${memberIdText(to.id)}) needs a copy of db`);
+    this.#run.context.journal.onAction(
+      "repair",
+      "send",
+      `${to.name} (${memberIdText(to.id)}) needs a copy of the database`,
+    );
     const { totalBytes, chunks } = await files.copyDatabase(new Uint8Array(ATTACHMENT_BYTES_MAX));
     let offset = 0;
     for await (const chunk of chunks) {

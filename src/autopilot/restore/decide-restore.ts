@@ -46,7 +46,7 @@ export type RestoreDecision = { readonly kind: "no-backup" } | { readonly kind: 
 export function decideRestore(facts: RestoreFacts): RestoreDecision {
   const { url, view, electionMs, notePath } = facts;
   if (view.kind === "failed")
-    return failureWait("the backup cannot be read, and a backup that cannot be reached is not empty", view);
+    return failureWait("the backup cannot be read, and may hold data, so no empty cluster is bootstrapped", view);
   if (view.kind === "empty") return { kind: "no-backup" };
   if (view.owner === "noted") {
     return askFor(

@@ -83,7 +83,7 @@ export class Vacancy {
     journal.onAction(
       "members",
       "restore",
-      "all listed members are empty, and `walnut autopilot restore` has given this one data",
+      "all listed members are empty, and `walnut autopilot restore` has supplied the data for this member",
     );
     this.#run.startAgain();
   }

@@ -59,7 +59,7 @@ export function decideCompaction(facts: CompactionFacts): CompactionDecision {
   const oldest = Math.max(1, compactRevision);
   const reason =
     `the data takes ${humanBytes(usedBytes)} of a quota of ${humanBytes(quotaBytes)}: ` +
-    `the history before revision ${revision} is given up (${revision - oldest} of ${history.revision - oldest + 1} revisions), ` +
+    `the history before revision ${revision} is compacted (${revision - oldest} of ${history.revision - oldest + 1} revisions), ` +
     `which frees about ${humanBytes(savedAt(history, revision))}` +
     (isHarmless ? "" : `. A watcher that is still at revision ${watchedRevision} will be canceled`);
   return { kind: "compact", revision, reason };

@@ -66,7 +66,7 @@ export function decideSpace(given: SpaceFacts): SpaceDecision | undefined {
   const facts = given.misjudged < FRUITLESS_MAX ? given : { ...given, packedBytes: given.usedBytes };
   const decision = decideClearing(facts) ?? decideDefragmentation(facts) ?? explainAlarm(facts) ?? decideHourly(facts);
   if (decision === undefined || !facts.isCorrupt) return decision;
-  return waitFor("corrupt", "db is left as it is while the CORRUPT alarm is active");
+  return waitFor("corrupt", "the database is not compacted or defragmented while the CORRUPT alarm is active");
 }
 
 /** Work for the whole cluster is left to one member: the one with the lowest ID that can do it. */
@@ -79,11 +79,19 @@ function decideClearing(facts: SpaceFacts): SpaceDecision | undefined {
   if (!facts.isCurrent) return undefined;
   if (alarms.includes(selfId) && fileBytes <= CLEAR_SHARE * quotaBytes) {
     const quota = quotaBytes === Infinity ? "no quota" : `a quota of ${humanBytes(quotaBytes)}`;
-    return { kind: "clear-alarm", id: selfId, reason: `db has ${humanBytes(fileBytes)}, and ${quota}` };
+    return {
+      kind: "clear-alarm",
+      id: selfId,
+      reason: `the database takes only ${humanBytes(fileBytes)}, and has ${quota}`,
+    };
   }
   const gone = alarms.find((id) => id !== selfId && !peers.some((peer) => peer.id === id));
   if (gone === undefined || !isInCharge(facts)) return undefined;
-  return { kind: "clear-alarm", id: gone, reason: `the alarm is that of ${memberIdText(gone)}, which is not a member` };
+  return {
+    kind: "clear-alarm",
+    id: gone,
+    reason: `the alarm was raised by ${memberIdText(gone)}, which is not a member`,
+  };
 }
 
 function wantsDefragmentation(facts: SpaceFacts): boolean {
@@ -116,19 +124,20 @@ function decideDefragmentation(facts: SpaceFacts): SpaceDecision | undefined {
   if (facts.diskBytes < COPY_FACTOR * packedBytes) {
     return askFor(
       "disk-full",
-      "db should be defragmented, but the disk has no room for the copy. Free or add disk space",
+      "the database should be defragmented, but the disk has no room for the copy. Free or add disk space",
     );
   }
   const present = peers.filter(({ silentMs }) => silentMs < timing.givenUpMs);
   const first = present.filter(
     ({ id, space }) => space?.isDefragmenting === true || (space?.claimsTurn === true && id < selfId),
   );
-  if (first.length > 0) return waitFor("turn", `db is defragmented after that of ${namesOf(first)}`);
+  if (first.length > 0)
+    return waitFor("turn", `members defragment one at a time, and this member waits for ${namesOf(first)}`);
   const mayObject = present.some(({ silentMs, space }) => silentMs > 0 || space?.claimsTurn === true);
   if (!facts.hasClaimed || mayObject) return { kind: "claim" };
   return {
     kind: "defragment",
-    reason: `${humanBytes(fileBytes - packedBytes)} of the ${humanBytes(fileBytes)} of db are free`,
+    reason: `${humanBytes(fileBytes - packedBytes)} of the ${humanBytes(fileBytes)} in the database file are free`,
   };
 }
 
@@ -141,7 +150,7 @@ function explainAlarm(facts: SpaceFacts): SpaceDecision | undefined {
     return askFor(
       "full",
       `live data fills the quota of ${humanBytes(quotaBytes)}. Delete keys until it is below ${humanBytes(CLEAR_SHARE * quotaBytes)}, ` +
-        "or raise --quota-backend-bytes; the alarm then goes by itself. This member's log names the largest prefixes",
+        "or raise --quota-backend-bytes; autopilot then clears the alarm. This member's log names the largest prefixes",
     );
   }
   // Only a member knows its own size and quota.
@@ -152,13 +161,16 @@ function explainAlarm(facts: SpaceFacts): SpaceDecision | undefined {
   if (unable.length > 0) {
     return askFor(
       "foreign-alarm",
-      `the NOSPACE alarm is that of ${namesOf(unable)}, which is down or has no autopilot for space. Start it with --autopilot, or remove it; ` +
+      `the NOSPACE alarm was raised by ${namesOf(unable)}, which is down or runs without --autopilot=space. Start it with --autopilot, or remove it; ` +
         "or defragment it and run `walnut alarm disarm`",
     );
   }
   return named.length === 0
     ? { kind: "busy" }
-    : waitFor("other-alarm", `the NOSPACE alarm is for ${namesOf(named)} to clear`);
+    : waitFor(
+        "other-alarm",
+        `the NOSPACE alarm was raised by ${namesOf(named)}, where autopilot clears it once there is room`,
+      );
 }
 
 function decideHourly(facts: SpaceFacts): SpaceDecision | undefined {

@@ -184,7 +184,7 @@ export class SpacePart implements RunningPart {
     this.#ages.postpone(platform.clock.now());
     const history = await space.measureHistory({ enoughBytes: 1, stepBytes: 1 });
     if (savedAt(history, revision) === 0 || revision <= space.compactRevision) return;
-    const reason = `nobody has compacted for an hour: the history before revision ${revision}, which is older than that, is given up`;
+    const reason = `nobody has compacted for an hour: the history before revision ${revision}, which is more than an hour old, is compacted`;
     journal.onAction("space", "compact", reason);
     await space.compact(revision);
   }

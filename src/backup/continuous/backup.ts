@@ -162,7 +162,10 @@ export class Backup implements BackupService {
     const isSame = (other: BackupEnd): boolean =>
       other.timelineId === end.timelineId && other.sequence === end.sequence;
     if (catalog === undefined || !isSame(catalog.end) || !isSame(previous?.end ?? end))
-      throw new BackupError("BACKUP_OTHER_CLUSTER", `the backup at ${this.url} has changed since it was looked at`);
+      throw new BackupError(
+        "BACKUP_OTHER_CLUSTER",
+        `the backup at ${this.url} has changed since this member last read it`,
+      );
     const {
       clusterId,
       index,

@@ -64,7 +64,10 @@ export async function restoreBackup(
     const raisedBy = Math.max(options.bumpRevisionMin ?? 0, await bumpFor(catalog, rebuilt));
     const revision = rebuilt.revision + raisedBy;
     if (!Number.isSafeInteger(2 * revision))
-      throw new BackupError("BACKUP_SETTING_INVALID", `the revision cannot be raised by ${raisedBy}: choose less`);
+      throw new BackupError(
+        "BACKUP_SETTING_INVALID",
+        `the revision cannot be raised by ${raisedBy}: choose a smaller --bump-revision`,
+      );
     const { timelineId, sequence } = catalog.end;
     const state = [timelineId, sequence, rebuilt.timeline, rebuilt.index, revision];
     if (walDir !== undefined && (await disk.stat(walDir + UNFINISHED)) === undefined)

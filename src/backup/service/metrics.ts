@@ -5,18 +5,30 @@ export const BACKUP_METRICS = {
   walnut_backup_on_duty: { kind: "gauge", help: "Whether this process uploads the log: 1, or 0." },
   walnut_backup_lag_seconds: {
     kind: "gauge",
-    help: "Time since the backup last had all applied entries; 0 off duty.",
+    help: "Time since the backup last had all applied entries; 0 if this process is not the uploader.",
   },
-  walnut_backup_upload_age_seconds: { kind: "gauge", help: "Age of the newest durable upload; NaN off duty." },
-  walnut_backup_snapshot_age_seconds: { kind: "gauge", help: "Age of the newest snapshot; NaN off duty." },
-  walnut_backup_rehearsal_age_seconds: { kind: "gauge", help: "Age of the last rehearsal; NaN off duty." },
+  walnut_backup_upload_age_seconds: {
+    kind: "gauge",
+    help: "Age of the newest durable upload; NaN if this process is not the uploader.",
+  },
+  walnut_backup_snapshot_age_seconds: {
+    kind: "gauge",
+    help: "Age of the newest snapshot; NaN if this process is not the uploader.",
+  },
+  walnut_backup_rehearsal_age_seconds: {
+    kind: "gauge",
+    help: "Age of the last rehearsal; NaN if this process is not the uploader.",
+  },
   walnut_backup_rehearsal_outcome: {
     kind: "gauge",
     help: "1 for the outcome of the last rehearsal, and 0 for the others.",
     labels: ["outcome"],
   },
-  walnut_backup_last_index: { kind: "gauge", help: "Last entry in the backup; 0 off duty." },
-  walnut_backup_timeline: { kind: "gauge", help: "Number of the timeline that is written; 0 off duty." },
+  walnut_backup_last_index: { kind: "gauge", help: "Last entry in the backup; 0 if this process is not the uploader." },
+  walnut_backup_timeline: {
+    kind: "gauge",
+    help: "Number of the timeline that is written; 0 if this process is not the uploader.",
+  },
   walnut_backup_uploaded_bytes_total: { kind: "counter", help: "Bytes uploaded.", labels: ["kind"] },
   walnut_backup_failures_total: { kind: "counter", help: "Failed attempts.", labels: ["task"] },
   walnut_backup_failing: {

@@ -38,7 +38,7 @@ export const registerClusterDir: RegisterCommands = (program, { exit }) => {
       collect,
     )
     .option("--gateway", "for clients of the JSON gateway, such as Patroni, APISIX and curl: also write a password")
-    .option("--valid-for <time>", "the life of the certificate, such as 90d (default ten years)", parseLife)
+    .option("--valid-for <time>", "validity period of the certificate, such as 90d (default ten years)", parseLife)
     .option("--force", "replace the files in the output folder, to renew a certificate")
     .addOption(new Option("--secret <name>", "print a Kubernetes Secret instead of writing files").conflicts("output"))
     .addOption(
@@ -55,7 +55,13 @@ export const registerClusterDir: RegisterCommands = (program, { exit }) => {
   const authority = addCommand(program, "authority");
   for (const step of ["add", "switch", "remove"] as const) {
     const command = addCommand(authority, step);
-    if (step === "add") command.addOption(new Option("--only <port>", "replace only this authority").choices(PORTS));
+    if (step === "add")
+      command.addOption(
+        new Option(
+          "--only <port>",
+          "replace only the certificate authority of the client port or of the peer port",
+        ).choices(PORTS),
+      );
     else command.option("--force", "do not ask the members whether the step is safe");
     addClientFlags(command.option(...ENDPOINTS)).action((flags: AuthorityFlags) =>
       connecting(async () => (await import("./authority.js")).runAuthority(step, flags)),

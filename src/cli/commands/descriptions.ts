@@ -14,22 +14,23 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   alarm: ["List or clear alarms"],
   "alarm list": ["List active alarms", "walnut alarm list"],
   "alarm disarm": ["Clear all alarms", "walnut alarm disarm"],
-  archive: ["Archive the write-ahead log of a running server, for point-in-time recovery"],
+  archive: ["Back up a running etcd or Walnut continuously, or verify a backup"],
   "archive run": [
-    "Copy the log of a running server as it grows, and save regular snapshots",
+    "Back up a running server continuously: upload its log as it grows, and regular snapshots",
     "walnut archive run /var/lib/etcd --to s3://bucket/prod",
-    "walnut archive run /var/lib/etcd --to /backup/etcd --archive-command 'rclone copyto %p remote:etcd/%f'",
+    "walnut archive run /var/lib/etcd --to file:///backup/etcd",
   ],
   "archive hand-over": [
-    "Give the backup at a URL to a cluster that replaces the one that wrote it",
+    "Let a new cluster take over the backup URL of the cluster that it replaces",
     "walnut archive hand-over s3://bucket/prod --cluster-id cdf818194e3a8c32",
   ],
   "archive verify": [
-    "Restore the newest state from an archive, and report what can be reached",
-    "walnut archive verify /backup/etcd",
+    "Check a backup with a test restore, and list the states that can be recovered",
+    "walnut archive verify s3://bucket/prod",
+    "walnut archive verify file:///backup/etcd",
   ],
   "archive fetch": [
-    "Get back the files that an archive command has carried away",
+    "Download the files that --archive-command has uploaded (older archive format only)",
     "walnut archive fetch /backup/etcd --restore-command 'rclone copyto remote:etcd/%f %p'",
   ],
   auth: ["Enable or disable authentication"],
@@ -43,9 +44,9 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
     "walnut authority switch --cluster-dir prod",
   ],
   "authority remove": ["Step 3: stop trusting the old authorities", "walnut authority remove --cluster-dir prod"],
-  autopilot: ["Decide for a member with --autopilot that waits for a person"],
+  autopilot: ["Tell autopilot how to recover when it waits for a decision, as after a lost quorum"],
   "autopilot continue": [
-    "Continue the cluster from this member's data, as after a lost quorum",
+    "Recover from a lost quorum: make this member the only voter, so that the others join it",
     "walnut autopilot continue /var/lib/etcd",
   ],
   "autopilot restore": [
@@ -164,7 +165,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   help: ["Show the help of a command", "walnut help put"],
   history: ["Show each retained version of a key, and who wrote it", "walnut history default.etcd app/config"],
   init: [
-    "Write the folder from which a secure cluster starts",
+    "Create the certificate authorities and settings for a secure cluster, in one folder",
     "walnut init prod m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3 --backup-url s3://bucket/prod",
     "walnut init trial m1=localhost m2=localhost:22379:22380 m3=localhost:32379:32380",
   ],
@@ -223,9 +224,9 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   options: ["Show the flags shared by all commands that connect to a server", "walnut options"],
   put: ["Store a value under a key", "walnut put greeting hello", "walnut put config < config.json"],
   recover: [
-    "Write a snapshot of the database as it was at any point in the write-ahead log",
+    "Write a snapshot of the database as it was at an earlier point, from a backup or a data directory",
+    'walnut recover s3://bucket/prod --to="2026-12-21 14:02" -o before.db',
     "walnut recover default.etcd --before=1419 -o before.db         # the state before the request of entry 1419",
-    "walnut recover default.etcd --to=rev:880 -o rev880.db",
   ],
   role: ["Manage roles and their permissions"],
   "role add": ["Add a role", "walnut role add reader"],
@@ -255,13 +256,14 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "snapshot restore": [
     "Create the data directory of a new member from a snapshot or a backup",
     "walnut snapshot restore backup.db --data-dir=restored.etcd",
+    "walnut snapshot restore s3://bucket/prod --to=14:02 --data-dir=restored.etcd",
   ],
   "snapshot status": [
     "Show the hash, revision and size of a snapshot file",
     "walnut snapshot status backup.db -w table",
   ],
   status: ["Show the status of endpoints; short for `endpoint status`", "walnut status -w table"],
-  top: ["Show which clients load a running server", "walnut top --endpoints=http://127.0.0.1:2379 --json"],
+  top: ["Show which clients load a running server", "walnut top --endpoints=http://127.0.0.1:2379 --cluster"],
   txn: [
     "Run a transaction that is read from standard input",
     "walnut txn --interactive",

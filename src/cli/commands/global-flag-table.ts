@@ -73,14 +73,14 @@ export const GLOBAL_FLAGS: readonly GlobalFlag[] = [
     name: "cluster-dir",
     kind: "text",
     initial: "",
-    help: "folder of `walnut init`, for the endpoints, the access of root and the key of the backup",
+    help: "folder that `walnut init` wrote; it supplies the endpoints, root's credentials and the backup's key",
     variable: "WALNUT_CLUSTER_DIR",
   },
   {
     name: "emulate",
     kind: "text",
     initial: "3.5",
-    help: "version of etcdctl and etcdutl to print as: 3.5, 3.6 or 3.7",
+    help: "version of etcdctl and etcdutl whose output to match: 3.5, 3.6 or 3.7",
     variable: "WALNUT_EMULATE",
   },
 ];

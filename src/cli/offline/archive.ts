@@ -18,40 +18,38 @@ import { rejectUrl } from "./path-flags.js";
 /** Adds `archive run`, which is also `archive` without a second word, and the other commands of the group. */
 export function registerArchive(program: Command, { platform, exit }: OfflineContext): void {
   const archive = addCommand(program, "archive");
-  const folder = "the archive's folder";
   const run = addCommand(archive, "run", true)
     .argument("<data-dir>", "the data directory of a running etcd or Walnut, a part of it, or the folder of its log")
     .requiredOption(
-      "--to <url|folder>",
-      "s3://bucket/prefix, file:///path, or a folder, which is created if it does not exist",
+      "--to <url>",
+      "the backup's URL: s3://bucket/prefix or file:///path. A path without file:// selects the older archive format, which is not encrypted and which autopilot cannot restore",
     )
     .option("--endpoints <urls>", "comma-separated endpoints of the server (default 127.0.0.1:2379)")
+    .option("--snapshot-interval <time>", "time between two snapshots (default 24h; 1h in the older format)", checkTime)
+    .option("--copy-interval <time>", "interval between checks for new log entries", checkInterval, "1s")
+    .option("--keep <time>", "how long the backup keeps history, such as 30d, or forever", checkTime, "7d")
+    .option("--max-read-rate <MB/s>", "maximum rate at which the log and snapshots are read", checkRate, "50")
     .option(
-      "--snapshot-interval <time>",
-      "time between two snapshots (default 24h for a URL, 1h for a folder)",
-      checkTime,
+      "--archive-command <command>",
+      "older format only: shell command that uploads each finished file; %p is its path, %f its name",
     )
-    .option("--copy-interval <time>", "time between two looks at the log", checkInterval, "1s")
-    .option("--keep <time>", "how far back each moment can be recovered, or forever", checkTime, "7d")
-    .option("--max-read-rate <MB/s>", "limit for reading the log, and for snapshots", checkRate, "50")
-    .option("--archive-command <command>", "carries each finished file away: %p is its path, %f its name")
     .option(
       "--archive-timeout <time>",
-      "time between two runs of the archive command for the open segment; 0 disables them",
+      "older format only: interval between uploads of the unfinished log file; 0 disables them",
       checkTimeout,
       "1m",
     )
-    .option("--listen-metrics-url <url>", "serves metrics on this address, such as http://127.0.0.1:9109")
-    .option("--backup-recipient <key>", "for a URL: a public key of age to encrypt for; can be repeated", addRecipients)
+    .option("--listen-metrics-url <url>", "serve metrics on this address, such as http://127.0.0.1:9109")
+    .option("--backup-recipient <key>", "encrypt the backup for this age public key; can be repeated", addRecipients)
     .option(
       "--backup-rehearsal-interval <time>",
-      "for a URL: time between two rehearsals; 0 disables them",
+      "interval between rehearsals, which are test restores; 0 disables them",
       checkTimeout,
       "24h",
     )
     .option(
       "--scratch <folder>",
-      "for a URL: a folder with space for one database; by default the system's folder for temporary files",
+      "a folder with space for one database; by default the system's folder for temporary files",
     )
     .action(async (dataDir: string, given: ArchiveFlags, command: Command) => {
       const isUrl = isBackupUrl(given.to);
@@ -64,26 +62,29 @@ export function registerArchive(program: Command, { platform, exit }: OfflineCon
   addClientFlags(addIdentityFlag(run));
   addCommand(archive, "hand-over")
     .argument("<url>", "the URL of the backup")
-    .requiredOption("--cluster-id <id>", "the cluster that is backed up there from now on", parseClusterId)
+    .requiredOption("--cluster-id <id>", "ID of the cluster that writes to this backup from now on", parseClusterId)
     .action(async (url: string, { clusterId }: { readonly clusterId: string }) => {
       const { printHandOver } = await import("./backup/hand-over.js");
       await printHandOver(platform, url, clusterId);
     });
   addIdentityFlag(addCommand(archive, "verify"))
-    .argument("<folder>", `${folder}, or the URL of a backup`)
+    .argument("<url>", "the URL of a backup, or the folder of an archive in the older format")
     .option(
       "--scratch <folder>",
       "a folder with space for two databases; by default the system's folder for temporary files",
     )
-    .option("--json", "print one JSON object a line")
+    .option("--json", "print one JSON object per line")
     .action(async (path: string, flags: VerifyFlags) => {
       const { printVerification } = await import("./verify-archive.js");
       exit(await printVerification(path, flags));
     });
   addCommand(archive, "fetch")
-    .argument("<folder>", `${folder}; created if it does not exist`)
-    .requiredOption("--restore-command <command>", "gets a file back: %f is its name, %p the path to write it to")
-    .option("--all", "also fetch what only points before the newest snapshot need")
+    .argument("<folder>", "the archive's folder; created if it does not exist")
+    .requiredOption(
+      "--restore-command <command>",
+      "shell command that downloads a file: %f is its name, %p the path to write it to",
+    )
+    .option("--all", "also fetch the files that are needed to recover states before the newest snapshot")
     .option("--index <index>", "fetch what is needed to recover the state after this entry, and later ones", parseIndex)
     .action(async (path: string, flags: FetchFlags, command: Command) => {
       rejectUrl(command, "<folder>", path);

@@ -32,7 +32,7 @@ export const registerAutopilot: RegisterCommands = (program, context) => {
     .argument("<source>", "a snapshot, - for one on standard input, or the URL of a backup")
     .option(
       "--wait <seconds>",
-      "time for the members to find that they are all empty",
+      "how long to wait for all members to confirm that they have no data",
       parseSeconds,
       RESTORE_WAIT_SECONDS,
     );

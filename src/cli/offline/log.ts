@@ -51,7 +51,7 @@ export function registerLog(program: Command, { platform, exit }: OfflineContext
     .option("--lease <id>", "only requests that concern this lease", parseLease)
     .option("--member <name>", "only requests that this member received; its name or ID")
     .option("--from <point>", `where to begin: ${POINT_HELP}`, parsePoint)
-    .option("--to <point>", "where to end, likewise", parsePoint)
+    .option("--to <point>", "where to end, in the same forms as --from", parsePoint)
     .option("--revisions", "print the revision that each request made; replays the log", false)
     .option("--base <file>", "for revisions: a snapshot from which the log continues, if it does not begin at entry 1")
     .option("--follow", "continue with what a running member appends", false)

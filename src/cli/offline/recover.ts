@@ -33,7 +33,7 @@ export function registerRecover(program: Command, { platform }: OfflineContext):
   const command = addSourceFlags(addCommand(program, "recover"));
   command
     .option("--to <point>", `the point to recover: ${POINT_HELP}`, parseTarget)
-    .option("--before <index>", "the same as --to with the entry before this one", parseIndex)
+    .option("--before <index>", "recover the state just before the entry with this index", parseIndex)
     .requiredOption("-o, --output <file>", "path of the snapshot file to write")
     .option("--json", "print a JSON object", false)
     .action(async (dir: string, flags: RecoverFlags) => {

@@ -36,7 +36,11 @@ export function registerSizes(program: Command, { platform, exit }: OfflineConte
     .argument("[path]", SOURCE_HELP.any)
     .option("--endpoints <url>", "read the database of this running server instead")
     .option("--prefix <prefix>", "list only keys that begin with it")
-    .option("--depth <number>", "divide keys at this slash instead of where the sizes are", parseDepth)
+    .option(
+      "--depth <number>",
+      "group keys by this many levels of their path; by default the levels are chosen by size",
+      parseDepth,
+    )
     .option("--json", "print a JSON object for each line, with keys in base64", false);
   addClientFlags(addBackupFlags(command)).action(async (path: string | undefined, flags: SizesFlags) => {
     exit(

@@ -48,11 +48,13 @@ export function registerUndo(program: Command, { platform, exit }: OfflineContex
     .option("--index <index>", "index of the request's entry in the log", parseIndex)
     .option("--revision <revision>", "the revision that the request made, instead of --index", parseIndex)
     .option("--from <point>", `the first of several requests: ${POINT_HELP}`, parsePoint)
-    .option("--to <point>", "the last of them, likewise, or end", (text) => (text === "end" ? text : parsePoint(text)))
+    .option("--to <point>", "the last request, in the same forms as --from, or end for the end of the log", (text) =>
+      text === "end" ? text : parsePoint(text),
+    )
     .option("--prefix <prefix>", "only keys with this prefix")
     .option(
       "--namespace <name>",
-      "only this Kubernetes namespace and its volumes; alone, it undoes its last deletion",
+      "only this Kubernetes namespace and its volumes; if no request is given, undo the last deletion of the namespace",
       parseName,
     )
     .option("--endpoints <urls>", "put the old values back into this cluster; without it nothing is written")

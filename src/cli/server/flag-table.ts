@@ -26,7 +26,7 @@ const MEMBER = {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Path of the folder that `walnut init` wrote. It gives the member of this --name its URLs, mutual TLS, authentication, autopilot and the backup. Other flags and variables override it. The variable is WALNUT_CLUSTER_DIR.",
+    help: "Path of the folder that `walnut init` wrote. With --name, it configures this member's URLs, mutual TLS, authentication, autopilot and the backup. Other flags and variables override it. The variable is WALNUT_CLUSTER_DIR.",
   },
   "config-file": {
     kind: "text",
@@ -88,7 +88,7 @@ const MEMBER = {
     hasOwnVariable: true,
     kind: "text",
     default: "",
-    help: "Memory for which the caches and the heap are sized, such as 512MiB or 2GiB, or off. By default the limit of the container or service, if it has one. The variable is WALNUT_MEMORY_LIMIT.",
+    help: "Size the caches and the heap for this much memory, such as 512MiB or 2GiB; off disables that. The default is the memory limit of the container or service, if it has one. The variable is WALNUT_MEMORY_LIMIT.",
   },
   "quota-backend-bytes": {
     kind: "integer",
@@ -99,7 +99,7 @@ const MEMBER = {
   "backend-batch-interval": {
     kind: "duration",
     default: "",
-    help: "Longest time between two commits to the database file; if empty, 100ms, and 1s under steady writes.",
+    help: "Maximum time between two commits to the database file. The default is 100ms, which grows to 1s under steady writes.",
   },
   "backend-batch-limit": {
     kind: "integer",
@@ -363,13 +363,13 @@ const SECURITY = {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Path of the key of an authority in --trusted-ca-file, instead of --cert-file and --key-file. The member issues its own certificate with it, at each start and daily. The variable is WALNUT_CA_KEY_FILE.",
+    help: "Path of the private key of a CA in --trusted-ca-file, instead of --cert-file and --key-file. The member issues its own certificate with it, at each start and daily. The variable is WALNUT_CA_KEY_FILE.",
   },
   "peer-ca-key-file": {
     ...OWN,
     kind: "text",
     default: "",
-    help: "The same for an authority in --peer-trusted-ca-file, instead of --peer-cert-file and --peer-key-file. The variable is WALNUT_PEER_CA_KEY_FILE.",
+    help: "Path of the private key of a CA in --peer-trusted-ca-file, instead of --peer-cert-file and --peer-key-file. The member issues its own peer certificate with it. The variable is WALNUT_PEER_CA_KEY_FILE.",
   },
   "certificate-hosts": {
     ...OWN,
@@ -383,7 +383,7 @@ const SECURITY = {
     kind: "text",
     choices: ["all", "clients"],
     default: "",
-    help: "Moves an existing cluster to --cluster-dir. With all, the peer port still uses http; with all or clients, the client port accepts both http and TLS, and authentication is not turned on. The variable is WALNUT_ALLOW_HTTP.",
+    help: "Allow plain HTTP while an existing cluster moves to --cluster-dir: all or clients. With the value all, the peer port still uses http. With either value, the client port accepts both http and TLS, and authentication is not turned on. The variable is WALNUT_ALLOW_HTTP.",
   },
   "self-signed-cert-validity": {
     kind: "number",
@@ -435,7 +435,7 @@ const AUTHENTICATION = {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Path of a file with a password for root. If the cluster has never had authentication, the member adds root and enables it before it serves clients. An existing password is never changed. The variable is WALNUT_INITIAL_ROOT_PASSWORD_FILE.",
+    help: "Path of a file with a password for root. If the cluster has never had authentication, the member adds the user root and enables authentication before it serves clients. An existing password is never changed. The variable is WALNUT_INITIAL_ROOT_PASSWORD_FILE.",
   },
 } as const satisfies Flags;
 
@@ -453,7 +453,7 @@ const LOGGING = {
   "log-format": {
     kind: "text",
     default: "json",
-    help: "Format of log lines: json or console.",
+    help: "Format of log lines: json or console. If you start `walnut` at a terminal without this flag and --log-outputs, it logs short lines of text instead, and omits routine steps unless --log-level is set.",
   },
   logger: {
     kind: "text",
@@ -478,7 +478,7 @@ const MONITORING = {
     hasOwnVariable: true,
     kind: "text",
     default: "",
-    help: "Path of a file or named pipe that gets a JSON line for each request: who, from where, which call and key, and the outcome. The variable is WALNUT_REQUEST_LOG.",
+    help: "Path of a file or named pipe that gets a JSON line for each request: the user, the client's address, the method, the key and the outcome. The variable is WALNUT_REQUEST_LOG.",
   },
   "enable-pprof": {
     kind: "boolean",
@@ -531,7 +531,7 @@ const RENAMED = {
   "compaction-sleep-interval": {
     kind: "duration",
     default: "10ms",
-    help: "Pause between compaction batches. Beside many writes it grows, unless it is below the default.",
+    help: "Pause between compaction batches. The pause grows under a heavy write load, unless it is set below the default.",
   },
   "peer-skip-client-san-verification": {
     kind: "boolean",
@@ -598,14 +598,14 @@ const AUTOPILOT = {
     choices: ["space", "members", "repair"],
     isSeveral: true,
     default: "false",
-    help: "Let the cluster look after itself: keep its size, replace its members, repair its files. --autopilot turns on all parts, --autopilot=space,members,repair those named. The variables of these flags begin with WALNUT_, such as WALNUT_AUTOPILOT.",
+    help: "Automate the maintenance of the cluster, in three parts: space compacts and defragments the database, members adds and replaces members, and repair rebuilds damaged files. --autopilot enables all parts; a list such as --autopilot=space,repair enables only those parts. The variables of these flags begin with WALNUT_, such as WALNUT_AUTOPILOT.",
   },
   "autopilot-leader-priority": {
     ...OWN,
     kind: "number",
     max: 1_000_000,
     default: "1",
-    help: "A leader hands over to a working voter with a higher priority.",
+    help: "Priority of this member as the leader. The leader transfers its leadership to a healthy voting member with a higher priority.",
   },
   "autopilot-members-file": {
     ...OWN,
@@ -617,7 +617,7 @@ const AUTOPILOT = {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Path of a file with the password of root. An empty member needs it to join where authentication is on and members do not check each other's certificates.",
+    help: "Path of a file with the password of root. A member without data needs the password to join if authentication is enabled and the members do not check each other's certificates.",
   },
 } as const satisfies Flags;
 
@@ -626,38 +626,38 @@ const BACKUP = {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Back the cluster up continuously to s3://bucket/prefix or file:///path: the same URL on all members, and one for each cluster. The variables of these flags begin with WALNUT_, such as WALNUT_BACKUP_URL.",
+    help: "Back the cluster up continuously to s3://bucket/prefix or file:///path. Give all members the same URL, and never share a URL between clusters. Encryption needs --backup-identity-file or --backup-recipient, and an automatic restore needs --autopilot. The variables of these flags begin with WALNUT_, such as WALNUT_BACKUP_URL.",
   },
   "backup-recipient": {
     ...OWN,
     kind: "list",
     isRepeatable: true,
     default: "",
-    help: "Public key of age for which the backup is encrypted; can be repeated. Without one or an identity, nothing is encrypted.",
+    help: "Encrypt the backup for this age public key (age1...); can be repeated. Without this flag or --backup-identity-file, the backup is not encrypted.",
   },
   "backup-identity-file": {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Path of a file with the private keys, as age-keygen writes it. Only rehearsals and restores need it.",
+    help: "Path of a file with the backup's private keys, as age-keygen writes it. Restores and rehearsals need it. Without --backup-recipient, the backup is encrypted for these keys.",
   },
   "backup-retention": {
     ...OWN,
     kind: "text",
     default: "7d",
-    help: "How far back each moment can be restored: a time such as 12h or 30d, or forever.",
+    help: "How long the backup keeps history: a duration such as 12h or 30d, or forever. Any moment in that period can be restored.",
   },
   "backup-rehearsal-interval": {
     ...OWN,
     kind: "text",
     default: "24h",
-    help: "Time between two rehearsals of a restore, such as 6h or 7d; 0 disables them.",
+    help: "Interval between rehearsals, such as 6h or 7d; 0 disables them. A rehearsal is a test restore of the backup.",
   },
   "backup-scratch-dir": {
     ...OWN,
     kind: "text",
     default: "",
-    help: "Path of a folder with room for one copy of db, of which only a subfolder is used; the data directory if empty.",
+    help: "Path of a folder for the backup's temporary files, with room for one copy of the database. Walnut uses only a subfolder of it. The default is the data directory.",
   },
 } as const satisfies Flags;
 
@@ -665,7 +665,7 @@ const UNSAFE = {
   "force-new-cluster": {
     kind: "boolean",
     default: "false",
-    help: "Start as a cluster of one: keep the data of this member, make it a voter if it is none, and remove all other members.",
+    help: "Start as a cluster of one: keep the data of this member, promote it if it is a learner, and remove all other members.",
   },
   "unsafe-no-fsync": {
     kind: "boolean",

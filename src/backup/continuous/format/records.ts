@@ -205,7 +205,7 @@ export interface RetentionMark extends AgeMark {
   readonly timelineId: string;
 }
 
-export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[] }>("the record of retention", {
+export const decodeRetention = decoder<{ readonly marks: readonly RetentionMark[] }>("a retention record", {
   marks: listOf(objectOf({ timeline: isCount, timelineId: isTimelineId, index: isCount, ageMs: isCount })),
 });
 

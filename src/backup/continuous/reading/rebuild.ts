@@ -129,7 +129,7 @@ async function fetchSnapshot(
     return undefined;
   });
   if (found?.consistentIndex === snapshot.index) return;
-  const clause = found === undefined ? "its snapshot is no database" : "its snapshot ends with another entry";
+  const clause = found === undefined ? "its snapshot is not a database" : "its snapshot ends with another entry";
   throw withUrl(d.store, manifestKey(timeline.number, snapshot), damaged(clause));
 }
 

@@ -318,6 +318,6 @@ export function noBackup(url: string): BackupError {
   const other = /^file:/i.test(url) ? "; for a data directory or the folder of an archive, leave out file://" : "";
   return new BackupError(
     "BACKUP_NOT_FOUND",
-    `there is no backup at ${url}: name the URL of --backup-url or --to${other}`,
+    `there is no backup at ${url}: use the URL that was given to --backup-url or --to${other}`,
   );
 }

@@ -164,7 +164,9 @@ export class Writer implements ChainHolder {
         if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
         // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
         const needsSnapshot = chain === undefined && duty === "leader";
-        this.#stopProblem = needsSnapshot ? "the backup has no timeline that the log continues" : undefined;
+        this.#stopProblem = needsSnapshot
+          ? "the backup needs a new snapshot before it can take more log entries"
+          : undefined;
         return;
       } catch (error) {
         if (!(error instanceof BackupError && error.code === "BACKUP_UNREACHABLE")) throw error;

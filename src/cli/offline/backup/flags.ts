@@ -34,7 +34,7 @@ export function addIdentityFlag(command: Command): Command {
 export function addBackupFlags(command: Command): Command {
   return addIdentityFlag(command).option(
     "--timeline <number>",
-    "the timeline of a backup; by default the newest one, or that of a given time",
+    "which timeline of the backup to read (a restore begins a new one); by default the newest, or the one that contains the given time",
     parseTimeline,
   );
 }

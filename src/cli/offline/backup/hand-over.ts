@@ -11,7 +11,7 @@ export async function printHandOver(platform: NodePlatform, url: string, cluster
     const ended = await handOver(d, clusterId);
     print(
       `Timeline ${ended.timeline} of ${d.store.url}, from cluster ${ended.clusterId}, has ended. It can be restored until retention removes it.`,
-      `Cluster ${clusterId} begins the next one within a minute, if it runs with this URL. An archiver must be started again.`,
+      `Cluster ${clusterId} begins the next timeline within a minute, if it runs with this URL. If you use \`walnut archive run\`, restart it.`,
     );
   } finally {
     d.store.close();

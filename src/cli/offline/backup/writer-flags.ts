@@ -11,7 +11,7 @@ export function rejectOtherKind(command: Command, isUrl: boolean): void {
   if (flag === undefined) return;
   command.error(
     isUrl
-      ? `error: ${flag} is for a folder, and --to is a URL, to which all is uploaded: remove the flag, or give a folder`
+      ? `error: ${flag} is for a folder, and --to is a URL, to which Walnut uploads the files itself: remove the flag, or give a folder`
       : `error: ${flag} is for a URL, and --to is a folder: give s3://bucket/prefix or file:///path, or remove the flag`,
   );
 }

@@ -11,7 +11,7 @@ import { sourceAt } from "../source.js";
 export function addFromFlag(command: Command): Command {
   return command.option(
     "--from <source>",
-    "a backup, an archive or the directory of another member that fills what a damaged db has lost; may be repeated",
+    "a backup, an archive or the directory of another member, from which lost data is filled in; may be repeated",
     (source: string, before: readonly string[] | undefined) => [...(before ?? []), source],
   );
 }

@@ -68,7 +68,7 @@ export class AgeKeys {
   /** @throws BackupError `BACKUP_WRONG_KEY`, `BACKUP_DAMAGED`, or the error of `parts` */
   async *decrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
     const source = new Source(parts, HEADER_BYTES_MAX);
-    let fault = "it has no valid header of age";
+    let fault = "it has no valid age header";
     try {
       const stream = await this.#decrypter.decrypt(source.stream);
       source.bytesMax = Infinity;

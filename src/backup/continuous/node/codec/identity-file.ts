@@ -7,14 +7,14 @@ import { BackupError } from "../../../service/errors.js";
 import { printable } from "../stores.js";
 
 const FILE_BYTES_MAX = kibibytes(256);
-const MAKE_ONE = "`age-keygen -o FILE` makes one";
+const MAKE_ONE = "`age-keygen -o FILE` makes an age key";
 
 /** What people give instead of an identity, by its first line. */
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^age1/, "is a recipient, which is public: give the file with the line AGE-SECRET-KEY-1…"],
   [/^age-encryption\.org|^-----BEGIN AGE/, "begins an encrypted file: decrypt it with `age -d`"],
-  [/^-----BEGIN|^ssh-/, `begins an SSH key, which is not supported: ${MAKE_ONE} that is`],
-  [/^AGE-PLUGIN-/, `needs a plugin, which is not supported: ${MAKE_ONE} that needs none`],
+  [/^-----BEGIN|^ssh-/, `begins an SSH key, which is not supported: ${MAKE_ONE}`],
+  [/^AGE-PLUGIN-/, `needs a plugin, which is not supported: ${MAKE_ONE} that needs no plugin`],
 ];
 
 /**

@@ -262,7 +262,7 @@ export class FolderStore implements ObjectStore {
     if (stats?.isDirectory() !== true) {
       const advice =
         this.#device === undefined
-          ? "check the URL, and mount its share. Only for a new backup, create it"
+          ? "check the URL, and mount its share. Create the folder only if this is a new backup"
           : "mount its share again";
       throw new BackupError("BACKUP_DENIED", `there is no folder at ${this.url}: ${advice}`);
     }

@@ -121,6 +121,6 @@ function reject({ url, status }: AttachFacts, clause: string): Attachment & { re
     reason:
       `the backup at ${url} ${clause}, so this cluster (${status.clusterId}) is not backed up. Give it a URL of its own. ` +
       `If it should have that backup's data, stop it, move its data directories aside, and for each member run ${restoreCommand(url)}. ` +
-      `If it replaces that cluster as it is, run \`walnut archive hand-over ${word} --cluster-id ${status.clusterId}\``,
+      `If it should keep its own data and replace that cluster, run \`walnut archive hand-over ${word} --cluster-id ${status.clusterId}\``,
   };
 }

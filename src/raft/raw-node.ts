@@ -222,7 +222,10 @@ export class RawNode {
    *
    * @throws RaftError `RAFT_BOOTSTRAP` without peers, or if the storage has entries
    */
-  bootstrap(peers: readonly BootstrapPeer[], { omitsId = false }: { readonly omitsId?: boolean } = {}): void {
+  bootstrap(
+    peers: readonly BootstrapPeer[],
+    { omitsId = false }: { readonly omitsId?: boolean | undefined } = {},
+  ): void {
     const core = this.#core;
     const last = core.log.storage.lastIndex();
     if (peers.length === 0) throw new RaftError("RAFT_BOOTSTRAP", "a cluster needs at least one member");

@@ -11,8 +11,8 @@ import { TestServers } from "../support/servers.js";
 
 /** The types that hold options, with those that have no name. */
 const OPTIONS = /(Options|Config|Tls|Dependencies|Limits|Context|Cancelable|^__type)$/;
-/** The messages of the protocol, and those of npm `etcd3`, are no options. */
-const MESSAGES = /\/(proto|etcd3\/rpc)\//;
+/** The messages of etcd's protocol, of npm `etcd3` and of HTTP are not options. */
+const MESSAGES = /\/(proto|etcd3\/rpc)\/|\/http\/messages\./;
 
 /** Collects the optional properties of the options that a program passes to the package. */
 class Options {
@@ -46,8 +46,7 @@ class Options {
       if (!isPublic(checker, property)) continue;
       const inner = checker.getTypeOfSymbol(property)!;
       const place = relative(PROJECT, property.declarations[0]?.path ?? "");
-      const isOptional =
-        (property.flags & SymbolFlags.Optional) !== 0 && (property.flags & SymbolFlags.Method) === 0;
+      const isOptional = (property.flags & SymbolFlags.Optional) !== 0 && (property.flags & SymbolFlags.Method) === 0;
       if (isMade && isOptional && OPTIONS.test(symbol?.name ?? "") && !MESSAGES.test(place)) {
         this.found.push([`${place}: ${symbol?.name}.${property.name}`, this.#acceptsUndefined(inner)]);
       }

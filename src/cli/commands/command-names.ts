@@ -93,12 +93,13 @@ export function commandNames(): string[] {
 }
 
 const BACKUP_ADVICE = [
-  'To save a snapshot of a running member, run "walnut snapshot save FILE". For a continuous backup, start the members with --backup-url.',
+  'To save a snapshot of a running member, run "walnut snapshot save FILE". For a continuous backup, start the members with --backup-url. See "walnut help backup".',
   'etcd 3.6 has removed "etcdutl backup" and "ETCDCTL_API=2 etcdctl backup", and Walnut lacks them, too. Use "snapshot save" in a script that runs them, or copy the data directory of a stopped member.',
 ];
 const RESTORE_ADVICE = [
   'To make a data directory from a snapshot, run "walnut snapshot restore FILE --data-dir DIR".',
   'To get a snapshot from a backup, or of an earlier time, see "walnut recover --help". To put deleted keys back, see "walnut undo --help".',
+  '"walnut help restore" shows the command for each case.',
 ];
 
 /** The commands that etcdctl had for the v2 API, and what takes their place. */

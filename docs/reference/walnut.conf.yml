@@ -4,7 +4,7 @@
 #
 # Every value here is the default, and settings without one are commented out. The keys are those of etcd's configuration file. With --config-file etcd's other
 # flags and their ETCD_* variables are ignored. Durations are numbers of nanoseconds; Walnut also accepts a unit, as in 5s.
-# `walnut --help` lists all settings.
+# `walnut help server` lists all settings.
 
 # ---- This member ----
 

@@ -138,7 +138,7 @@ export const CAMPAIGNS = {
   pods: program(
     "dist/test/chart/pods/main.js",
     "runs the chart's pods on a real kubelet; needs root and npm run package",
-    "15 min",
+    "20 min",
   ),
   installs: program(
     "node dist/test/package/installs/main.js",

@@ -26,7 +26,11 @@ const asRoot = (lines: readonly string[]): string[] => lines.map((line) => line.
 export async function staticPod(site: Site): Promise<void> {
   const store = new Store(site);
   symlinkSync(PACKAGES.image, join(site.home, basename(PACKAGES.image)));
-  await store.step("write to etcd", ETCD_IMAGE, new Section("Switch from etcd", "docs/start/kubernetes-store.md").inline("images import"));
+  await store.step(
+    "write to etcd",
+    ETCD_IMAGE,
+    new Section("Switch from etcd", "docs/start/kubernetes-store.md").inline("images import"),
+  );
   const report = await checkSwitch("", [PACKAGES.executable]);
   assertProblems(report, []);
   assert.equal(report.service, "static-pod");

@@ -86,6 +86,23 @@ async function asDebian({ name }: ServerBinary): Promise<void> {
   });
 }
 
+/** What a restart would do is not always in the files that the unit has now. */
+async function withHiddenChanges(): Promise<void> {
+  const dropIn = (...lines: readonly string[]): Promise<void> =>
+    shell(
+      `mkdir -p ${UNITS}/etcd.service.d; printf '%s\\n' [Service] ${lines.join(" ")} > ${UNITS}/etcd.service.d/a.conf`,
+      "systemctl daemon-reload; systemctl restart etcd",
+    );
+  await shell(`mkdir /var/lib/etcd; printf '%s\\n' [Service] Type=notify ExecStart=etcd > ${UNITS}/etcd.service`);
+  await dropIn("WorkingDirectory=/var/lib/etcd");
+  assertProblems(await checkSwitch("", INSTALLED), []);
+  await shell("systemctl revert etcd");
+  assertProblems(await checkSwitch("", INSTALLED), ["unit-changed"]);
+  await dropIn("WorkingDirectory=/var/lib/etcd", "ExecStart=", `'ExecStart=/bin/sh -c "exec /usr/local/bin/etcd"'`);
+  assert.equal((await checkSwitch("", INSTALLED)).verdict, "incomplete");
+  console.log("ok  a removed drop-in and a shell are not ready");
+}
+
 function installAsKubespray(member: number, { authority, certificate, key }: PeerTls): void {
   const [client, peer] = [`https://127.0.0.${member}:2379`, `https://127.0.0.${member}:2380`];
   const tls = [`TRUSTED_CA_FILE=${authority}`, `CERT_FILE=${certificate}`, `KEY_FILE=${key}`, "CLIENT_CERT_AUTH=True"];
@@ -142,6 +159,7 @@ async function main(executable: string, servers: TestServers): Promise<void> {
       await shell(`systemctl stop 'etcd*'; systemctl reset-failed; rm -r /var/lib/etcd* ${UNITS}/etcd*`);
     }
   }
+  await withHiddenChanges();
 }
 
 const { values } = parseArgs({ options: { executable: { type: "string" }, help: { type: "boolean" } } });

@@ -40,6 +40,7 @@ const WORDS: Readonly<Record<string, string>> = {
   "authority remove": "--cluster-dir PATH",
   "autopilot restore": "PATH PATH",
   certificate: "shop",
+  "check switch": "--base PATH",
   init: "PATH m1=10.0.0.1",
   "db salvage": "PATH --output PATH",
   diff: "PATH PATH",

@@ -54,8 +54,8 @@ export function stepsOf(page: string, path: string): Step[] {
   return steps;
 }
 
-/** Pages take up to 15 seconds, and some times that on a busy machine. */
-const SECONDS_MAX = "150";
+/** The page for production takes most of a minute, and several times that on a busy machine. */
+const SECONDS_MAX = "300";
 
 /** Printed after each step. A command that ends in `&` only starts a server. */
 export const END_OF_STEP = "---- end of step ----";

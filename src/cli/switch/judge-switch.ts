@@ -91,7 +91,7 @@ function settingProblem({ message, fields }: Warning): Problem {
   return problem(isHarmless ? "note" : "warning", "setting-ignored", `Walnut ignores the setting ${name}: ${reason}.`);
 }
 
-function checkService({ etcd, service, outOfReach }: SwitchFacts): Outcome {
+function checkService({ etcd, service, outOfReach, member }: SwitchFacts): Outcome {
   if (service.kind === "static-pod") return { seen: `the static pod of ${service.manifest}` };
   if (service.kind === "container") return { seen: "a container", gaps: ["it is not known what starts the container"] };
   const findings = outOfReach.map((path) =>
@@ -127,8 +127,14 @@ function checkService({ etcd, service, outOfReach }: SwitchFacts): Outcome {
     const advice = `Compare \`systemctl cat ${name}\` with the running process, and undo each change that you do not want. Then reload systemd, restart etcd, and check again`;
     findings.push(problem("critical", "unit-changed", summary, advice));
   }
-  const gaps =
-    service.startLine === undefined ? [`${name} starts etcd through another program, which was not read`] : [];
+  const dataDir = isKnown(member) ? member.settings.layout.dataDir : "";
+  const unknown = [
+    ...(service.isDirect ? [] : ["may take settings from a shell, a script or files that were not read"]),
+    ...(dataDir.startsWith("/proc/") ? ["has its data on a mount of its own"] : []),
+  ];
+  const gaps = unknown.map(
+    (why) => `${name} ${why}. Before you switch, restart etcd and see that it still has its keys`,
+  );
   return { seen: name, findings, gaps };
 }
 

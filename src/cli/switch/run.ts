@@ -16,7 +16,7 @@ import { type Connection, isKnown, judgeCluster } from "../../tools/cluster-doct
 import { connectionOf } from "../cluster-doctor/connection.js";
 import { EXIT_CODES, textOptions } from "../cluster-doctor/run.js";
 import type { CommandContext, Run } from "../commands/command-context.js";
-import { CommandFailure, ExitCode } from "../commands/failure.js";
+import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
 import { readTls } from "../commands/tls-files.js";
 import { withClientErrors } from "../offline/client-flags.js";
 import { type NodePlatform, offlinePlatform } from "../offline/offline-command.js";
@@ -37,7 +37,8 @@ const HASH_TIMEOUT_MS = 600_000;
 export const checkSwitch: Run<SwitchFlags> = async (context, words, flags) => {
   const exitCode = await withClientErrors(ExitCode.error, async () => {
     if (words.length > 0) fail("check switch takes no arguments: name etcd with --pid or --unit");
-    if (flags.base !== undefined && !existsSync(flags.base)) fail(`--base: there is no file ${flags.base}`);
+    if (flags.base !== undefined && !existsSync(localPath("--base", flags.base)))
+      fail(`--base: there is no file ${flags.base}`);
     const facts = await readFacts(context, flags);
     const judged = judgeSwitch(facts);
     const report = switchReport(facts, judged, planSwitch(facts, judged, process.getuid!()));

@@ -1,7 +1,7 @@
 /** Finds out what starts etcd, since the switch is made there. */
 import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { maybeRead } from "../server/memory/limit.js";
 import { assignmentsIn, type EtcdProcess, maybeFileId, maybeUnitOf } from "./etcd-process.js";
 import { givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
@@ -15,6 +15,8 @@ export interface Unit {
   readonly deniesWriteExecute: boolean;
   /** What was edited after etcd was started, so that a restart may run another command than the one that was checked. */
   readonly edits: readonly string[];
+  /** Whether all flags and variables of the next start are known: no shell or script is in between, and each file was read. */
+  readonly isDirect: boolean;
   /** The path for a drop-in that overrides all others. */
   readonly dropIn: string;
   /** The variables of the next start. */
@@ -66,12 +68,13 @@ function maybeUnit(etcd: EtcdProcess): Unit | undefined {
   // A process that was started by hand can be in the group of another service, such as that of SSH.
   if (![etcd.pid, etcd.parentPid].includes(Number(properties["MainPID"]))) return undefined;
   const isEtcd = (path: string): boolean =>
-    path === etcd.program || maybeFileId(path) === maybeFileId(`/proc/${etcd.pid}/exe`);
+    [etcd.program, basename(etcd.program)].includes(path) || maybeFileId(path) === maybeFileId(`/proc/${etcd.pid}/exe`);
   const startLine = splitStartLine(systemctl("cat", name), isEtcd);
   const paths = [...shown.matchAll(/^EnvironmentFiles=(.*) \(/gm)].map(([, path]) => path!);
   const files = paths.map((path) => (existsSync(path) || path.includes("*") ? maybeRead(path) : ""));
   // A shell in between may set any variable.
-  const isDirect = startLine?.[0] === "" && files.every((text) => text !== undefined);
+  const isDirect =
+    startLine !== undefined && /^[-+!]*$/.test(startLine[0]) && files.every((text) => text !== undefined);
   const ofUnit = `${
     systemctl("show-environment")
       .match(/^ETCD_.*/gm)
@@ -85,9 +88,15 @@ function maybeUnit(etcd: EtcdProcess): Unit | undefined {
   const dropIns = (properties["DropInPaths"] ?? "").split(" ");
   const unread = isDirect ? [] : [...paths, ...command.split(" ", 2).filter(isScript)];
   const edits = [properties["FragmentPath"] ?? "", folder, ...dropIns, ...unread].filter(
-    (path) => existsSync(path) && statSync(path).ctimeMs > etcd.startedAt,
+    // `systemctl set-property` changes only resources, and at once.
+    (path) => existsSync(path) && !path.includes("/system.control/") && statSync(path).ctimeMs > etcd.startedAt,
   );
   if (isDirect && !givesArguments(command, environment, etcd.args)) edits.push("its flags");
+  const nextFolder = properties["WorkingDirectory"]
+    ?.replace(/^[-!]/, "")
+    .replace(/^~$/, etcd.environment["HOME"] ?? "");
+  if (isDirect && maybeFileId(`/proc/${etcd.pid}/root${nextFolder ?? ""}/`) !== maybeFileId(`/proc/${etcd.pid}/cwd/`))
+    edits.push("its working directory");
   if (edits.length === 0 && properties["NeedDaemonReload"] === "yes") edits.push("files that systemd has not reloaded");
   const deniesWriteExecute = properties["MemoryDenyWriteExecute"] === "yes";
   return {
@@ -96,6 +105,7 @@ function maybeUnit(etcd: EtcdProcess): Unit | undefined {
     startLine,
     deniesWriteExecute,
     edits,
+    isDirect,
     dropIn: `${folder}/${lastDropIn(dropIns)}`,
     environment,
   };

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
 
-const replaced = (text: string): string | undefined => splitStartLine(text, (path) => path === "/bin/etcd")?.join("W");
+const replaced = (text: string): string | undefined =>
+  splitStartLine(text, (path) => ["/bin/etcd", "etcd"].includes(path))?.join("W");
 
 test("only the path of etcd is replaced, in the last ExecStart", () => {
   assert.equal(replaced("ExecStart=/bin/etcd $ARGS\n#ExecStart=/bin/etcd --old\n"), "W $ARGS");
@@ -11,6 +12,7 @@ test("only the path of etcd is replaced, in the last ExecStart", () => {
     "-W --name %H",
   );
   assert.equal(replaced('ExecStart=/bin/sh -c "A=1 /bin/etcd $ARGS"\n'), '/bin/sh -c "A=1 W $ARGS"');
+  assert.equal(replaced("ExecStart=-etcd --name etcd\n"), "-W --name etcd");
   assert.equal(replaced("ExecStart=/bin/start-etcd --data-dir /var/lib/etcd\n"), undefined);
 });
 

@@ -10,7 +10,9 @@ type Variables = Readonly<Record<string, string>>;
 export function splitStartLine(text: string, isEtcd: (path: string) => boolean): [string, string] | undefined {
   const joined = text.replaceAll(/^\s*[#;].*\n/gm, "").replaceAll(/[ \t]*\\\r?\n[ \t]*/g, " ");
   const line = [...joined.matchAll(/^\s*ExecStart *= *(.*)/gm)].at(-1)?.[1]?.trim() ?? "";
-  const found = [...line.matchAll(/(?<=^[-+!]*|\s|-c ["'])\/[^\s"']+/g)].find(([path]) => isEtcd(path));
+  const found = [...line.matchAll(/(?<=^[-+!@]*|\s|-c ["'])\/[^\s"']+|(?<=^[-+!]*)\w\S*/g)].find(([path]) =>
+    isEtcd(path),
+  );
   return found && [line.slice(0, found.index), line.slice(found.index + found[0].length)];
 }
 

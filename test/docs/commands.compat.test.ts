@@ -11,6 +11,7 @@ const pathsOf = (...names: readonly string[]): string[] => names.map((name) => `
 /** Pages whose commands need a running server. They share one; the last of them enables authentication. */
 const ON_ONE_SERVER = pathsOf(
   "reference/metrics",
+  "operate/top",
   "develop/gateway",
   "recover/inspecting",
   "reference/command",
@@ -40,7 +41,7 @@ const ON_ONE_DIRECTORY = pathsOf(
 /** Recipes for other programs. They share a cluster of `walnut init`. */
 const RECIPES = pathsOf("start/kubernetes-store", "start/patroni", "start/apisix");
 
-/** `tutorial.compat.test.ts` runs the tutorial. The examples of the help are not run: `descriptions.test.ts` checks their flags. */
+/** `tutorial.cluster.test.ts` runs the tutorial. The examples of the help are not run: `descriptions.test.ts` checks their flags. */
 const NOT_HERE = pathsOf("start/tutorial", "reference/flags");
 
 const manual = readdirSync(join(PROJECT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`);

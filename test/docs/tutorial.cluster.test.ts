@@ -25,7 +25,11 @@ test("the commands of the tutorial succeed, and print exactly what it shows", op
   ].join("\n");
   const { code, stdout, stderr } = await run("unshare", [...UNSHARE, "timeout", "300", "bash", "-ec", script], {
     cwd: folder,
-    env: { PATH: [folder, dirname(process.execPath), process.env["PATH"]].join(":") },
+    env: {
+      PATH: [folder, dirname(process.execPath), process.env["PATH"]].join(":"),
+      ETCDCTL_DIAL_TIMEOUT: "5s", // for a busy machine
+      ETCDCTL_COMMAND_TIMEOUT: "10s",
+    },
   });
   const printed = stdout.split(`${END_OF_STEP}\n`);
   assert.equal(code, 0, `the commands at ${steps[printed.length - 1]?.place} failed:\n${printed.at(-1)}${stderr}`);

@@ -16,6 +16,10 @@ export async function issueForShop(site: Site): Promise<Record<"ca" | "cert" | "
   return { ca: await file("ca.crt"), cert: await file("tls.crt"), key: await file("tls.key") };
 }
 
+/** The name of a release, and the keys that its chart expects in a Secret. */
+export type SecretLayout = Readonly<Record<"release" | "certificate" | "key", string>>;
+const WALNUT_LAYOUT: SecretLayout = { release: "walnut", certificate: "tls.crt", key: "tls.key" };
+
 /** An authority, and the Secret with its latest certificate. */
 export class Certificates {
   readonly #site: Site;
@@ -32,14 +36,14 @@ export class Certificates {
   }
 
   /** With the names and uses that the manual asks for. Only `clientCertAuth` needs the use "client" in the certificate for clients. */
-  async issue(hasClientCertAuth = false): Promise<void> {
-    const pods = `*.walnut-headless.${DOMAIN}`;
+  async issue(hasClientCertAuth = false, layout = WALNUT_LAYOUT): Promise<void> {
+    const pods = `*.${layout.release}-headless.${DOMAIN}`;
     const { certificate, key } = (this.#latest = this.#issuer.issue(
       this.#secret === "peer"
         ? { hosts: [pods] }
-        : { hosts: [pods, `walnut.${DOMAIN}`], uses: hasClientCertAuth ? ["server", "client"] : ["server"] },
+        : { hosts: [pods, `${layout.release}.${DOMAIN}`], uses: hasClientCertAuth ? ["server", "client"] : ["server"] },
     ));
-    const files = `tls.crt=${certificate.path},tls.key=${key.path},ca.crt=${this.#issuer.trustedAuthority.path}`;
+    const files = `${layout.certificate}=${certificate.path},${layout.key}=${key.path},ca.crt=${this.#issuer.trustedAuthority.path}`;
     await this.#site.shell(
       `kubectl create secret generic ${this.#secret} --from-file=${files} --dry-run=client -o yaml | kubectl apply -f -`,
     );

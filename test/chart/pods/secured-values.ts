@@ -3,7 +3,7 @@ import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { s3Environment } from "../../support/s3-environment.js";
 import { Seaweedfs } from "../../support/seaweedfs.js";
 import { TcpProxy } from "../../support/tcp-proxy.js";
-import { Certificates } from "./certificates.js";
+import { Certificates, type SecretLayout } from "./certificates.js";
 import { NODE_ADDRESS, REPOSITORY, type Site } from "./site.js";
 
 export const ROOT = { name: "root", password: "open-sesame" };
@@ -13,10 +13,14 @@ export const OWN_TLS = { client: { secretName: "client" }, peer: { secretName: "
 type Issuers = Readonly<Record<"client" | "peer", Certificates>>;
 
 /** Makes the Secrets `client` and `peer`. */
-export async function issueCertificates(site: Site, hasClientCertAuth = false): Promise<Issuers> {
+export async function issueCertificates(
+  site: Site,
+  hasClientCertAuth = false,
+  layout?: SecretLayout,
+): Promise<Issuers> {
   const [client, peer] = [new Certificates(site, "client", 2379), new Certificates(site, "peer", 2380)];
-  await client.issue(hasClientCertAuth);
-  await peer.issue();
+  await client.issue(hasClientCertAuth, layout);
+  await peer.issue(false, layout);
   return { client, peer };
 }
 

@@ -46,11 +46,14 @@ So until it is installed, it takes each one that looks like etcd or Walnut for i
 {{- if contains "prestop.sh" (toJson $container.lifecycle) -}}
 {{- fail (printf "each pod of %s removes its member from the cluster when it stops: first upgrade with the former chart and removeMemberOnContainerTermination=false" $old.metadata.name) -}}
 {{- end -}}
+{{- $checksClients := regexMatch `"(--trusted-ca-file|ETCD_TRUSTED_CA_FILE)` (toJson (index . 2).spec.template.spec.containers) -}}
 {{- range $container.env -}}
 {{- if and (hasPrefix "ETCD_ROOT_PASSWORD" .name) (not $root.Values.auth.rootPasswordSecretName) -}}
 {{- fail (printf "%s has a root password, and the upgrade deletes the Secrets of the former chart: copy the password to a Secret of your own, and set auth.rootPasswordSecretName" $old.metadata.name) -}}
 {{- else if and (eq .name "ETCD_LISTEN_CLIENT_URLS") (hasPrefix "https:" (toString .value)) (eq (include "walnut.scheme" (list $root "client")) "http") -}}
 {{- fail (printf "%s serves its clients with TLS, and the new pods would not: set tls.client" $old.metadata.name) -}}
+{{- else if and (eq .name "ETCD_TRUSTED_CA_FILE") .value (not $checksClients) -}}
+{{- fail (printf "%s requires certificates from its clients, and the new pods would not: set tls.client.clientCertAuth" $old.metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- range (index . 2).spec.template.spec.volumes -}}

@@ -77,7 +77,7 @@ test("a command whose programs are missing runs no test, and says how to install
   assert.deepEqual({ code, stdout }, { code: 1, stdout: "" });
   assert.match(
     stderr,
-    /^'npm run test:only -- --suite compat' needs .*\n +scripts\/install-seaweedfs\.sh\n +scripts\/install-etcd\.sh .* trixie sid\n +apt-get install .*strace.*\n$/,
+    /^'npm run test:only -- --suite compat' needs .*\n +scripts\/install-seaweedfs\.sh\n +scripts\/install-etcd\.sh .* trixie sid bookworm\n +apt-get install .*strace.*\n$/,
   );
 });
 

@@ -60,7 +60,10 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
     /database space exceeded$/,
     "a write may have been applied nevertheless. Free some space: `walnut compaction REVISION`, `walnut defrag`, then `walnut alarm disarm`; or increase the member's --quota-backend-bytes",
   ],
-  [/no leader$/, "a majority of the members must be running: `walnut endpoint status --cluster` shows which are"],
+  [
+    /no leader$/,
+    "a majority of the members must be running: `walnut doctor` with your --endpoints or --cluster-dir shows which are",
+  ],
   [
     /^etcdserver: unhealthy cluster$/,
     "members can only be changed while all voting members are connected: `walnut endpoint status --cluster` shows which are",
@@ -109,6 +112,10 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
   [/request is too large$/, "split the value, or increase the member's --max-request-bytes"],
   [/too many operations/, "split the transaction, or increase the member's --max-txn-ops"],
   [/duplicate key/, "a transaction can write each key only once"],
+  [
+    /code = Unavailable desc = (walnut: (?!the disk|too many)|there is no connection available)/,
+    "the member does not serve yet, and has refused the request. `walnut doctor` with your --endpoints or --cluster-dir shows what it waits for",
+  ],
   [
     /server stopped$|code = Unavailable/,
     "the connection was lost during the request: a write may or may not have been applied. Check before you repeat it",

@@ -62,7 +62,7 @@ export const RESTORE: readonly Task[] = [
     "walnut undo /var/lib/etcd --from 14:02 --to 14:05 --endpoints URL",
   ],
   [
-    "Take the whole cluster back to an earlier time. Stop all members and move their data directories aside. Then run this for each member, with its --name, --initial-cluster and --initial-advertise-peer-urls",
+    "Take the whole cluster back to an earlier time. Stop all members and move their data directories aside. Then run this for each member, with its --name and your --cluster-dir (or --initial-cluster and --initial-advertise-peer-urls)",
     "walnut snapshot restore s3://bucket/prod --to 14:02 --data-dir DIR",
   ],
   ["Create a data directory from a snapshot file", "walnut snapshot restore backup.db --data-dir DIR"],

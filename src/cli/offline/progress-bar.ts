@@ -1,5 +1,7 @@
 /** Progress bars on standard error, which are shown only on a terminal. */
-import { SingleBar } from "cli-progress";
+import { Format, type Options, SingleBar } from "cli-progress";
+
+const ESTIMATE_AFTER_MS = 2_000;
 
 export interface Bar {
   show(done: number, total: number): void;
@@ -10,7 +12,13 @@ export interface Bar {
 export function openBar(title: string): Bar | undefined {
   if (!process.stderr.isTTY) return undefined;
   const format = `${title} {bar} {percentage}% {eta_formatted}`;
-  const bar = new SingleBar({ format, stream: process.stderr, clearOnComplete: true, hideCursor: true });
+  const began = performance.now();
+  // The first estimates are far off, and without progress the library gives a word instead of a number.
+  const formatTime = (seconds: number, options: Options, step: number): string =>
+    Number.isFinite(seconds) && performance.now() - began > ESTIMATE_AFTER_MS
+      ? Format.TimeFormat(seconds, options, step)
+      : "";
+  const bar = new SingleBar({ format, stream: process.stderr, formatTime, clearOnComplete: true, hideCursor: true });
   bar.start(1, 0);
   return {
     show: (done, total) => {

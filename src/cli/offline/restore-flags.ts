@@ -21,7 +21,8 @@ export interface RestoreFlags extends SourceFlags {
   readonly markCompacted?: boolean;
 }
 
-const PEER_URL_DEFAULT = "http://localhost:2380";
+/** etcd's default, which a cluster directory replaces. */
+export const PEER_URL_DEFAULT = "http://localhost:2380";
 
 /** Adds the flags. */
 export function addRestoreFlags(command: Command): Command {

@@ -1,19 +1,21 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
+import { initialClusterOf } from "../../base/member-list.js";
+import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { isBackupUrl } from "../../base/url-as-path.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
+import { type RestoreOptions, restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";
 import { findDatabaseFile, withPlainErrors } from "./file-access.js";
 import { requiredFlags } from "./file-flags.js";
 import { emulatedVersion } from "../emulated-version.js";
-import type { RestoreFlags } from "./restore-flags.js";
+import { PEER_URL_DEFAULT, type RestoreFlags } from "./restore-flags.js";
 import { sourceAt } from "./source.js";
 
 /** `snapshot restore` */
@@ -44,9 +46,8 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     dataDir,
     walDir,
     name: flags.name,
-    initialCluster: flags.initialCluster,
+    ...(await placesOf(flags, maybeClusterDir(globals.clusterDirFlag, io.env))),
     initialClusterToken: flags.initialClusterToken,
-    initialAdvertisePeerUrls: flags.initialAdvertisePeerUrls.split(","),
     skipHashCheck: flags.skipHashCheck === true,
     bumpRevision,
     emulate: emulatedVersion(globals.emulateFlag, io.env),
@@ -68,6 +69,23 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
       "start it with the same --name and --data-dir\n",
   );
 };
+
+/** A cluster directory gives all its members, so that the command makes one cluster however many machines it is run on. */
+async function placesOf(
+  { name, initialCluster, initialAdvertisePeerUrls }: RestoreFlags,
+  clusterDir: string | undefined,
+): Promise<Pick<RestoreOptions, "initialCluster" | "initialAdvertisePeerUrls">> {
+  const given = { initialCluster, initialAdvertisePeerUrls: initialAdvertisePeerUrls.split(",") };
+  const isDefault = initialCluster === `default=${PEER_URL_DEFAULT}` && initialAdvertisePeerUrls === PEER_URL_DEFAULT;
+  if (clusterDir === undefined || !isDefault) return given;
+  const folder = new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
+  if (folder.maybeEndpoints() === undefined) return given;
+  const members = folder.members();
+  const own = members.find((member) => member.name === name);
+  if (own !== undefined) return { initialCluster: initialClusterOf(members), initialAdvertisePeerUrls: own.peerUrls };
+  const names = members.map((member) => member.name).join(", ");
+  throw new CommandFailure(ExitCode.badArguments, `--name must be a member of ${clusterDir}: ${names}`);
+}
 
 /** Only a file that was named is restored: the database of a directory or an archive may lack the last writes of its log. */
 export async function findSnapshotFile(disk: Disk, given: string): Promise<string> {

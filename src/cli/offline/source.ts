@@ -1,6 +1,7 @@
 /** The argument that says what a command reads. `tools/inspect/source.ts` finds its kind; here are its help, and what only a command line has. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { DatabasePlace } from "../../tools/database-view/index.js";
 import type { DbView } from "../../tools/history/index.js";
 import { databaseOf, snapshotAdvice, SourceError } from "../../tools/inspect/source-parts.js";
@@ -34,7 +35,16 @@ export async function sourceAt(disk: Disk, given: string): Promise<Source> {
   const wayOut = "copy the files to this machine first; for an archive, with `walnut archive fetch`";
   const fault = source.kind === "server" ? undefined : urlAsPathFault(given, wayOut);
   if (fault !== undefined) throw new SourceError("INSPECT_NOT_FOUND", fault);
+  if (await isFolderOfBackup(disk, given))
+    throw new SourceError("INSPECT_NOT_FOUND", `${given} is a backup: give its URL, ${pathToFileURL(given).href}`);
   return source;
+}
+
+async function isFolderOfBackup(disk: Disk, path: string): Promise<boolean> {
+  const names = (await disk.list(resolve(path)).catch(() => [])).map(({ name }) => name); // a file, or no path at all
+  return (
+    names.includes("timelines") && names.includes("snapshots") && !names.includes("wal") && !names.includes("member")
+  );
 }
 
 /** The same for a flag that may be missing, such as `--wal-dir`. */

@@ -40,7 +40,7 @@ test("a folder that is not there, or no longer, is not empty and is not made", a
   await create(late, "a/1");
   rmSync(join(top, "gone"), { recursive: true });
   for (const operation of operationsOf(early))
-    await fails(operation(), "BACKUP_DENIED", /no folder at file:\/\/\/gone: .*create it/);
+    await fails(operation(), "BACKUP_DENIED", /no folder at file:\/\/\/gone: .*Create the folder only if/);
   for (const operation of operationsOf(late)) await fails(operation(), "BACKUP_DENIED", /mount its share again/);
   assert.ok(!existsSync(join(top, "gone")));
 });

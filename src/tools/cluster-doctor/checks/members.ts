@@ -7,10 +7,11 @@ import { entriesBehind, LAG_ENTRIES_MAX } from "./replication.js";
 /** Members that do not answer, and endpoints that belong to no member. */
 export function checkMembers(cluster: ClusterView): Outcome {
   const { facts, answering, silent } = cluster;
-  const findings = [
+  const found = [
     ...silent.map((member) => isSilent(cluster, member)),
     ...facts.strayEndpoints.map((stray) => isStray(cluster, stray)),
   ];
+  const findings = found.filter(({ summary }, at) => found.findIndex((each) => each.summary === summary) === at);
   const gaps = [
     ...(facts.loginProblem === null ? [] : [`as the user, who could not log in: ${facts.loginProblem}`]),
     ...(facts.listProblem === null ? [] : [`the member list: ${facts.listProblem}`]),
@@ -22,7 +23,10 @@ export function checkMembers(cluster: ClusterView): Outcome {
 const why = ({ state }: MemberFacts): string => (state as Unknown).unknown;
 
 function isSilent(cluster: ClusterView, member: MemberFacts): Problem {
-  if (cluster.pilotOf(member)?.isServing === false) return isWaiting(cluster, member);
+  // A member on old data waits under its former ID.
+  const pilot =
+    cluster.pilotOf(member) ?? cluster.facts.autopilot.find(({ endpoint }) => member.clientUrls.includes(endpoint));
+  if (pilot?.isServing === false) return isWaiting(cluster, member);
   if (member.clientUrls.length === 0) return neverStarted(cluster, member);
   return cluster.isConnected(member) ? isUnreachable(cluster, member) : isDown(cluster, member);
 }
@@ -106,7 +110,7 @@ function isStray(cluster: ClusterView, { endpoint, answer }: StrayEndpoint): Pro
   const list = step("Compare it with the member list", cluster.command(["member", "list"], cluster.contacts()));
   const steps = cluster.facts.listProblem === null ? [list] : [];
   const pilot = cluster.facts.autopilot.find((each) => each.endpoint === endpoint);
-  if (!isKnown(answer) && pilot?.isServing === false) {
+  if (pilot?.isServing === false) {
     const summary = `${pilotName(pilot)} runs with autopilot, but does not serve yet.`;
     return { code: "member-waits", severity: "warning", members: [], summary, steps: [] };
   }

@@ -103,11 +103,13 @@ function lagOf(cluster: ClusterView, member: Answering): Problem | undefined {
   if (behind <= LAG_ENTRIES_MAX && failure === null) return undefined;
   const hasReceived = commitIndex >= cluster.facts.committedBefore - LAG_ENTRIES_MAX;
   const cause = hasReceived ? "its disk and its CPU" : "its disk and the network to the leader";
+  const lag = behind > 0 ? [`is ${counted(behind, "entry", "entries")} behind`] : [];
+  const unread = failure === null ? [] : [`has not served a linearizable read: ${failure}`];
   return {
     code: "member-lags",
     severity: "warning",
     members: [member.id],
-    summary: `${name} is ${counted(behind, "entry", "entries")} behind${failure === null ? "" : `, and has not served a linearizable read: ${failure}`}.`,
+    summary: `${name} ${[...lag, ...unread].join(", and ")}.`,
     steps: [
       cluster.checkAgain("A member that has just started catches up by itself. Check again"),
       step(`If ${name} does not catch up, look at ${cause}`),

@@ -34,7 +34,10 @@ class NodeCodec implements Codec {
     if (this.#keys?.identityFile === undefined) {
       // A store keeps the file or connection of an object until its reader has begun and stopped.
       for await (const _ of parts) break;
-      throw new BackupError("BACKUP_WRONG_KEY", "it is encrypted, and no identity file was given");
+      throw new BackupError(
+        "BACKUP_WRONG_KEY",
+        "it is encrypted, and no identity file was given (--backup-identity-file or --cluster-dir)",
+      );
     }
     yield* decompress(this.#keys.decrypt(parts));
   }

@@ -1,5 +1,5 @@
 /** Progress bars on standard error, which are shown only on a terminal. */
-import { Format, type Options, SingleBar } from "cli-progress";
+import progress, { type Options, SingleBar } from "cli-progress";
 
 const ESTIMATE_AFTER_MS = 2_000;
 
@@ -16,7 +16,7 @@ export function openBar(title: string): Bar | undefined {
   // The first estimates are far off, and without progress the library gives a word instead of a number.
   const formatTime = (seconds: number, options: Options, step: number): string =>
     Number.isFinite(seconds) && performance.now() - began > ESTIMATE_AFTER_MS
-      ? Format.TimeFormat(seconds, options, step)
+      ? progress.Format.TimeFormat(seconds, options, step)
       : "";
   const bar = new SingleBar({ format, stream: process.stderr, formatTime, clearOnComplete: true, hideCursor: true });
   bar.start(1, 0);

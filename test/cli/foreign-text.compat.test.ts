@@ -125,6 +125,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["wal", "repair", DIR],
     ["autopilot", "continue", DIR],
     ["autopilot", "set-aside", DIR],
+    ["autopilot", "restore", DIR, backup],
     ["db", "check", DIR],
     ["db", "stats", DIR],
     [...salvage, "--json"],

@@ -125,6 +125,7 @@ test("no command shows credentials without --show-secrets; objects of Kubernetes
     ["wal", "repair", dir],
     ["autopilot", "continue", dir],
     ["autopilot", "set-aside", dir],
+    ["autopilot", "restore", dir, join(folder, "before.db")],
     ["db", "check", dir],
     ["db", "stats", dir],
     ["db", "salvage", damaged, "-o", join(folder, "refused.db"), "--json"],

@@ -125,7 +125,6 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["wal", "repair", DIR],
     ["autopilot", "continue", DIR],
     ["autopilot", "set-aside", DIR],
-    ["autopilot", "restore", DIR, backup],
     ["db", "check", DIR],
     ["db", "stats", DIR],
     [...salvage, "--json"],
@@ -140,6 +139,7 @@ test("no offline command prints a control character, and JSON and YAML keep thei
     ["diff", missing, DIR],
     ["db", "salvage", DIR, "-o", "salvaged.db"], // it has no damage
     ["export", damaged],
+    ["autopilot", "restore", DIR, backup], // it has data
     ["open", missing],
     ["top", "--endpoints", `unix://${missing}:0`, "--dial-timeout=100ms"], // top.test.ts has its screens
     ["archive", "verify", missing],

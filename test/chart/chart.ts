@@ -92,7 +92,7 @@ test("wrong values are rejected by name", async () => {
     [{ replicas: 0 }, /replicas.*minimum/],
     [{ backup: { url: "bucket/prod" } }, /backup\/url/],
     [{ backup: { credentialsSecretName: "store" } }, /no url/],
-    [{ extraArgs: ["--data-dir", "/tmp/x"] }, /that path is on no volume/],
+    [{ extraArgs: ["--data-dir=/tmp/x"] }, /that path is on no volume/],
     [{ auth: { rootPassword: "sesame" } }, /'rootPassword' not allowed/],
     [{ auth: { jwt: { signMethod: "none" } } }, /auth\/jwt\/signMethod/],
     [{ fullnameOverride: "My etcd" }, /fullnameOverride/],

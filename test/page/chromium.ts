@@ -132,6 +132,7 @@ export class Page {
   /** The URLs of all requests. */
   readonly requests: string[] = [];
   readonly send: (method: string, params?: Json) => Promise<Json>;
+  #onLoad: (() => void) | undefined;
 
   constructor(send: (method: string, params?: Json) => Promise<Json>) {
     this.send = send;
@@ -139,8 +140,14 @@ export class Page {
 
   receive(method: string, params: Json): void {
     if (method === "Network.requestWillBeSent") this.requests.push((params["request"] as { url: string }).url);
+    if (method === "Page.loadEventFired") this.#onLoad?.();
     const isProblem = ["Runtime.exceptionThrown", "Log.entryAdded", "Page.javascriptDialogOpening"].includes(method);
     if (isProblem) this.problems.push(JSON.stringify(params));
+  }
+
+  /** Waits for the new document: an expression that is evaluated during the change fails. */
+  async reload(): Promise<void> {
+    await Promise.all([new Promise<void>((resolve) => (this.#onLoad = resolve)), this.send("Page.reload")]);
   }
 
   /** The value of an expression in the page. */
@@ -154,15 +161,15 @@ export class Page {
     return (result as { value: Value }).value;
   }
 
-  /** Waits until the expression is true. */
-  async until(expression: string): Promise<void> {
+  /** Waits until the expression is true, and repeats `meanwhile` until then. */
+  async until(expression: string, meanwhile?: () => Promise<unknown>): Promise<void> {
     const end = performance.now() + WAIT_MS_MAX;
     while (!(await this.evaluate<boolean>(`Boolean(${expression})`))) {
       if (performance.now() > end) {
         const text = await this.evaluate<string>("document.body.innerText");
         throw new Error(`not true after ${WAIT_MS_MAX} ms: ${expression}\nThe page has:\n${text.slice(0, 2000)}`);
       }
-      await sleep(POLL_MS);
+      await Promise.all([meanwhile?.(), sleep(POLL_MS)]);
     }
   }
 

@@ -106,9 +106,9 @@ test("with TLS and client certificates, the page has all members of a mixed clus
   t.after(() => open.stop());
   const page = await browser.open(open.url);
   await page.until(`${ANSWERING} === 3 && ${has(".checks li", "quorum")}`);
-  const writers = [cluster.members[0]!, cluster.members[2]!];
-  for (const { client } of writers) await client.call("DeleteRange", { key: Buffer.from("absent") });
-  await page.until(has(".clients", "127.0.0.1:"));
+  // The card leaves out a client that mostly asks for the status, as this one has done so far.
+  const { client } = cluster.members[2]!;
+  await page.until(has(".clients", "DeleteRange"), () => client.call("DeleteRange", { key: Buffer.from("absent") }));
   await page.evaluate(`location.hash = "#/browse"`);
   await page.until(has("main", "There are no keys here."));
   await (await cluster.leader()).client.put("first", "1");

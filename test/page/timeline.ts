@@ -182,7 +182,7 @@ test("a deleted namespace is marked, and the command of its marker brings back i
   await timeline.click(".tl-callout");
   const command = await timeline.command();
   assert.match(command, / --namespace=shop$/);
-  await timeline.page.evaluate("document.querySelector('.tl-range').remove(); location.reload()");
+  await timeline.page.reload();
   await timeline.page.until("document.querySelector('.tl-range pre')");
   assert.equal(await timeline.command(), command, "the address has the range");
   await timeline.check("namespace");

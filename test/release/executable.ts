@@ -44,6 +44,7 @@ const OTHERS = [
   "archive run",
   "archive hand-over",
   "archive fetch",
+  "autopilot restore",
   "db salvage",
   "open",
   "top",
@@ -159,6 +160,19 @@ test("the executable on a machine without Node", async (t) => {
   await t.test("archive fetch", async () => {
     await root.run([WALNUT, "archive", "fetch", "fetched", "--restore-command", "install /data/remote/%f %p"], AS_USER);
     assert.match(await walnut("archive verify fetched"), /snapshot/);
+  });
+
+  await t.test("autopilot restore", async () => {
+    const flags = ["--data-dir=waiting.etcd", "--autopilot", "--initial-cluster-state=existing"];
+    const member = root.start([WALNUT, ...flags, "--initial-cluster=default=http://localhost:2380"], AS_USER);
+    try {
+      await member.prints("walnut autopilot restore");
+      await walnut("autopilot restore waiting.etcd backup.db");
+      await member.prints(READY);
+      assert.equal(await walnut("get greeting"), "greeting\ngoodbye\n");
+    } finally {
+      await member.stop();
+    }
   });
 
   await t.test("a member's thread uploads a backup and rehearses its restore; archive hand-over", async () => {

@@ -186,7 +186,7 @@ stop all members with the following command, which keeps their volumes, and repe
 
 {{/* A data directory or a log outside the volumes would be lost with each pod. */}}
 {{- define "walnut.checkOnVolume" -}}
-{{- range regexFindAll "-(data|wal)-dir[= ]/\\S*" (join " " .Values.extraArgs) -1 -}}
+{{- range regexFindAll "-(data|wal)-dir=/\\S*" (join " " .Values.extraArgs) -1 -}}
 {{- $path := regexFind "/.*" . | clean -}}
 {{- $isOnVolume := false -}}
 {{- range append $.Values.extraVolumeMounts (dict "mountPath" "/var/lib/etcd") -}}

@@ -39,11 +39,15 @@ export function describeSpread({ median, low, high }: Spread): string {
   return `${readable(median)} (${readable(low)} to ${readable(high)})`;
 }
 
-/** Describes the machine, including its load average before the run, since other processes affect the results. */
-export function describeMachine(folder: string): string {
+/**
+ * Describes the machine, including its load average before the run, since other processes affect the results.
+ *
+ * @param isIdle the caller has checked that no other program runs; the load average may still include the build
+ */
+export function describeMachine(folder: string, isIdle = false): string {
   const [{ model } = { model: "unknown" }] = cpus();
   const [load] = loadavg();
-  const busy = load! > cpus().length / 4 ? " (other processes were running)" : "";
+  const busy = !isIdle && load! > cpus().length / 4 ? " (other processes were running)" : "";
   return (
     `${new Date().toISOString().slice(0, 10)}, node v${testedNodeVersion()}, Linux ${release()}, ${cpus().length} x ${model}, ` +
     `${Math.round(totalmem() / 2 ** 30)} GiB; fdatasync: ${Math.round(syncMicroseconds(folder))} µs; ` +

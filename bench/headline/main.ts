@@ -87,7 +87,7 @@ const [rounds, seconds, pods] = (["rounds", "seconds", "pods"] as const).map((na
 await requireIdleMachine();
 const programs = kubernetesPrograms();
 const machine = await TestServers.with(async ({ folder }) => {
-  const description = describeMachine(folder);
+  const description = describeMachine(folder, values.write);
   console.error("building the executable");
   mkdirSync(RELEASE, { recursive: true });
   await buildExecutable({ scratch: folder, epoch: 0 }, X64);

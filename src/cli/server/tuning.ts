@@ -1,20 +1,14 @@
 /** Tunes the process of a server (docs/reference/performance.md). A program that embeds a member keeps its own settings. */
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { shrinkHeap } from "../../base/platform/node/garbage.js";
-import {
-  anonymousBytes,
-  dropProgramPages,
-  limitMalloc,
-  requestShortSlices,
-} from "../../base/platform/node/process-tuning.js";
+import { anonymousBytes, dropProgramPages, limitMalloc } from "../../base/platform/node/process-tuning.js";
 import { IS_NODE } from "../../base/platform/node/runtime.js";
 import { shrinkAtRest } from "./memory/rest.js";
 
-/** Call it before the thread pool is used, whose threads inherit the settings. */
+/** Call it before the thread pool is used, whose threads would get arenas of their own. */
 export function tuneBeforeStart(): void {
   if (!IS_NODE) return;
   limitMalloc();
-  requestShortSlices();
 }
 
 /** Call it when the member serves. */

@@ -4,11 +4,6 @@ import { mebibytes } from "../../units.js";
 import { cLibrary, hasWideOffsets, type NativeFunction } from "./libc.js";
 
 const MALLOC = { trimThreshold: -1, mmapThreshold: -3, arenaMax: -8 };
-/** The number of `sched_setattr`; that of `sched_getattr` follows it. glibc has no functions for them before 2.41. */
-const SCHED_SETATTR: Readonly<Record<string, number>> = { x64: 314, arm64: 274 };
-/** The size of `struct sched_attr`, and the offsets of two fields. */
-const ATTRIBUTES = { bytes: 48, policy: 4, runtime: 24 };
-const SLICE_NS = 500_000n;
 const MADV_DONTNEED = 4;
 
 function ifPossible(request: () => void): void {
@@ -26,24 +21,6 @@ export function limitMalloc(): void {
     set(MALLOC.arenaMax, 1);
     set(MALLOC.mmapThreshold, mebibytes(2)); // above the largest request
     set(MALLOC.trimThreshold, mebibytes(8));
-  });
-}
-
-/**
- * Asks for short time slices, for this thread and those that it starts. Since Linux 6.12, such a thread gets a busy processor sooner when it wakes
- * up. Its share of the processor stays the same.
- */
-export function requestShortSlices(): void {
-  ifPossible(() => {
-    const number = SCHED_SETATTR[process.arch];
-    // A filter of system calls may end the process, as systemd's does.
-    if (number === undefined || !/^Seccomp:\s0$/m.test(readFileSync("/proc/self/status", "latin1"))) return;
-    const call = cLibrary().declare("long syscall(long number, long thread, void *attributes, long size, long flags)");
-    const attributes = Buffer.alloc(ATTRIBUTES.bytes);
-    const isOrdinary =
-      call(number + 1, 0, attributes, attributes.length, 0) === 0 && attributes.readUInt32LE(ATTRIBUTES.policy) === 0;
-    attributes.writeBigUInt64LE(SLICE_NS, ATTRIBUTES.runtime);
-    if (isOrdinary) call(number, 0, attributes, 0, 0);
   });
 }
 

@@ -161,7 +161,8 @@ test("a TODO has an owner and a condition", () => {
 });
 
 test("no file contains a path of one machine", () => {
-  const places = /(^|["'`\s(=])\/(work|home|root|opt|Users)\/|\/tmp\/walnut/;
+  // The paths inside Bitnami's image are the same for all its users.
+  const places = /(^|["'`\s(=])\/(work|home|root|opt(?!\/bitnami\/)|Users)\/|\/tmp\/walnut/;
   const docs = ["README.md", "CHANGELOG.md", ".ci/run"].filter((path) => existsSync(join(PROJECT, path)));
   const pages = readdirSync(join(PROJECT, "docs"), { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".md"),

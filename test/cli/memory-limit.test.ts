@@ -124,18 +124,18 @@ test("clients that neither read nor send lose their room to others, and the requ
   await post(server, "kv/put", "{");
   await logged("Put", "InvalidArgument");
 
-  // About 18 have room. So many others wait that calls of both kinds have to go.
-  const unread = Array.from({ length: 33 }, (_, i) =>
-    open(server, i % 2 === 0 ? "KV/Range" : "KV/RangeStream").end(frameMessage(listOf("pods"))),
-  );
   const unfinished = Array.from({ length: 3 }, () => open(server, "KV/Put"));
   for (const stream of unfinished) stream.write(frameMessage(PUT).subarray(0, MB / 2));
-  await logged("Put", "Unavailable");
-  assert.ok((await logged("Range", "ResourceExhausted")).sentBytes < MB);
-  await logged("RangeStream", "ResourceExhausted");
-  assertServed(await Promise.all([call(server, "KV/Range", listOf("pods")), call(server, "KV/Put", PUT)]));
+  // About 18 calls have room, and they lose it only while others wait. In a mixed crowd, one method could be spared.
+  for (const method of ["Range", "RangeStream"]) {
+    const unread = Array.from({ length: 25 }, () => open(server, `KV/${method}`).end(frameMessage(listOf("pods"))));
+    assert.ok((await logged(method, "ResourceExhausted")).sentBytes < MB);
+    await logged("Put", "Unavailable");
+    assertServed(await Promise.all([call(server, "KV/Range", listOf("pods")), call(server, "KV/Put", PUT)]));
+    for (const stream of unread) stream.destroy();
+  }
   assert.match(server.log.join("\n"), /neither sends nor reads/);
-  for (const stream of [...unread, ...unfinished]) stream.destroy();
+  for (const stream of unfinished) stream.destroy();
 });
 
 test("a deletion returns its pairs, and cancels only the watcher whose events do not fit into memory", async (t) => {

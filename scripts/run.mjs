@@ -27,6 +27,10 @@ function printHelp(words) {
 }
 
 async function run(words, args) {
+  // Figures for the manual must not come from an outdated build.
+  const writesFigures = script === "bench" && args.includes("--write");
+  if (writesFigures && spawnSync("npm", ["run", "--silent", "build"], { stdio: "inherit" }).status !== 0)
+    fail("the build failed, so nothing was measured");
   const unbuilt = words.find((word) => word.startsWith("dist/") && !existsSync(word));
   if (unbuilt !== undefined) fail(`${unbuilt} does not exist: run 'npm run build' first`);
   const line = [...words, ...args];

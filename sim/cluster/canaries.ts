@@ -119,6 +119,11 @@ export const CANARIES: readonly Canary[] = [
         "catch (error) { throw this.#failure(code, what, error); }",
         'catch (error) { if (code !== "FSYNC_FAILED") throw this.#failure(code, what, error); }',
       ),
+      change(
+        "src/storage/wal/writer.js",
+        'catch (error) { throw this.#failure("FSYNC_FAILED", "write and sync", error); } this.#noteSync(started);',
+        "catch {} this.#noteSync(started);",
+      ),
     ],
   },
   {

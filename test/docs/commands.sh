@@ -31,6 +31,8 @@ start_server() {
     [[ $given == *" --initial-advertise-peer-urls"* ]] || settings+=("ETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:$PEER_PORT")
     [[ $given == *" --name"* || $given == *ETCD_NAME* || -n ${ETCD_NAME-} ]] || settings+=("ETCD_INITIAL_CLUSTER=default=http://127.0.0.1:$PEER_PORT")
   fi
+  # A background job opens its output only when it gets to run. Until then the log of an earlier start would say that the server is ready.
+  : >"$STAGE/servers/$name.log"
   # The folder itself, which stays when another machine has its turn.
   env "${settings[@]}" "${@//$STAGE\/var\//$STAGE/$MACHINE/var/}" >"$STAGE/servers/$name.log" 2>&1 </dev/null &
   echo $! >"$STAGE/servers/$name.pid"
@@ -70,6 +72,7 @@ trap kill_all EXIT
 running=()
 until_interrupted() {
   await_servers
+  : >"$STAGE/$1.out" # as in start_server
   env "${@:2}" >"$STAGE/$1.out" &
   running+=($!)
   disown
@@ -154,7 +157,6 @@ walnut() {
       fi
       ;;
     open)
-      rm -f "$STAGE/open.out"
       until_interrupted open "$PROJECT/dist/package/walnut.cjs" "$@"
       await grep -qs "^Open this address" "$STAGE/open.out"
       command curl -sf -o /dev/null "$(head -n 1 "$STAGE/open.out")"

@@ -14,6 +14,8 @@ import { TestServers, type Server } from "../support/servers.js";
 
 const KEYS = 20_000;
 const PUTS_PER_TXN = 100;
+/** With smaller values a fragment has more events, and etcd takes much longer to fill it. */
+const VALUE_BYTES = 1_000;
 const ALL = { key: Buffer.from("k/"), rangeEnd: Buffer.from("k0") };
 /** The revision of the deletion, on a new server. */
 const DELETED_AT = 1 + KEYS / PUTS_PER_TXN + 1;
@@ -25,7 +27,9 @@ const WATCHERS = [{ prevKv: true }, { prevKv: true, fragment: true }, { prevKv: 
 async function describeWatchers({ client, address }: Server): Promise<string[]> {
   for (let at = 0; at < KEYS; at += PUTS_PER_TXN) {
     const keys = Array.from({ length: PUTS_PER_TXN }, (_, i) => Buffer.from(`k/${at + i}`));
-    await client.call("Txn", { success: keys.map((key) => ({ request_put: { key, value: Buffer.alloc(100, key) } })) });
+    await client.call("Txn", {
+      success: keys.map((key) => ({ request_put: { key, value: Buffer.alloc(VALUE_BYTES, key) } })),
+    });
   }
   const channel = new Client(address, credentials.createInsecure(), { "grpc.max_receive_message_length": -1 });
   const encode = (request: WatchRequest): Buffer => Buffer.from(WatchRequest.encode(request).finish());

@@ -152,7 +152,8 @@ test("the pods mount the Secrets of cert-manager's certificates, which have thei
 
 test("the NetworkPolicy closes only the peer port, and not to the pods of a former chart", async () => {
   const matchLabels = { app: "etcd" };
-  const { spec } = mustFind(await render({ selectorLabels: matchLabels }), "NetworkPolicy", "walnut-peers");
+  const manifests = await render({ selectorLabels: matchLabels, networkPolicy: { enabled: true } });
+  const { spec } = mustFind(manifests, "NetworkPolicy", "walnut-peers");
   assert.deepEqual([spec.policyTypes, spec.podSelector], [["Ingress"], { matchLabels }]);
   const open = spec.ingress
     .flatMap(({ from, ports }) => (from ? [] : ports))
@@ -164,7 +165,13 @@ test("the NetworkPolicy closes only the peer port, and not to the pods of a form
     from: [{ podSelector: { matchLabels } }],
     ports: [{ protocol: "TCP", port: 2380 }],
   });
-  assert.ok((await render({ networkPolicy: { enabled: false } })).every(({ kind }) => kind !== "NetworkPolicy"));
+});
+
+test("no NetworkPolicy is rendered unless the values ask for one, since it could open a port", async () => {
+  const labels = { tier: "store" };
+  for (const values of [{}, { podLabels: labels, commonLabels: labels }, { networkPolicy: { enabled: false } }])
+    for (const flags of [[], ["--is-upgrade"]])
+      assert.ok((await render(values, flags)).every(({ kind }) => kind !== "NetworkPolicy"));
 });
 
 test("the values of an older release, as --reuse-values passes them, give the same objects as the defaults", async () => {
@@ -240,9 +247,10 @@ test("a real API server", async (t) => {
       compactionInterval: "5m",
     });
     const access = ["--kubeconfig", join(folder, "kubeconfig.json")];
-    const install = async (release: string, values: object, chart = CHART): Promise<void> => {
-      const { code, stderr } = await helm(["upgrade", "--install", release, chart, ...access], values);
+    const install = async (release: string, values: object, chart = CHART): Promise<string> => {
+      const { code, stdout, stderr } = await helm(["upgrade", "--install", release, chart, ...access], values);
       assert.equal(code, 0, stderr);
+      return stdout;
     };
     const manage = async (...args: string[]): Promise<void> => {
       const { code, stderr } = await run(join(PROGRAMS, "helm"), [...args, ...access]);
@@ -337,27 +345,23 @@ test("a real API server", async (t) => {
         await assert.rejects(install("mutual", MUTUAL), /is missing.*Restore the Secret/);
       });
 
-      await t.test("gets no NetworkPolicy that would open what another one has closed", async () => {
-        const setOther = (spec: object): Promise<string> => {
-          const policy = {
-            apiVersion: "networking.k8s.io/v1",
-            kind: "NetworkPolicy",
-            metadata: { name: "other" },
-            spec,
-          };
-          return plane.kubectl(["apply", "-f", "-"], JSON.stringify(policy));
+      await t.test("gets a NetworkPolicy only on request, and the notes say which ports are open", async () => {
+        const after = async (values: object): Promise<string> => {
+          const notes = await install("policy", { replicas: 1, ...values });
+          const names = await plane.kubectl(["get", "networkpolicies", "-o=name"]);
+          return `${names.includes("/policy-walnut-peers") ? "installed" : "absent"}: ${notes}`;
         };
-        const hasPolicy = async (release: string, enabled: "auto" | true = "auto"): Promise<boolean> => {
-          await install(release, { replicas: 1, networkPolicy: { enabled } });
-          return (await plane.kubectl(["get", "networkpolicies", "-o=name"])).includes(`/${release}-walnut-peers`);
-        };
-        await setOther({ podSelector: {}, policyTypes: ["Egress"] });
-        assert.equal(await hasPolicy("earlier"), true);
-        for (const podSelector of [{}, { matchLabels: { "app.kubernetes.io/name": "walnut" } }]) {
-          await setOther({ podSelector, policyTypes: ["Ingress"] });
-          assert.deepEqual([await hasPolicy("earlier"), await hasPolicy("later")], [true, false]);
-        }
-        assert.equal(await hasPolicy("later", true), true);
+        const unprotected = /^absent: .*every pod can reach .*WARNING: The peer port has no TLS/s;
+        const openToClients = /^installed: .*WARNING: .* admits everybody to the client port/s;
+        assert.match(await after({}), unprotected);
+        assert.match(
+          await after({ networkPolicy: { clients: [{ podSelector: {} }] } }),
+          /^installed: .*all other ports/s,
+        );
+        assert.match(await after({}), unprotected);
+        assert.match(await after({ networkPolicy: { enabled: true } }), openToClients);
+        assert.match(await after({}), openToClients);
+        assert.match(await after({ networkPolicy: { enabled: false } }), unprotected);
       });
     } finally {
       await plane.stop();

@@ -88,7 +88,7 @@ test("each recipe of the manual gives the Services that the parents address", as
 export async function testUpgradesOfParents(
   t: TestContext,
   plane: ControlPlane,
-  install: (release: string, values: object, chart: string) => Promise<void>,
+  install: (release: string, values: object, chart: string) => Promise<unknown>,
 ): Promise<void> {
   const namesOf = (kind: string, release: string): Promise<string> =>
     plane.kubectl(["get", kind, `-l=app.kubernetes.io/instance=${release}`, "-o=jsonpath={.items[*].metadata.name}"]);
@@ -100,7 +100,7 @@ export async function testUpgradesOfParents(
     const selectorLabels = Object.fromEntries(
       ["name", "instance", "component"].map((key) => [`app.kubernetes.io/${key}`, "etcd"]),
     );
-    const takeOver = (rootPasswordSecretName: string): Promise<void> =>
+    const takeOver = (rootPasswordSecretName: string): Promise<unknown> =>
       install(
         "etcd",
         { store: { fullnameOverride: "etcd", selectorLabels, auth: { rootPasswordSecretName } } },

@@ -38,7 +38,7 @@ service:
 podDisruptionBudget:
   enabled: true
 
-# Keeps other pods from the peer port. `auto` leaves the policy out if another one already selects the pods.
+# Keeps other pods from the peer port, but may open ports that your own policies close. `auto` adds the policy only if `clients` is set.
 networkPolicy:
   enabled: auto
   clients: [] # who may reach the client port, as in `from` of a NetworkPolicy; everybody if empty

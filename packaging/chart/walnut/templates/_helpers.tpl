@@ -90,6 +90,31 @@
 {{ if or (include "walnut.tlsSecret" .) (include "walnut.authoritiesSecret" (first .)) }}https{{ else }}http{{ end }}
 {{- end -}}
 
+{{/*
+Not empty if the release has a NetworkPolicy. Kubernetes admits what any policy admits, so each policy may open a port that another one closes,
+now or later. `auto` therefore adds none unless the values list the clients. It keeps an installed one that admits all clients: without it, the peer
+port would be open, or closed to the members.
+*/}}
+{{- define "walnut.hasNetworkPolicy" -}}
+{{- /* With --reuse-values, a release of an older chart does not have this value. */}}
+{{- $enabled := dig "enabled" "auto" (.Values.networkPolicy | default dict) | toString -}}
+{{- $clients := (.Values.networkPolicy).clients -}}
+{{- if and $clients (eq $enabled "false") -}}
+{{- fail "networkPolicy.clients would have no effect: remove it, or remove networkPolicy.enabled=false" -}}
+{{- else if or $clients (eq $enabled "true") -}}
+true
+{{- else if and (eq $enabled "auto") .Release.IsUpgrade -}}
+{{- $installed := lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace (printf "%s-peers" (include "walnut.name" .)) -}}
+{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $installed) .Release.Name -}}
+{{- range $rule := $installed.spec.ingress -}}
+{{- range $rule.ports -}}
+{{- if and (not $rule.from) (eq (toString .port) "2379") }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The list of members, one name=URL in a line. */}}
 {{- define "walnut.members" -}}
 {{- $name := include "walnut.name" . -}}

@@ -1,32 +1,7 @@
 {{- $name := include "walnut.name" . }}
 {{- $selector := include "walnut.selector" . | fromYaml }}
-{{- /* With --reuse-values, a release of an older chart does not have this value. */}}
-{{- $enabled := dig "enabled" "auto" (.Values.networkPolicy | default dict) }}
 {{- $clients := (.Values.networkPolicy).clients }}
-{{- if and $clients (not $enabled) }}
-{{- fail "networkPolicy.clients would have no effect: remove it, or remove networkPolicy.enabled=false" }}
-{{- end }}
-
-{{- /*
-Kubernetes admits what any policy admits, so this policy would open a client port that another one has closed. Once it is installed, it stays,
-because members and clients may depend on it. The policy of a former chart does not count, because the upgrade deletes it.
-*/}}
-{{- if and (eq (toString $enabled) "auto") (not $clients) }}
-{{- $isInstalled := false }}
-{{- $hasOther := false }}
-{{- range (lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace "").items }}
-{{- $isOfRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
-{{- $maySelect := deepEqual $selector (merge dict (dig "podSelector" "matchLabels" dict .spec) $selector) }}
-{{- if and $isOfRelease (eq .metadata.name (printf "%s-peers" $name)) }}
-{{- $isInstalled = true }}
-{{- else if and $maySelect (has "Ingress" .spec.policyTypes) (not (and $isOfRelease $.Chart.IsRoot)) }}
-{{- $hasOther = true }}
-{{- end }}
-{{- end }}
-{{- $enabled = or $isInstalled (not $hasOther) }}
-{{- end }}
-
-{{- if $enabled }}
+{{- if include "walnut.hasNetworkPolicy" . }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

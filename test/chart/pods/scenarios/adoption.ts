@@ -35,7 +35,7 @@ export async function adoption(site: Site, hasTls = false): Promise<void> {
 
   assert.deepEqual(await load.step("move to Walnut", 3, () => runWithSameHash(site, there)), founders);
   assertAllRun(site, "walnut");
-  assert.equal(await site.shell("kubectl get networkpolicies -o jsonpath={.items[*].metadata.name}"), "etcd-peers");
+  assert.equal(await site.shell("kubectl get networkpolicies -o jsonpath={.items[*].metadata.name}"), "");
   await assertRights(load, { ...transport, user: USER });
   await assertRights(load, { ...transport, token });
 

@@ -61,8 +61,8 @@ const DEFINITIONS: readonly Definition[] = [
   ["list of 10,000 objects of 2 KB", "objects/s", "more", ({ list }) => list.objectsPerSecond],
   ["list of 10,000 objects of 2 KB: CPU", "ms", "less", ({ list }) => list.cpuMs],
   ["at rest: CPU", "ms/s", "less", ({ rest }) => rest.cpuMsPerSecond],
-  ["at rest: memory", "MB", "less", ({ rest }) => rest.megabytes],
-  ["at rest: memory without mapped files", "MB", "less", ({ rest }) => rest.anonymousMegabytes],
+  ["at rest: memory with mapped files", "MB", "less", ({ rest }) => rest.megabytes],
+  ["at rest: anonymous memory", "MB", "less", ({ rest }) => rest.anonymousMegabytes],
 ];
 
 export function rowsOf(etcd: readonly Figures[], walnut: readonly Figures[]): Row[] {
@@ -80,7 +80,7 @@ const HEADLINES = new Set([
   "control plane, one member: CPU",
   "three members on a busy host, one put in flight",
   "three members, 16 puts of 2 KB in flight",
-  "at rest: memory",
+  "at rest: anonymous memory",
 ]);
 
 /** The rows for the README, which include those where etcd is better. */

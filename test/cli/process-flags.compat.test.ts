@@ -1,9 +1,10 @@
 /** Flags for the process and its start, tested with processes. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { etcd, skipReason, underTest, walnut } from "../support/binaries.js";
+import { metricsOf } from "../support/metrics-page.js";
 import { type Server, TestServers, type StartOptions } from "../support/servers.js";
 import { skipWithout } from "../support/tools.js";
 
@@ -35,6 +36,37 @@ test(
     };
     assert.ok((await syncs()) > 0);
     assert.equal(await syncs("--unsafe-no-fsync"), 0);
+  },
+);
+
+// An emulator does not tell which of these pages the loader has changed, so a server that dropped them crashed under QEMU.
+test(
+  "a server keeps the pages of its program, and reports its anonymous memory",
+  { skip: skipWithout("strace", "strace") },
+  async (t) => {
+    const testServers = TestServers.for(t);
+    const trace = join(testServers.folder, "trace");
+    const wrap = ["strace", "-D", "-f", "-qq", "-o", trace, "-e", "trace=madvise"];
+    const server = await testServers.start(walnut(), await testServers.memberConfig(), { wrap });
+    await server.client.put("a", "b");
+    const { series } = await metricsOf(server.address);
+    const anonymous = series.get("process_anonymous_memory_bytes")!;
+    assert.ok(anonymous > 0 && anonymous < series.get("process_resident_memory_bytes")!, String(anonymous));
+
+    const program = readlinkSync(`/proc/${server.pid}/exe`);
+    const mappings = readFileSync(`/proc/${server.pid}/maps`, "utf8")
+      .split("\n")
+      .filter((line) => line.endsWith(program));
+    const ranges = mappings.map((line) => line.split(/[- ]/, 2).map((address) => Number.parseInt(address, 16)));
+    await server.stop();
+    const dropped = [...readFileSync(trace, "utf8").matchAll(/madvise\((\w+), \d+, MADV_DONTNEED/g)].map(
+      ([, address]) => Number(address),
+    );
+    assert.ok(ranges.length > 0);
+    assert.deepEqual(
+      dropped.filter((address) => ranges.some(([low, high]) => address >= low! && address < high!)),
+      [],
+    );
   },
 );
 

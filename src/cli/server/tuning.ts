@@ -1,7 +1,7 @@
 /** Tunes the process of a server (docs/reference/performance.md). A program that embeds a member keeps its own settings. */
 import { NodeClock } from "../../base/platform/node/clock.js";
 import { shrinkHeap } from "../../base/platform/node/garbage.js";
-import { anonymousBytes, dropProgramPages, limitMalloc } from "../../base/platform/node/process-tuning.js";
+import { anonymousBytes, limitMalloc } from "../../base/platform/node/process-tuning.js";
 import { IS_NODE } from "../../base/platform/node/runtime.js";
 import { shrinkAtRest } from "./memory/rest.js";
 
@@ -14,16 +14,10 @@ export function tuneBeforeStart(): void {
 /** Call it when the member serves. */
 export function tuneAfterStart(): void {
   if (!IS_NODE) return;
-  dropProgramPages();
-  shrinkAtRest({ clock: new NodeClock(), cpuMs, anonymousBytes, shrink });
+  shrinkAtRest({ clock: new NodeClock(), cpuMs, anonymousBytes, shrink: shrinkHeap });
 }
 
 function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
-}
-
-function shrink(): void {
-  shrinkHeap();
-  dropProgramPages();
 }

@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { collectDefaultMetrics, Registry as NodeRegistry } from "prom-client";
+import { anonymousBytes } from "../../../base/platform/node/process-tuning.js";
 import { setTimeout } from "../../../base/platform/node/real-time.js";
 import { type MetricKind, Registry } from "./registry.js";
 
@@ -27,6 +28,12 @@ const PROCESS_METRICS: readonly ProcessMetric[] = [
     kind: "gauge",
     help: "File descriptors that may be open.",
     read: () => limitOf("Max open files"),
+  },
+  {
+    name: "process_anonymous_memory_bytes",
+    kind: "gauge",
+    help: "Resident memory without the pages of mapped files, which the kernel can reclaim, in bytes.",
+    read: anonymousBytes,
   },
   {
     name: "process_virtual_memory_max_bytes",

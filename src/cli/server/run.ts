@@ -95,7 +95,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
 
   // Loaded after the flags are checked, so that an invalid one is reported at once.
   const { MemberServer } = await import("../../host/index.js");
-  const memory = memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, log);
+  const memory =
+    memoryLimit && (await import("./memory/index.js")).guardMemory(memoryLimit, settings.member.electionMs, log);
   if (!existsSync(layoutOf(directories.dataDir).dbPath))
     await (await import("./nearby-files.js")).warnOfNearbyFiles(directories.dataDir, log);
   const settingWarnings = (): SwitchWarning[] => [
@@ -142,7 +143,10 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
         },
       },
       {
-        checkMember: (booted) => clusterDir?.rejectHttpCluster(booted, given, dataDir),
+        checkMember: (booted) => {
+          clusterDir?.rejectHttpCluster(booted, given, dataDir);
+          memory?.onBooted();
+        },
         initialRootPassword,
         settingWarnings,
       },
@@ -152,11 +156,10 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
     bar.close();
   }
   for (const { message, fields } of warningsOfVersion(given, walnut.member.serverVersion())) log.warn(message, fields);
-  memory?.onStarted();
   reporter.ready(walnut.clientUrls, settings.member.dataDir, given.get("cluster-dir"));
   stopOnSignals(walnut, log);
   await serviceStart.ready();
-  tuneAfterStart();
+  tuneAfterStart(() => walnut.parts.observe());
 }
 
 /** @throws ArgumentError for a file that cannot be written */

@@ -100,6 +100,8 @@ export interface MemberObservation {
   readonly firstIndex: number;
   readonly revision: number;
   readonly compactRevision: number;
+  /** Reads of the store since the start, counted as in `etcd_mvcc_range_total`. */
+  readonly ranges: number;
   readonly confState: ConfState;
   /** Whether this member neither votes nor campaigns, because the end of its log was damaged. */
   readonly abstains: boolean;
@@ -377,6 +379,7 @@ export class Member implements MemberServices, FailureHandler {
       firstIndex: storage.firstIndex(),
       revision: store.revision,
       compactRevision: store.compactRevision,
+      ranges: store.counts.ranges,
       confState: current.confState,
       abstains: abstention.isActive,
     };

@@ -1,11 +1,10 @@
 /** Collects garbage on demand. The C library keeps the memory of freed buffers until it is asked to return it. */
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { mebibytes } from "../../units.js";
 import { cLibrary } from "./libc.js";
 import { IS_NODE } from "./runtime.js";
 
-type Collect = (options: { readonly type: "minor" | "major"; readonly flavor?: "last-resort" } | void) => void;
+type Collect = (options: { readonly type: "minor" } | void) => void;
 type Trim = (keptBytes: number) => unknown;
 
 let collect: Collect | undefined;
@@ -28,16 +27,6 @@ export function releaseGarbage(): void {
   collect ??= collectorOfNode();
   collect();
   collectYoungGarbage(); // waits until the buffers that the full collection has found are freed
-  returnFreedMemory();
-}
-
-/** A larger heap would block the event loop for several heartbeats. V8 shrinks it later, in steps. */
-const SHRUNK_HEAP_BYTES_MAX = mebibytes(64);
-
-/** Like `releaseGarbage`, but V8 also gives up the room that it keeps for new objects. */
-export function shrinkHeap(): void {
-  collect ??= collectorOfNode();
-  if (getHeapStatistics().used_heap_size <= SHRUNK_HEAP_BYTES_MAX) collect({ type: "major", flavor: "last-resort" });
   returnFreedMemory();
 }
 

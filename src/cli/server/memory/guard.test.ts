@@ -13,15 +13,21 @@ class GuardedProcess {
   live = 100;
   garbage = 0;
   collections = 0;
+  collectionMs = 0;
+  #stoppedMs = 0;
 
   constructor(limit: number) {
     const residentBytes = (): number => mebibytes(this.live + this.garbage);
     const release = (): void => {
       this.garbage = 0;
       this.collections++;
+      this.#stoppedMs += this.collectionMs;
     };
-    const { clock, log } = this;
-    this.guard = new MemoryGuard({ bytes: mebibytes(limit), source: "test" }, { clock, log, residentBytes, release });
+    const clock = { after: this.clock.after.bind(this.clock), now: () => this.clock.now() + this.#stoppedMs };
+    this.guard = new MemoryGuard(
+      { bytes: mebibytes(limit), source: "test" },
+      { clock, log: this.log, electionMs: 1_000, residentBytes, release },
+    );
     this.guard.start();
   }
 
@@ -64,14 +70,25 @@ test("at 90% of the limit the log warns once a minute, also after a small growth
   assert.equal(process.warnings.length, 2);
 });
 
-test("garbage that stays just above 90% is not collected all the time", () => {
+test("no garbage is collected only to decide about a warning", () => {
   const process = new GuardedProcess(1000);
   process.live = 895;
-  for (let i = 0; i < 100; i++) {
-    process.garbage = 10;
-    process.clock.advance(100);
-  }
-  assert.ok(process.collections <= 10, String(process.collections));
+  process.clock.advance(1_000);
+  process.garbage = 10;
+  process.clock.advance(10_000);
+  assert.deepEqual([process.collections, process.warnings], [1, ["memory use has reached 90% of the limit"]]);
+});
+
+test("after a collection that took half an election timeout, the next one waits for 90% of the limit", () => {
+  const process = new GuardedProcess(1000);
+  const collectionsAfter = (garbage: number, collectionMs: number): number => {
+    Object.assign(process, { garbage, collectionMs }).clock.advance(1_000);
+    return process.collections;
+  };
+  assert.equal(collectionsAfter(700, 500), 1);
+  assert.equal(collectionsAfter(790, 500), 1);
+  assert.equal(collectionsAfter(800, 50), 2);
+  assert.equal(collectionsAfter(700, 50), 3);
   assert.deepEqual(process.warnings, []);
 });
 
@@ -82,7 +99,8 @@ test("a start says once that a limit is too small, or too small for the data", (
     [512, 360, 0, ["the memory limit is too small for the data 768MiB"]],
   ] as const) {
     const process = Object.assign(new GuardedProcess(limit), { live, garbage });
-    process.guard.onStarted();
+    process.guard.onBooted();
+    process.guard.onBooted();
     assert.deepEqual(process.warnings, expected);
   }
 });

@@ -3,6 +3,8 @@
  *
  * A maximum size of the heap would not do that. Most of a server's memory is in buffers outside the heap, for which V8 has no limit, and a heap that
  * reaches its maximum ends the process.
+ *
+ * A collection stops the member, on a starved host for seconds. So a member that talks to others collects only to avoid being killed.
  */
 import type { Clock, Log, LogFields } from "../../../base/platform/index.js";
 import { mebibytes } from "../../../base/units.js";
@@ -12,14 +14,14 @@ import { hasRoom, LIMIT_BYTES_MIN, type MemorySizes, sizesFor, suggestedLimit } 
 /** Short enough that a load cannot fill the last quarter of a limit between two checks. */
 const CHECK_MS = 20;
 const WARNING_PAUSE_MS = 60_000;
-/** Pause between collections that only find out whether a warning is due. */
-const CONFIRM_PAUSE_MS = 1_000;
 /** Growth between two collections, as a share of the limit: memory that is in use must not be searched for garbage again and again. */
 const GROWTH_SHARE = 1 / 20;
 
 export interface MemoryGuardDependencies {
   readonly clock: Pick<Clock, "now" | "after">;
   readonly log: Log;
+  /** The election timeout. */
+  readonly electionMs: number;
   residentBytes(): number;
   /** Collects all garbage, and returns its memory to the system. */
   release(): void;
@@ -33,7 +35,9 @@ export class MemoryGuard {
   readonly #d: MemoryGuardDependencies;
   /** The least resident memory since the last collection. */
   #lowBytes = 0;
-  #collectedAt = -Infinity;
+  /** Whether the last collection took so long that the next one could cost an election. */
+  #wasSlow = false;
+  #hasBooted = false;
   #warnedAt = -Infinity;
 
   constructor(limit: MemoryLimit, dependencies: MemoryGuardDependencies) {
@@ -61,8 +65,10 @@ export class MemoryGuard {
     this.#check();
   }
 
-  /** Call it when the member has read its data. */
-  onStarted(): void {
+  /** Call it when the member has read its data, before it talks to others. Only the first call counts. */
+  onBooted(): void {
+    if (this.#hasBooted) return;
+    this.#hasBooted = true;
     if (hasRoom(this.#limit.bytes, this.#d.residentBytes())) return;
     const bytes = this.#collect();
     const suggested = suggestedLimit(bytes);
@@ -79,14 +85,10 @@ export class MemoryGuard {
     clock.after(CHECK_MS, () => this.#check());
     const before = this.#d.residentBytes();
     this.#lowBytes = Math.min(this.#lowBytes, before);
-    const hasGrown = before >= Math.max(this.sizes.collectBytes, this.#lowBytes + this.#limit.bytes * GROWTH_SHARE);
-    const mayWarn = clock.now() - this.#warnedAt >= WARNING_PAUSE_MS;
-    // Only what a collection leaves is worth a warning.
-    const mustConfirm =
-      mayWarn && before >= this.sizes.warnBytes && clock.now() - this.#collectedAt >= CONFIRM_PAUSE_MS;
-    if (!hasGrown && !mustConfirm) return;
-    const after = this.#collect();
-    if (after < this.sizes.warnBytes || !mayWarn) return;
+    const { collectBytes, warnBytes } = this.sizes;
+    const hasGrown = before >= this.#lowBytes + this.#limit.bytes * GROWTH_SHARE;
+    const after = hasGrown && before >= (this.#wasSlow ? warnBytes : collectBytes) ? this.#collect() : before;
+    if (after < warnBytes || clock.now() - this.#warnedAt < WARNING_PAUSE_MS) return;
     this.#warnedAt = clock.now();
     this.#warn("memory use has reached 90% of the limit; raise the limit, or the member may be killed", {
       resident: sizeText(after),
@@ -95,8 +97,9 @@ export class MemoryGuard {
 
   /** Returns the resident memory that is left. */
   #collect(): number {
+    const began = this.#d.clock.now();
     this.#d.release();
-    this.#collectedAt = this.#d.clock.now();
+    this.#wasSlow = this.#d.clock.now() - began >= this.#d.electionMs / 2;
     this.#lowBytes = this.#d.residentBytes();
     return this.#lowBytes;
   }

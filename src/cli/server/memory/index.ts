@@ -6,9 +6,15 @@ import { MemoryGuard } from "./guard.js";
 import type { MemoryLimit } from "./limit.js";
 
 /** Starts a guard for this process. */
-export function guardMemory(limit: MemoryLimit, log: Log): MemoryGuard {
+export function guardMemory(limit: MemoryLimit, electionMs: number, log: Log): MemoryGuard {
   const residentBytes = (): number => process.memoryUsage.rss();
-  const guard = new MemoryGuard(limit, { clock: new NodeClock(), log, residentBytes, release: releaseGarbage });
+  const guard = new MemoryGuard(limit, {
+    clock: new NodeClock(),
+    log,
+    electionMs,
+    residentBytes,
+    release: releaseGarbage,
+  });
   guard.start();
   return guard;
 }

@@ -1,32 +1,33 @@
-/** Returns memory to the system when a server has come to rest. By themselves, V8 and the C library keep what the last load has needed. */
+/**
+ * Returns freed memory to the system when a server has come to rest. V8 then collects garbage by itself, but the C library keeps what V8 frees.
+ *
+ * Returning it stops the process, and nobody knows beforehand for how long: an idle process does not notice that its host is starved or throttled.
+ * So only the sole member of a cluster does it, whose heartbeats nobody waits for.
+ */
 import type { Clock } from "../../../base/platform/index.js";
-import { mebibytes } from "../../../base/units.js";
+import type { MemberObservation } from "../../../server/member/index.js";
 
-const CHECK_MS = 2_500;
-/** The share of a processor below which a server is at rest. Heartbeats and probes stay below it. */
-const REST_SHARE = 0.05;
-const GROWTH_BYTES_MIN = mebibytes(16);
-/** The collection blocks the event loop for some tens of milliseconds. */
-const PAUSE_MS = 30_000;
+const CHECK_MS = 5_000;
+/** Between two checks. Health probes stay below it. */
+const REST_REQUESTS_MAX = 5;
 
 export interface RestDependencies {
-  readonly clock: Pick<Clock, "now" | "every">;
-  /** Of the whole process, since its start. */
-  cpuMs(): number;
-  anonymousBytes(): number;
-  shrink(): void;
+  readonly clock: Pick<Clock, "every">;
+  observe(): Pick<MemberObservation, "commitIndex" | "ranges" | "confState">;
+  returnFreedMemory(): void;
 }
 
 /** Watches until the process ends. */
-export function shrinkAtRest(d: RestDependencies): void {
-  let cpuMsBefore = d.cpuMs();
-  let last = { at: -Infinity, bytes: 0 };
+export function returnMemoryAtRest(d: RestDependencies): void {
+  let requestsBefore = 0;
+  let checksAtRest = 0;
   d.clock.every(CHECK_MS, () => {
-    const isAtRest = d.cpuMs() - cpuMsBefore < REST_SHARE * CHECK_MS;
-    if (isAtRest && d.clock.now() - last.at >= PAUSE_MS && d.anonymousBytes() >= last.bytes + GROWTH_BYTES_MIN) {
-      d.shrink();
-      last = { at: d.clock.now(), bytes: d.anonymousBytes() };
-    }
-    cpuMsBefore = d.cpuMs();
+    const { commitIndex, ranges, confState } = d.observe();
+    const requests = commitIndex + ranges;
+    const isAlone = confState.voters.length + confState.learners.length === 1;
+    checksAtRest = isAlone && requests - requestsBefore <= REST_REQUESTS_MAX ? checksAtRest + 1 : 0;
+    requestsBefore = requests;
+    // V8 takes seconds or minutes to collect, so this repeats at growing intervals.
+    if (Number.isInteger(Math.log2(checksAtRest))) d.returnFreedMemory();
   });
 }

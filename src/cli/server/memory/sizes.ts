@@ -21,7 +21,7 @@ export interface MemorySizes {
   };
   /** Resident memory from which garbage is collected, whatever V8 would do. */
   readonly collectBytes: number;
-  /** Resident memory, after a collection, from which the log warns. */
+  /** Resident memory from which the log warns, and from which garbage is collected even if that is slow. */
   readonly warnBytes: number;
 }
 

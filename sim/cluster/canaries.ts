@@ -396,6 +396,12 @@ export const CANARIES: readonly Canary[] = [
     changes: [change("src/server/member/snapshots/snapshot-installer.js", "proposals.onSnapshotInstalled();", "")],
   },
   {
+    name: "proposal-outlives-its-caller",
+    what: "a write is proposed, or proposed again, after its client has given it up",
+    members: 3,
+    changes: [change("src/server/member/log/proposals.js", "wait.isSettled || !isAbandoned(context)", "true")],
+  },
+  {
     name: "proposal-arrives-twice",
     what: "a leader appends a repeated message again",
     members: 3,
@@ -530,7 +536,7 @@ export const CANARIES: readonly Canary[] = [
         "leaseKeeper.onLeadership(leadership.isLeader,",
         "leaseKeeper.onLeadership(leadership.hasLeader,",
       ),
-      change("src/server/member/log/proposals.js", 'scope === "any leader"', "true"),
+      change("src/server/member/log/proposals.js", 'scope !== "this leader"', "true"),
       change(
         "src/server/member/leases/lease-keeper.js",
         "await this.#d.consensus.confirmLeadership(); this.#confirmedAt = asked;",

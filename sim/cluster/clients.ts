@@ -1,5 +1,5 @@
 /**
- * Clients of the simulated cluster: each makes one call at a time, stops waiting after a timeout, and then does not know the result.
+ * Clients of the simulated cluster: each makes one call at a time, gives it up after a timeout, and then does not know the result.
  *
  * Their requests and responses are recorded in the order in which they happen on the clients' side; requests about leases and permissions are also
  * reported to the model of the state, which knows when each was correct.
@@ -55,15 +55,18 @@ const WAY_MS_MAX = 1;
 interface ClientCall {
   readonly kind: string;
   /** Makes the call; resolves with a function that processes the response when it arrives. */
-  send(member: Member): Promise<() => void>;
+  send(member: Member, context: CallContext): Promise<() => void>;
   /** Called when it certainly had no effect. @returns false when that is not known */
   refused(error: unknown): boolean;
   unknown(text: string): void;
+  /** Called when the member learns that the client has given the call up. */
+  onGivenUp?(process: MemberProcess): void;
 }
 
 interface Pending {
   readonly call: ClientCall;
   readonly timeout: ScheduledEvent;
+  readonly context: CallContext & { isAbandoned: boolean };
   /** The process that executes it; undefined while it is in transit. */
   process: MemberProcess | undefined;
 }
@@ -163,10 +166,16 @@ export class Client {
     const timeoutMs = timeoutMsMin + this.#random.below(Math.max(1, timeoutMsMax - timeoutMsMin));
     const timeout = scheduler.after(timeoutMs, undefined, () => {
       counts.add("operations timed out");
+      // The member does not learn of every timeout: a client without a deadline may be cut off from it.
+      if (pending.process !== undefined && timeoutMs % 4 !== 0) {
+        counts.add("operations given up");
+        pending.context.isAbandoned = true;
+        call.onGivenUp?.(pending.process);
+      }
       this.#end(pending, () => call.unknown("no response in time"));
       this.#move();
     });
-    const pending: Pending = { call, timeout, process: undefined };
+    const pending: Pending = { call, timeout, context: { token: this.#token, isAbandoned: false }, process: undefined };
     this.#pending = pending;
     if (this.#chance(this.#habits.lossOneIn)) return;
     scheduler.after(this.#way(), machine, () => this.#arrive(machine, pending, run));
@@ -183,7 +192,7 @@ export class Client {
       return;
     }
     pending.process = process;
-    pending.call.send(member).then(
+    pending.call.send(member, pending.context).then(
       (end) => {
         const answered = (): void => {
           this.#environment.counts.add("operations answered");
@@ -220,16 +229,12 @@ export class Client {
     return "action" in next ? this.#callForLease(next, process) : this.#callForHistory(next, process);
   }
 
-  #context(): CallContext {
-    return this.#token === undefined ? {} : { token: this.#token };
-  }
-
   #authentication(user: string): ClientCall {
     const { accounts, counts } = this.#environment;
     return {
       kind: "authenticate",
-      send: async (member) => {
-        const { token } = await member.auth.authenticate({ name: user, password: accounts!.passwordOf(user) });
+      send: async (member, context) => {
+        const { token } = await member.auth.authenticate({ name: user, password: accounts!.passwordOf(user) }, context);
         return () => {
           counts.add("tokens given");
           this.#token = token;
@@ -245,13 +250,13 @@ export class Client {
   }
 
   #callForHistory(request: Request, process: MemberProcess): ClientCall {
-    const { recorder, trace } = this.#environment;
+    const { recorder, trace, witness } = this.#environment;
     const origin = { client: this.name, member: process.machine.memberName, run: process.number };
     const call = recorder.call(origin, request);
-    const context = this.#context();
     return {
       kind: request.kind,
-      send: async (member) => {
+      onGivenUp: (process) => witness.givenUp.add(request, process),
+      send: async (member, context) => {
         const rights = this.#rightsCall(request, process, member, context);
         let response: Response;
         try {
@@ -332,10 +337,9 @@ export class Client {
       call.answeredMs = scheduler.now;
       call.committedAfter = Math.max(witness.committedTo, process.reachedIndex);
     };
-    const context = this.#context();
     return {
       kind: request.action,
-      send: async (member) => {
+      send: async (member, context) => {
         const reply = await sendLeaseRequest(member, request, context);
         recordAnswer(reply);
         return () => {

@@ -13,6 +13,7 @@ import { StateMachine } from "../check/state-machine.js";
 import { checkWatchers, type WatcherRecord } from "../check/watches.js";
 import { GIVEN_UP, type Counts } from "./counts.js";
 import type { EntryMark } from "./durable-log.js";
+import { GivenUpWrites } from "./given-up-writes.js";
 import { loggedOf } from "./logged-request.js";
 import type { MemberProcess } from "./machine.js";
 import { ViolationError } from "./violation.js";
@@ -30,6 +31,7 @@ export class StateWitness {
   readonly leaseCalls: LeaseCall[] = [];
   readonly rightsCalls: RightsCall[] = [];
   readonly watchers: WatcherRecord[] = [];
+  readonly givenUp = new GivenUpWrites();
   readonly #options: StateWitnessOptions;
   readonly #recorder: HistoryRecorder;
   readonly #counts: Counts;
@@ -87,6 +89,8 @@ export class StateWitness {
     this.#writtenMs.push(writtenMs);
     const logged = loggedOf(mark);
     if (logged.kind !== "nothing") this.#checkOnce(index, mark);
+    const late = logged.kind === "request" ? this.givenUp.check(logged.request, index, mark.term) : undefined;
+    if (late !== undefined) this.#fail(late);
     const done = this.state.apply(logged);
     if (logged.kind === "auth" && done.kind === "done") this.#counts.add(`auth: ${logged.change.kind}`);
     else if (logged.kind === "request" && done.kind === "refused")
@@ -147,6 +151,7 @@ export class StateWitness {
   /** Checks a member after an event. */
   onRest(process: MemberProcess, seen: MemberObservation): void {
     this.#observeLeadership(process, seen);
+    this.givenUp.observe(process, seen);
     const { machine } = process;
     if (this.#isBlind || machine.damaged !== undefined || seen.appliedIndex > this.state.index) return;
     const { state } = this;

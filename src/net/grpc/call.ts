@@ -133,6 +133,11 @@ export class ServerCall extends WheelEntry implements UnaryCall, RepeatableStrea
     }
     return this.#abortController.signal;
   }
+  get isAbandoned(): boolean {
+    const { timeoutMs } = this.#route;
+    if (this.#state !== "running") return true;
+    return timeoutMs !== undefined && this.#connection.readClock() >= this.receivedAt + timeoutMs;
+  }
   get meter(): CallMeter | undefined {
     return this.#meter ?? this.#useMeter(this.#connection.meters?.meterOf(this, this.#route.handler!.kind));
   }

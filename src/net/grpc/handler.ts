@@ -27,6 +27,8 @@ export interface Call {
    * first use.
    */
   readonly signal: AbortSignal;
+  /** Whether the call has ended or its deadline has passed. Cheaper than `signal`, and does not wait for a timer. */
+  readonly isAbandoned?: boolean;
   /** Undefined on a server without meters. That of a unary call is created on first use. */
   readonly meter?: CallMeter | undefined;
   /** When its headers were read, in monotonic milliseconds. */

@@ -53,7 +53,9 @@ export function authHandlers(dependencies: ServiceDependencies): [string, Handle
   return [
     [
       "/etcdserverpb.Auth/Authenticate",
-      unary(dependencies, AuthenticateRequest, AuthenticateResponse, (request) => auth.authenticate(request)),
+      unary(dependencies, AuthenticateRequest, AuthenticateResponse, (request, context) =>
+        auth.authenticate(request, context),
+      ),
     ],
     logged("AuthEnable", "authEnable", AuthEnableRequest, AuthEnableResponse),
     logged("AuthDisable", "authDisable", AuthDisableRequest, AuthDisableResponse),

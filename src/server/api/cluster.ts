@@ -29,7 +29,7 @@ export function clusterHandlers(dependencies: ServiceDependencies): [string, Han
       unary(dependencies, MemberAddRequest, MemberAddResponse, async ({ peerURLs, isLearner }, context) => {
         const peerUrls = checkPeerUrls(peerURLs);
         await member.access.requireAdmin(context);
-        const answer = await member.cluster.memberAdd({ peerUrls, isLearner });
+        const answer = await member.cluster.memberAdd({ peerUrls, isLearner }, context);
         return { ...message(answer), member: memberMessage(answer.member) };
       }),
     ],
@@ -37,14 +37,14 @@ export function clusterHandlers(dependencies: ServiceDependencies): [string, Han
       "/etcdserverpb.Cluster/MemberRemove",
       unary(dependencies, MemberRemoveRequest, MemberRemoveResponse, async ({ ID }, context) => {
         await member.access.requireAdmin(context);
-        return message(await member.cluster.memberRemove(ID));
+        return message(await member.cluster.memberRemove(ID, context));
       }),
     ],
     [
       "/etcdserverpb.Cluster/MemberUpdate",
       unary(dependencies, MemberUpdateRequest, MemberUpdateResponse, async ({ ID, peerURLs }, context) => {
         await member.access.requireAdmin(context);
-        return message(await member.cluster.memberUpdate(ID, checkUpdatedUrls(peerURLs)));
+        return message(await member.cluster.memberUpdate(ID, checkUpdatedUrls(peerURLs), context));
       }),
     ],
     [

@@ -66,7 +66,7 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
         if (request.action === AlarmRequest_AlarmAction.GET) await member.access.requireUser(context);
         else await member.access.requireAdmin(context);
         checkAlarm(request);
-        return member.maintenance.alarm(request);
+        return member.maintenance.alarm(request, context);
       }),
     ],
     [
@@ -79,7 +79,7 @@ export function maintenanceHandlers(dependencies: ServiceDependencies): [string,
         ) {
           throw new ApiError("API_UNKNOWN_METHOD", `downgrade action ${request.action}`);
         }
-        return member.cluster.downgrade(request);
+        return member.cluster.downgrade(request, context);
       }),
     ],
     [

@@ -148,6 +148,10 @@ class Context implements CallContext {
     return this.#call.signal;
   }
 
+  get isAbandoned(): boolean | undefined {
+    return this.#call.isAbandoned;
+  }
+
   get receivedAt(): number | undefined {
     return this.#call.receivedAt;
   }

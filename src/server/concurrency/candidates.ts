@@ -18,17 +18,7 @@ import type { RangeResponse, ResponseOp } from "../../base/proto/generated/etcds
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { CallContext } from "../member/contract.js";
 import { Changes } from "./changes.js";
-import {
-  deleteOp,
-  getKey,
-  getNewestUpTo,
-  getOldest,
-  isCreatedAt,
-  putOp,
-  rangeOp,
-  type Requests,
-  withoutSignal,
-} from "./requests.js";
+import { deleteOp, getKey, getNewestUpTo, getOldest, isCreatedAt, putOp, rangeOp, type Requests } from "./requests.js";
 
 const SEPARATOR = bytesFromLatin1("/");
 /** The byte after the separator: the end of the range of a name's keys. */
@@ -68,8 +58,8 @@ export class Candidates {
   }
 
   /**
-   * Creates the key of a lease, or finds the existing one. The request is not canceled with the caller: a key that
-   * nobody removes would block all others, so the caller of this method must remove it.
+   * Creates the key of a lease, or finds the existing one. A request that is already proposed when its caller cancels
+   * still resolves. A key that nobody removes would block all others, so the caller of this method must remove it.
    */
   async enter(lease: bigint, value: Uint8Array, context: CallContext, checksFirst: boolean): Promise<Entry> {
     const key = concatBytes([this.#key, bytesFromLatin1(lease.toString(16))]);
@@ -79,7 +69,7 @@ export class Candidates {
       success: [putOp(key, value, lease), ...more],
       failure: [rangeOp(getKey(key)), ...more],
     };
-    const { header, succeeded, responses } = await this.#member.writes.txn(request, withoutSignal(context));
+    const { header, succeeded, responses } = await this.#member.writes.txn(request, context);
     const before = succeeded ? undefined : rangeOf(responses[0]).kvs[0];
     const revision = before?.createRevision ?? header!.revision;
     const isFirst = checksFirst ? rangeOf(responses[1]).kvs[0]?.createRevision === revision : undefined;
@@ -119,14 +109,14 @@ export class Candidates {
   }
 }
 
-/** Deletes a candidate's key, unless it was created anew since. Also runs for canceled callers. */
+/** Deletes a candidate's key, unless it was created anew since. */
 export async function withdraw(
   member: Requests,
   { key, revision }: Candidate,
   context: CallContext,
 ): Promise<ResponseHeader> {
   const request = { compare: [isCreatedAt(key, revision)], success: [deleteOp(key)], failure: [] };
-  const { header } = await member.writes.txn(request, withoutSignal(context));
+  const { header } = await member.writes.txn(request, context);
   return header!;
 }
 

@@ -9,7 +9,7 @@ import type { CallContext } from "../member/contract.js";
 import { RequestError } from "../member/errors.js";
 import { Candidates, withdraw } from "./candidates.js";
 import { ConcurrencyError } from "./errors.js";
-import { getKey, type Requests } from "./requests.js";
+import { getKey, type Requests, withoutSignal } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
 
 /** Bytes are copied if they are needed after the first turn of the call. */
@@ -62,10 +62,10 @@ export class Locks {
 
 export const isCanceled = ({ signal }: CallContext): boolean => signal?.aborted === true;
 
-/** Ignores failures: the caller reports another error, and the key is deleted with its lease. */
+/** Also runs for canceled callers. Ignores failures: the caller reports another error, and the key is deleted with its lease. */
 export async function tryWithdraw(...[member, candidate, context]: Parameters<typeof withdraw>): Promise<void> {
   try {
-    await withdraw(member, candidate, context);
+    await withdraw(member, candidate, withoutSignal(context));
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
   }

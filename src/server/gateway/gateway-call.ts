@@ -47,6 +47,8 @@ export class GatewayCall implements UnaryCall {
   readonly #request: HttpRequest;
   readonly #controller = new AbortController();
   readonly #deadline: Timer | undefined;
+  readonly #clock: Clock;
+  readonly #dueAt: number;
   readonly receivedAt: number;
   #hasEnded = false;
   meter: CallMeter | undefined;
@@ -58,7 +60,9 @@ export class GatewayCall implements UnaryCall {
   constructor(path: string, request: HttpRequest, timeoutMs: number | undefined, clock: Clock) {
     this.path = path;
     this.#request = request;
+    this.#clock = clock;
     this.receivedAt = clock.now();
+    this.#dueAt = this.receivedAt + (timeoutMs ?? Infinity);
     if (timeoutMs !== undefined) {
       this.#deadline = clock.after(Math.min(timeoutMs, TIMER_MS_MAX), () => this.fail(DEADLINE_EXCEEDED));
     }
@@ -75,6 +79,9 @@ export class GatewayCall implements UnaryCall {
   }
   get signal(): AbortSignal {
     return this.#controller.signal;
+  }
+  get isAbandoned(): boolean {
+    return this.#hasEnded || this.#clock.now() >= this.#dueAt;
   }
   get hasEnded(): boolean {
     return this.#hasEnded;

@@ -48,8 +48,10 @@ export const SERVED_VERSION = SERVERS["3.5"].release;
 
 /** Who makes a call, and until when the result is needed. */
 export interface CallContext {
-  /** Aborted when the caller has disconnected or its deadline has passed. This does not cancel a proposal that was already made. */
+  /** Aborted when the caller has disconnected or its deadline has passed. A proposal that raft already has may still be applied, but none is made afterwards. */
   readonly signal?: AbortSignalLike | undefined;
+  /** The same as `signal.aborted`, for callers that can tell it sooner or at less cost. */
+  readonly isAbandoned?: boolean | undefined;
   /** The caller's auth token, if it sent one. */
   readonly token?: string | undefined;
   /**
@@ -62,6 +64,11 @@ export interface CallContext {
   readonly share?: ClientShare | undefined;
   /** When the call arrived, by the member's clock. Undefined for calls within the process. */
   readonly receivedAt?: number | undefined;
+}
+
+/** Whether the caller has given up. Never true for the server's own requests, which have no context. */
+export function isAbandoned(context: CallContext | undefined): boolean {
+  return context !== undefined && (context.isAbandoned ?? context.signal?.aborted === true);
 }
 
 /** A client's share of the member's thread (docs/operate/fairness.md). It runs the steps of a long read in the client's turns. */
@@ -168,7 +175,7 @@ export type AuthRequestKind = keyof AuthRequests;
 /** Requests that change or read users and roles, and logins. */
 export interface AuthCalls {
   /** Returns a token for a user name and password. */
-  authenticate(request: AuthenticateRequest): Promise<AuthenticateResponse>;
+  authenticate(request: AuthenticateRequest, context?: CallContext): Promise<AuthenticateResponse>;
   /** Passwords are hashed here, before the request is proposed. */
   call<Kind extends AuthRequestKind>(
     kind: Kind,

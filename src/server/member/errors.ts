@@ -61,3 +61,8 @@ export type MemberErrorCode =
 export class MemberError extends CodedError<MemberErrorCode> {
   override readonly name = "MemberError";
 }
+
+/** For a call that its caller has given up. */
+export function canceled(): RequestError {
+  return new RequestError("SERVER_CANCELED", "the caller canceled the request");
+}

@@ -52,7 +52,8 @@ function serveUnary(
   };
   if (effect.kind === "delay") {
     const kept = Uint8Array.from(request); // the bytes are reused after this turn
-    faults.delays.add(effect.ms, () => answer(handle, kept, call), fail);
+    // As on a slow network, the member does not learn in time that the caller has given up.
+    faults.delays.add(effect.ms, () => answer(handle, kept, overriding(call, { isAbandoned: false })), fail);
   } else answer(handle, request, overriding(call, { answer: fail, answerInParts: lose }));
   return undefined;
 }

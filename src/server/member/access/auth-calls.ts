@@ -53,13 +53,13 @@ export class LoggedAuthCalls implements AuthCalls {
   }
 
   /** If users changed while the password was being checked, the result is stale, and the check is repeated, as in etcd. */
-  async authenticate({ name, password }: AuthenticateRequest): Promise<AuthenticateResponse> {
+  async authenticate({ name, password }: AuthenticateRequest, context?: CallContext): Promise<AuthenticateResponse> {
     await this.#d.reads.linearizable();
     const { tokens } = this.#d.credentials;
     for (;;) {
       const revision = await this.#checkPassword(name, password);
       const authenticate = { name, password: "", simpleToken: tokens.newPrefix() };
-      const answer = (await this.#request({ authenticate })) as AuthenticateResponse;
+      const answer = (await this.#request({ authenticate }, context)) as AuthenticateResponse;
       if (revision === this.#d.current.tables.auth.revision) {
         return { header: answer.header, token: await tokens.issue(answer.token, name, revision) };
       }
@@ -95,15 +95,19 @@ export class LoggedAuthCalls implements AuthCalls {
   ): Promise<AuthRequests[Kind]["response"]> {
     const caller = await this.#d.access.callerOf(context);
     const logged = await this.#withHash(kind, request, caller);
-    const response = await this.#request({ [kind]: logged }, caller);
+    const response = await this.#request({ [kind]: logged }, context, caller);
     const isOfRoot = kind === "authRoleGet" && (request as AuthRoleGetRequest).role === ROOT;
     return isOfRoot && this.#d.own.answers.showsRootPermission ? { ...response, perm: [ROOT_PERMISSION] } : response;
   }
 
   /** Proposes a request and returns its answer. */
-  async #request(fields: Partial<InternalRaftRequest>, caller?: Caller): Promise<Answered> {
+  async #request(
+    fields: Partial<InternalRaftRequest>,
+    context: CallContext | undefined,
+    caller?: Caller,
+  ): Promise<Answered> {
     const { requests } = this.#d;
-    const { response } = await requests.request(fields, caller);
+    const { response } = await requests.request(fields, caller, context);
     return requests.withHeader(response as Answered);
   }
 

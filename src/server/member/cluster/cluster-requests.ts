@@ -21,8 +21,8 @@ import {
 import { ConfChangeType } from "../../../base/proto/raft.js";
 import { bigintOf } from "../../../base/proto/request-id.js";
 import type { RawNode } from "../../../raft/index.js";
-import type { CallContext, MembersResponse } from "../contract.js";
-import { RequestError } from "../errors.js";
+import { type CallContext, isAbandoned, type MembersResponse } from "../contract.js";
+import { canceled, RequestError } from "../errors.js";
 import type { KeyReads } from "../keys/key-reads.js";
 import type { Leadership } from "./leadership.js";
 import type { OwnVersion } from "./own-version.js";
@@ -94,13 +94,16 @@ export class ClusterRequests {
     return this.#answerWith(this.#d.membership.members());
   }
 
-  async memberAdd({
-    peerUrls,
-    isLearner: wantsLearner,
-  }: {
-    readonly peerUrls: readonly string[];
-    readonly isLearner: boolean;
-  }): Promise<MembersResponse & { member: ClusterMember }> {
+  async memberAdd(
+    {
+      peerUrls,
+      isLearner: wantsLearner,
+    }: {
+      readonly peerUrls: readonly string[];
+      readonly isLearner: boolean;
+    },
+    context?: CallContext,
+  ): Promise<MembersResponse & { member: ClusterMember }> {
     const { options, clock, membership } = this.#d;
     const voters = membership.members().filter((each) => !each.isLearner);
     const isLearner = wantsLearner || (this.addsSecondAsLearner && voters.length === 1);
@@ -108,23 +111,23 @@ export class ClusterRequests {
     const member: ClusterMember = { id, peerUrls: [...peerUrls], isLearner, name: "", clientUrls: [] };
     this.#refuseIf("add", member, (view) => refusalToAdd(view, member));
     const type = isLearner ? ConfChangeType.addLearnerNode : ConfChangeType.addNode;
-    const answer = await this.#change(type, id, encodeChangeContext({ member, isPromote: false }));
+    const answer = await this.#change(type, id, encodeChangeContext({ member, isPromote: false }), context);
     return { ...answer, member };
   }
 
-  async memberRemove(id: bigint): Promise<MembersResponse> {
+  async memberRemove(id: bigint, context?: CallContext): Promise<MembersResponse> {
     this.#refuseIf("remove", { id }, (view) => refusalToRemove(view, id));
     // Even without --strict-reconfig-check: no member could apply this entry.
     const voters = this.#d.membership.members().filter(({ isLearner }) => !isLearner);
     if (voters.length === 1 && voters[0]!.id === id) {
       throw new RequestError("SERVER_NOT_ENOUGH_STARTED", `member ${memberIdText(id)} is the only voter`);
     }
-    return this.#change(ConfChangeType.removeNode, id, EMPTY_BYTES);
+    return this.#change(ConfChangeType.removeNode, id, EMPTY_BYTES, context);
   }
 
-  memberUpdate(id: bigint, peerUrls: readonly string[]): Promise<MembersResponse> {
+  memberUpdate(id: bigint, peerUrls: readonly string[], context?: CallContext): Promise<MembersResponse> {
     const member: ClusterMember = { id, peerUrls: [...peerUrls], isLearner: false, name: "", clientUrls: [] };
-    return this.#change(ConfChangeType.updateNode, id, encodeMember(member));
+    return this.#change(ConfChangeType.updateNode, id, encodeMember(member), context);
   }
 
   /** Only the leader knows a learner's progress, so other members forward the request to it, until one answers or the request times out. */
@@ -133,11 +136,12 @@ export class ClusterRequests {
     const until = clock.now() + requestTimeoutMs(options);
     for (;;) {
       lifecycle.assertRunning();
-      if (leadership.isLeader || transport === undefined) return this.#promoteAsLeader(id);
+      if (isAbandoned(context)) throw canceled();
+      if (leadership.isLeader || transport === undefined) return this.#promoteAsLeader(id, context);
       const leader = membership.member(leadership.leader);
       const members = leader && (await transport.promote(leader.peerUrls, id, local, context?.token));
       if (members !== undefined) return this.#answerWith([...members]);
-      if (clock.now() >= until || context?.signal?.aborted === true) {
+      if (clock.now() >= until) {
         throw leader === undefined
           ? new RequestError("SERVER_NO_LEADER", "there is no leader to promote the learner")
           : new RequestError("SERVER_TIMEOUT", `the leader ${memberIdText(leader.id)} does not answer`);
@@ -146,10 +150,10 @@ export class ClusterRequests {
     }
   }
 
-  async #promoteAsLeader(id: bigint): Promise<MembersResponse> {
+  async #promoteAsLeader(id: bigint, context: CallContext | undefined): Promise<MembersResponse> {
     const { metrics } = this.#d;
     try {
-      const answer = await this.#promote(id);
+      const answer = await this.#promote(id, context);
       metrics.count("etcd_server_learner_promote_successes");
       return answer;
     } catch (error) {
@@ -158,7 +162,7 @@ export class ClusterRequests {
     }
   }
 
-  #promote(id: bigint): Promise<MembersResponse> {
+  #promote(id: bigint, context: CallContext | undefined): Promise<MembersResponse> {
     const { lifecycle, node, local, links } = this.#d;
     lifecycle.assertRunning();
     const { progress } = node.status();
@@ -181,8 +185,7 @@ export class ClusterRequests {
     }
     this.#refuseIf("promote", { id }, refusalToPromote);
     const member: ClusterMember = { id, peerUrls: [], isLearner: false, name: "", clientUrls: [] };
-    const context = encodeChangeContext({ member, isPromote: true });
-    return this.#change(ConfChangeType.addNode, id, context);
+    return this.#change(ConfChangeType.addNode, id, encodeChangeContext({ member, isPromote: true }), context);
   }
 
   /** Runs etcd's strict check, unless it is disabled. */
@@ -204,10 +207,16 @@ export class ClusterRequests {
     throw refusal;
   }
 
-  async #change(type: ConfChangeType, nodeId: bigint, context: Uint8Array): Promise<MembersResponse> {
+  async #change(
+    type: ConfChangeType,
+    nodeId: bigint,
+    data: Uint8Array,
+    context: CallContext | undefined,
+  ): Promise<MembersResponse> {
     const { lifecycle, proposals, ids } = this.#d;
     lifecycle.assertRunning();
-    const { response } = await proposals.changeConfiguration({ id: bigintOf(ids.next()), type, nodeId, context });
+    const change = { id: bigintOf(ids.next()), type, nodeId, context: data };
+    const { response } = await proposals.changeConfiguration(change, context);
     return this.#answerWith(response as ClusterMember[]);
   }
 
@@ -272,7 +281,7 @@ export class ClusterRequests {
 
   // ---- downgrades -----------------------------------------------------------------------------------------------------
 
-  async downgrade(request: DowngradeRequest): Promise<DowngradeResponse> {
+  async downgrade(request: DowngradeRequest, context?: CallContext): Promise<DowngradeResponse> {
     const { requests, membership, own } = this.#d;
     // Without --emulate, a downgrade changes both before the answer is sent.
     const { rejectsNeedlessCancel, shortensDowngradeVersion } = own.behaviour;
@@ -280,12 +289,12 @@ export class ClusterRequests {
     if (request.action === DowngradeAction.CANCEL) {
       const isRunning = await this.isDowngrading();
       const before = isRunning ? nextVersion(membership.downgrade.targetVersion) : own.beforeDowngrade;
-      if (before !== undefined) await this.endDowngrade(before);
+      if (before !== undefined) await this.endDowngrade(before, context);
       else if (rejectsNeedlessCancel) throw new RequestError("SERVER_NO_DOWNGRADE", "no downgrade is in progress");
     } else {
       const targetVersion = await this.#downgradeTarget(request.version);
       if (request.action === DowngradeAction.ENABLE) {
-        await requests.request({ downgradeInfoSet: { enabled: true, ver: targetVersion } });
+        await requests.request({ downgradeInfoSet: { enabled: true, ver: targetVersion } }, undefined, context);
       }
     }
     return { header: requests.header(), version: shortensDowngradeVersion ? minorVersion(version) : version };
@@ -298,8 +307,8 @@ export class ClusterRequests {
   }
 
   /** @param returnTo the version from before a downgrade that is canceled; none if it is complete */
-  async endDowngrade(returnTo = ""): Promise<void> {
-    await this.#d.requests.request({ downgradeInfoSet: { enabled: false, ver: returnTo } });
+  async endDowngrade(returnTo = "", context?: CallContext): Promise<void> {
+    await this.#d.requests.request({ downgradeInfoSet: { enabled: false, ver: returnTo } }, undefined, context);
   }
 
   /** Validates the target version of a downgrade and returns it. */

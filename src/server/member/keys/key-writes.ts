@@ -62,11 +62,11 @@ export class KeyWrites {
     const caller = access.callerOf(context);
     const write = new Write(requests, receiver);
     if (!isPlain(caller)) {
-      settleReceiver(write, requests.requestBy(caller, { put: request }));
+      settleReceiver(write, requests.requestBy(caller, { put: request }, context));
       return;
     }
     const id = requests.nextId();
-    requests.proposeWithCallback("Put", id, encodePutEntry(id, request, signatureOf(caller)), write);
+    requests.proposeWithCallback("Put", id, encodePutEntry(id, request, signatureOf(caller)), write, context);
   }
 
   async deleteRange(request: DeleteRangeRequest, context?: CallContext): Promise<DeleteRangeResponse> {
@@ -116,11 +116,11 @@ export class KeyWrites {
     const caller = access.callerOf(context);
     const write = new Write(requests, receiver);
     if (!isPlain(caller)) {
-      settleReceiver(write, requests.requestBy(caller, { txn: request }));
+      settleReceiver(write, requests.requestBy(caller, { txn: request }, context));
       return;
     }
     const id = requests.nextId();
-    requests.proposeWithCallback("Txn", id, encodeTxnEntry(id, encoded, signatureOf(caller)), write);
+    requests.proposeWithCallback("Txn", id, encodeTxnEntry(id, encoded, signatureOf(caller)), write, context);
   }
 
   #mustDelay(cost: number): boolean {

@@ -15,9 +15,9 @@ import type {
 import { bigintOf } from "../../../base/proto/request-id.js";
 import type { RawNode } from "../../../raft/index.js";
 import type { Access } from "../access/access.js";
-import type { CallContext, LeaseList, Receiver } from "../contract.js";
+import { type CallContext, isAbandoned, type LeaseList, type Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
-import { RequestError } from "../errors.js";
+import { canceled, RequestError } from "../errors.js";
 import { assertAuthRevision } from "../keys/key-reads.js";
 import type { Leadership } from "../cluster/leadership.js";
 import { LeaseControl } from "./lease-control.js";
@@ -99,14 +99,15 @@ export class LeaseRequests {
 
   async #keepAlive(id: bigint, context: CallContext | undefined): Promise<number> {
     await this.#d.access.requireLeaseWrite(context, id);
-    return this.renewUnchecked(id);
+    return this.renewUnchecked(id, context);
   }
 
   /** Renews a lease without a check of permissions, for the process that runs this member. @returns its TTL in seconds */
-  renewUnchecked(id: bigint): Promise<number> {
+  renewUnchecked(id: bigint, context?: CallContext): Promise<number> {
     return this.#callLeader(
       () => this.renewAsLeader(id),
       (transport, urls) => transport.renewLease(urls, id, this.#d.local),
+      context,
     );
   }
 
@@ -117,6 +118,7 @@ export class LeaseRequests {
     const answer = await this.#callLeader(
       () => this.timeToLiveAsLeader(request),
       (transport, urls) => transport.leaseTimeToLive(urls, request, local),
+      context,
     ).catch((error: unknown) => {
       if (error instanceof CodedError && error.code === "LEASE_NOT_FOUND") return noLease(request.ID);
       throw error;
@@ -176,11 +178,13 @@ export class LeaseRequests {
   async #callLeader<Answer>(
     own: () => Promise<Answer>,
     call: (transport: PeerTransport, urls: readonly string[]) => Promise<Answer | undefined>,
+    context: CallContext | undefined,
   ): Promise<Answer> {
     const { clock, options, lifecycle, leadership, membership, transport } = this.#d;
     const until = clock.now() + requestTimeoutMs(options);
     for (;;) {
       lifecycle.assertRunning();
+      if (isAbandoned(context)) throw canceled();
       const leader = leadership.isLeader ? undefined : membership.member(leadership.leader);
       try {
         if (leadership.isLeader) return await own();

@@ -49,7 +49,10 @@ export class LoggedRequests {
     this.#d = d;
   }
 
-  /** @param caller the user, whose permissions are checked when the entry is applied */
+  /**
+   * @param caller the user, whose permissions are checked when the entry is applied
+   * @param scope the context, for every request of a client
+   */
   async request(
     fields: Partial<InternalRaftRequest>,
     { username, revision }: Caller = ANONYMOUS,
@@ -65,11 +68,15 @@ export class LoggedRequests {
 
   /** Proposes a request for the user of the call. */
   requestOf(fields: Partial<InternalRaftRequest>, context: CallContext | undefined): Promise<Answer> {
-    return this.requestBy(this.#d.access.callerOf(context), fields);
+    return this.requestBy(this.#d.access.callerOf(context), fields, context);
   }
 
-  async requestBy(caller: Caller | Promise<Caller>, fields: Partial<InternalRaftRequest>): Promise<Answer> {
-    return this.request(fields, caller instanceof Promise ? await caller : caller);
+  async requestBy(
+    caller: Caller | Promise<Caller>,
+    fields: Partial<InternalRaftRequest>,
+    context: CallContext | undefined,
+  ): Promise<Answer> {
+    return this.request(fields, caller instanceof Promise ? await caller : caller, context);
   }
 
   /** An ID for an entry that the caller encodes itself. */
@@ -78,9 +85,15 @@ export class LoggedRequests {
   }
 
   /** Proposes an encoded entry, with a callback. @param type its name in metrics @param id the ID in the entry */
-  proposeWithCallback(type: string, id: RequestId, data: Uint8Array, receiver: Receiver<Answer>): void {
+  proposeWithCallback(
+    type: string,
+    id: RequestId,
+    data: Uint8Array,
+    receiver: Receiver<Answer>,
+    context: CallContext | undefined,
+  ): void {
     this.#assertNotTooLarge(data);
-    this.#d.proposals.proposeWithCallback(id, data, this.#d.times.proposing(type, receiver));
+    this.#d.proposals.proposeWithCallback(id, data, this.#d.times.proposing(type, receiver), context);
   }
 
   /** Proposes this member's attributes or the cluster version. The size limit for client requests does not apply. */

@@ -219,3 +219,52 @@ test("a leader's own decision is not passed to the next leader, whether it was s
   await Promise.all([sent, waiting]);
   assert.deepEqual(given, ["1"]);
 });
+
+/** Proposes for a call that its caller can give up. */
+function call(proposals: Proposals, low: number) {
+  const context = { isAbandoned: false };
+  const answer = new Promise((resolve, reject) =>
+    proposals.proposeWithCallback({ high: 0, low }, Uint8Array.of(low), { resolve, reject }, context),
+  );
+  answer.catch(() => undefined);
+  return { answer, giveUp: () => (context.isAbandoned = true) };
+}
+
+test("a request or a change that is given up while it waits for a leader is not proposed", async () => {
+  const { proposals, given, state } = fixture();
+  state.hasLeader = false;
+  const [gone] = [call(proposals, 1), call(proposals, 2)];
+  const canceled = new AbortController();
+  const change = { id: 3n, type: ConfChangeType.addNode, nodeId: 9n, context: new Uint8Array() };
+  const changed = proposals.changeConfiguration(change, { signal: canceled.signal });
+  proposals.flush();
+  gone.giveUp();
+  canceled.abort();
+  state.hasLeader = true;
+  proposals.retry();
+  proposals.flush();
+  assert.deepEqual(given, ["2"]);
+  await assert.rejects(gone.answer, { code: "SERVER_CANCELED" });
+  await assert.rejects(changed, { code: "SERVER_CANCELED" });
+});
+
+test("a lost request that was given up is not proposed again", async () => {
+  const { proposals, given, state } = fixture();
+  const [gone] = [call(proposals, 1), call(proposals, 2)];
+  proposals.flush();
+  gone.giveUp();
+  proposals.onTick();
+  assert.equal(proposals.size, 2, "it may still be applied, and a lock must then remove its key");
+  proposals.onTermBegun((state.term = 2));
+  proposals.flush();
+  assert.deepEqual(given, ["1 2", "2"]);
+  await assert.rejects(gone.answer, { code: "SERVER_CANCELED" });
+});
+
+test("requests that were given up do not pile up without a leader", () => {
+  const { proposals, state } = fixture();
+  state.hasLeader = false;
+  call(proposals, 1).giveUp();
+  proposals.onTick();
+  assert.equal(proposals.size, 0);
+});

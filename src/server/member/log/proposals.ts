@@ -9,14 +9,17 @@
  *
  * Invariant: a request is applied at most once. Where its fate is not certain, because the term goes on or a snapshot has skipped entries, its caller
  * gets a timeout. So does the caller of a configuration change, whose checks may be outdated.
+ *
+ * Invariant: a request whose caller has given up is neither proposed nor proposed again: the caller may have written something newer through
+ * another member. One that raft already has is still awaited, so that the server can clean up after it.
  */
 import { MESSAGE_ENTRY_BYTES_MAX } from "../../../base/limits.js";
 import type { ConfChange } from "../../../base/proto/raft.js";
 import { requestIdOf, type RequestId } from "../../../base/proto/request-id.js";
 import { RaftError, type RawNode } from "../../../raft/index.js";
 import type { Outcome, OutcomeReceiver } from "../tables/outcome.js";
-import type { Receiver } from "../contract.js";
-import { RequestError } from "../errors.js";
+import { type CallContext, isAbandoned, type Receiver } from "../contract.js";
+import { canceled, RequestError } from "../errors.js";
 import { type Wait, Waiters } from "./waiters.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import type { Leadership } from "../cluster/leadership.js";
@@ -37,8 +40,11 @@ export interface ProposalsDependencies {
   readonly timeouts: Pick<RequestTimeouts, "ms" | "error">;
 }
 
-/** `this leader` is for decisions that another leader might not share, such as the expiry of a lease. */
-export type Scope = "any leader" | "this leader";
+/**
+ * For whom a proposal is made: a client's call, or the server itself. `this leader` is for decisions that another leader might not share, such as
+ * the expiry of a lease.
+ */
+export type Scope = CallContext | "any leader" | "this leader";
 
 /** The data of an entry, or a configuration change, with its caller. */
 interface Proposal {
@@ -47,6 +53,7 @@ interface Proposal {
   readonly what: Uint8Array | ConfChange;
   /** The only term in which it may be made; 0 for any. */
   readonly onlyTerm: number;
+  readonly context: CallContext | undefined;
 }
 
 /**
@@ -82,14 +89,14 @@ export class Proposals implements OutcomeReceiver {
 
   /** `propose` with a callback. */
   proposeWithCallback(id: RequestId, data: Uint8Array, receiver: Receiver<Answer>, scope: Scope = "any leader"): void {
-    if (scope === "any leader") return this.#add(id, data, receiver);
+    if (scope !== "this leader") return this.#add(id, data, receiver, scope === "any leader" ? undefined : scope);
     const { role, term } = this.#d.node.basicStatus();
-    if (role === "leader") this.#add(id, data, receiver, term);
+    if (role === "leader") this.#add(id, data, receiver, undefined, term);
     else receiver.reject(leaderChanged());
   }
 
-  changeConfiguration(change: ConfChange): Promise<Answer> {
-    return new Promise((resolve, reject) => this.#add(requestIdOf(change.id), change, { resolve, reject }));
+  changeConfiguration(change: ConfChange, context?: CallContext): Promise<Answer> {
+    return new Promise((resolve, reject) => this.#add(requestIdOf(change.id), change, { resolve, reject }, context));
   }
 
   /** Like `changeConfiguration`, but a change that raft drops is not tried again. */
@@ -102,10 +109,16 @@ export class Proposals implements OutcomeReceiver {
     });
   }
 
-  #add(id: RequestId, what: Uint8Array | ConfChange, receiver: Receiver<Answer>, onlyTerm = 0): void {
+  #add(
+    id: RequestId,
+    what: Uint8Array | ConfChange,
+    receiver: Receiver<Answer>,
+    context: CallContext | undefined,
+    onlyTerm = 0,
+  ): void {
     const wait = this.#waiters.wait(id, this.#d.clock.now(), receiver);
     if (wait === undefined) return;
-    this.#pending.push({ id, wait, what, onlyTerm });
+    this.#pending.push({ id, wait, what, onlyTerm, context });
     this.#d.loop.schedule();
   }
 
@@ -120,6 +133,7 @@ export class Proposals implements OutcomeReceiver {
     this.#sentTerm = term;
     for (const { id, onlyTerm } of this.#pending)
       if (onlyTerm !== 0 && onlyTerm !== term) this.#waiters.refuse(id, leaderChanged());
+    this.#rejectAbandoned();
     let accepted = 0;
     while (accepted < this.#pending.length && !this.#isBlocked) {
       const batch = this.#nextBatch(accepted);
@@ -128,6 +142,18 @@ export class Proposals implements OutcomeReceiver {
     }
     for (const proposal of this.#pending.splice(0, accepted))
       if (proposal.what instanceof Uint8Array) this.#sent.push(proposal);
+  }
+
+  /** @returns the number of pending proposals that it has rejected */
+  #rejectAbandoned(): number {
+    let count = 0;
+    for (const { id, wait, context } of this.#pending) {
+      if (wait.isSettled || !isAbandoned(context)) continue;
+      this.#waiters.refuse(id, canceled());
+      count++;
+    }
+    if (count > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", count);
+    return count;
   }
 
   /** Answers come in order, so this takes few steps. What follows a lost request is forgotten at the next tick. */
@@ -142,7 +168,8 @@ export class Proposals implements OutcomeReceiver {
   onTermBegun(term: number): void {
     if (term <= this.#sentTerm) return;
     const lost = this.#sent.filter(({ wait }) => !wait.isSettled);
-    if (lost.length > 0) this.#d.metrics.count("walnut_proposals_repeated_total", lost.length);
+    const repeated = lost.filter(({ context }) => !isAbandoned(context)).length;
+    if (repeated > 0) this.#d.metrics.count("walnut_proposals_repeated_total", repeated);
     this.#pending = [...lost, ...this.#pending];
     this.#sent = [];
     this.retry();
@@ -195,11 +222,12 @@ export class Proposals implements OutcomeReceiver {
     else this.#waiters.answer(id, outcome);
   }
 
-  /** Rejects expired callers, and retries the other proposals. */
+  /** Rejects expired callers and those that have given up, and retries the other proposals. */
   onTick(): void {
     const expired = this.#waiters.expire(this.#d.clock.now());
     if (expired > 0) this.#d.metrics.count("etcd_server_proposals_failed_total", expired);
-    if (expired > 0) this.#pending = this.#pending.filter(({ wait }) => !wait.isSettled); // without a leader, they would pile up
+    // Without a leader, they would pile up.
+    if (expired + this.#rejectAbandoned() > 0) this.#pending = this.#pending.filter(({ wait }) => !wait.isSettled);
     this.#sent = this.#sent.filter(({ wait }) => !wait.isSettled);
     this.retry();
   }

@@ -18,6 +18,7 @@ import {
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { DatabaseStream } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
+import type { CallContext } from "../contract.js";
 import { RequestError } from "../errors.js";
 import type { Leadership } from "../cluster/leadership.js";
 import type { Lifecycle } from "../lifecycle.js";
@@ -52,9 +53,9 @@ export class MaintenanceRequests {
 
   // ---- alarms ---------------------------------------------------------------------------------------------------------
 
-  async alarm(request: AlarmRequest): Promise<AlarmResponse> {
+  async alarm(request: AlarmRequest, context?: CallContext): Promise<AlarmResponse> {
     const { requests } = this.#d;
-    const { response } = await requests.request({ alarm: request });
+    const { response } = await requests.request({ alarm: request }, undefined, context);
     return requests.withHeader(response as AlarmResponse);
   }
 

@@ -11,14 +11,26 @@
  * such keys themselves and compete with those created here.
  */
 import { concatBytes } from "../../base/bytes.js";
-import { invariant } from "../../base/errors.js";
+import { CodedError, invariant } from "../../base/errors.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import type { RangeResponse, ResponseOp } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { CallContext } from "../member/contract.js";
 import { Changes } from "./changes.js";
-import { deleteOp, getKey, getNewestUpTo, getOldest, isCreatedAt, putOp, rangeOp, type Requests } from "./requests.js";
+import {
+  deleteOp,
+  getKey,
+  getNewestUpTo,
+  getOldest,
+  isCreatedAt,
+  isModifiedAt,
+  putOp,
+  rangeOp,
+  type Requests,
+  touchOp,
+  withoutSignal,
+} from "./requests.js";
 
 const SEPARATOR = bytesFromLatin1("/");
 /** The byte after the separator: the end of the range of a name's keys. */
@@ -38,6 +50,10 @@ export interface Entry {
   readonly before: KeyValue | undefined;
   /** Whether no other candidate is before it; undefined when this was not requested. */
   readonly isFirst: boolean | undefined;
+  /** When the key was last written. */
+  readonly modRevision: number;
+  /** The member's revision before the request. */
+  readonly askedAt: number;
 }
 
 export class Candidates {
@@ -69,11 +85,25 @@ export class Candidates {
       success: [putOp(key, value, lease), ...more],
       failure: [rangeOp(getKey(key)), ...more],
     };
+    const askedAt = this.#member.requests.header().revision;
     const { header, succeeded, responses } = await this.#member.writes.txn(request, context);
     const before = succeeded ? undefined : rangeOf(responses[0]).kvs[0];
     const revision = before?.createRevision ?? header!.revision;
     const isFirst = checksFirst ? rangeOf(responses[1]).kvs[0]?.createRevision === revision : undefined;
-    return { candidate: { key, revision }, header: header!, before, isFirst };
+    const modRevision = before?.modRevision ?? revision;
+    return { candidate: { key, revision }, header: header!, before, isFirst, modRevision, askedAt };
+  }
+
+  /**
+   * Takes over a key that an earlier call has created. That call may have been given up, at any member, and its `cleanUp` would remove the key
+   * from under its new owner. So the key is written again, unless the store has not changed since the request, as when an owner only asks again.
+   *
+   * @returns false if the key is gone
+   */
+  async takeOver({ candidate: { key, revision }, before, askedAt }: Entry, context: CallContext): Promise<boolean> {
+    if (before === undefined || this.#member.requests.header().revision === askedAt) return true;
+    const request = { compare: [isCreatedAt(key, revision)], success: [touchOp(key)], failure: [] };
+    return (await this.#member.writes.txn(request, context)).succeeded;
   }
 
   /** Reads the oldest key, if there is one. */
@@ -109,15 +139,22 @@ export class Candidates {
   }
 }
 
-/** Deletes a candidate's key, unless it was created anew since. */
-export async function withdraw(
+/**
+ * Removes the key of a call that has failed, unless a later call has written it. Also runs for canceled callers. Ignores failures: the caller
+ * reports another error, and the key is deleted with its lease.
+ */
+export async function cleanUp(
   member: Requests,
-  { key, revision }: Candidate,
+  key: Uint8Array,
+  modRevision: number,
   context: CallContext,
-): Promise<ResponseHeader> {
-  const request = { compare: [isCreatedAt(key, revision)], success: [deleteOp(key)], failure: [] };
-  const { header } = await member.writes.txn(request, context);
-  return header!;
+): Promise<void> {
+  const request = { compare: [isModifiedAt(key, modRevision)], success: [deleteOp(key)], failure: [] };
+  try {
+    await member.writes.txn(request, withoutSignal(context));
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+  }
 }
 
 function rangeOf(operation: ResponseOp | undefined): RangeResponse {

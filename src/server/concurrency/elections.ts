@@ -15,11 +15,11 @@ import type { RangeResponse } from "../../base/proto/generated/etcdserverpb/kv.j
 import { Event, Event_EventType, type KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { LeaderKey } from "../../base/proto/generated/v3electionpb/election.js";
 import type { CallContext } from "../member/contract.js";
-import { Candidates, withdraw } from "./candidates.js";
+import { Candidates, cleanUp } from "./candidates.js";
 import { Changes } from "./changes.js";
 import { ConcurrencyError } from "./errors.js";
-import { isCanceled, tryWithdraw } from "./locks.js";
-import { isCreatedAt, putOp, type Requests } from "./requests.js";
+import { isCanceled } from "./locks.js";
+import { deleteOp, isCreatedAt, putOp, type Requests } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
 
 export interface CampaignOptions {
@@ -53,22 +53,27 @@ export class Elections {
     const member = this.#member;
     const candidates = new Candidates(member, name);
     const session = await callerLeaseOrNew(member, lease, context);
-    const { candidate, header, before } = await candidates.enter(session, value, context, false);
+    const entry = await candidates.enter(session, value, context, false);
+    const { candidate, header, before } = entry;
     const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
+    const hasNewValue = before !== undefined && !equalBytes(before.value, value);
+    let { modRevision } = entry;
+    const withdraw = (): Promise<void> => cleanUp(member, candidate.key, modRevision, context);
     try {
-      if (before !== undefined && !equalBytes(before.value, value))
-        await this.#proclaim(leader, session, value, context);
+      if (hasNewValue) modRevision = (await this.#proclaim(leader, session, value, context)).revision;
     } catch (error) {
-      await tryWithdraw(member, candidate, context);
+      await withdraw();
       throw error;
     }
     try {
       await candidates.waitUntilFirst(candidate, context);
     } catch (error) {
-      if (isCanceled(context) || isStopping(error)) await tryWithdraw(member, candidate, context);
+      if (isCanceled(context) || isStopping(error)) await withdraw();
       throw error;
     }
-    if (before === undefined && isCanceled(context)) await tryWithdraw(member, candidate, context);
+    if (before === undefined && isCanceled(context)) await withdraw();
+    if (!hasNewValue && !(await candidates.takeOver(entry, context)))
+      return this.campaign({ name, lease, value }, context);
     return { header, leader };
   }
 
@@ -97,7 +102,8 @@ export class Elections {
   /** Gives up leadership or candidacy; no effect if the key was replaced. */
   async resign(leader: LeaderKey | undefined, context: CallContext): Promise<ResponseHeader> {
     const { key, rev } = requireLeaderKey(leader);
-    return withdraw(this.#member, { key, revision: rev }, context);
+    const request = { compare: [isCreatedAt(key, rev)], success: [deleteOp(key)], failure: [] };
+    return (await this.#member.writes.txn(request, context)).header!;
   }
 
   /** @throws ConcurrencyError `ELECTION_NO_LEADER` when there is no candidate */

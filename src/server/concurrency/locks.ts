@@ -2,17 +2,16 @@
  * Locks: the oldest candidate owns the lock (see `candidates.ts`) until its key is deleted by an unlock or by the end
  * of its lease.
  */
-import { CodedError } from "../../base/errors.js";
 import type { ResponseHeader } from "../../base/proto/generated/etcdserverpb/header.js";
 import { DeleteRangeRequest, type DeleteRangeResponse } from "../../base/proto/generated/etcdserverpb/kv.js";
 import type { CallContext } from "../member/contract.js";
-import { RequestError } from "../member/errors.js";
-import { Candidates, withdraw } from "./candidates.js";
+import { canceled } from "../member/errors.js";
+import { Candidates, cleanUp } from "./candidates.js";
 import { ConcurrencyError } from "./errors.js";
-import { getKey, type Requests, withoutSignal } from "./requests.js";
+import { getKey, type Requests } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
 
-/** Bytes are copied if they are needed after the first turn of the call. */
+/** The bytes must stay valid until the call has ended. */
 export interface LockOptions {
   readonly name: Uint8Array;
   /** 0 grants a new lease. */
@@ -21,6 +20,8 @@ export interface LockOptions {
 
 export class Locks {
   readonly #member: Requests;
+  /** The waiting calls that have created their key, by its create revision. One that gets the lock does not clean up. */
+  readonly #creators = new Map<number, { hasLock: boolean }>();
 
   constructor(member: Requests) {
     this.#member = member;
@@ -38,19 +39,28 @@ export class Locks {
     const entry = await candidates.enter(session, new Uint8Array(0), context, true);
     const { candidate, isFirst, before } = entry;
     const { key } = candidate;
-    if (isFirst === true && (before !== undefined || !isCanceled(context))) return { header: entry.header, key };
+    if (isFirst === true && (before !== undefined || !isCanceled(context))) {
+      const isOwn = await candidates.takeOver(entry, context);
+      return isOwn ? { header: entry.header, key } : this.lock({ name, lease }, context);
+    }
+    if (before === undefined) this.#creators.set(candidate.revision, { hasLock: false });
+    const creator = this.#creators.get(candidate.revision);
     try {
-      if (isCanceled(context)) throw new RequestError("SERVER_CANCELED", "the caller canceled the request");
+      if (isCanceled(context)) throw canceled();
       await candidates.waitUntilFirst(candidate, context);
       const { header, kvs } = await this.#member.reads.range(getKey(key), context);
-      if (isCanceled(context)) throw new RequestError("SERVER_CANCELED", "the caller canceled the request");
-      if (kvs[0]?.createRevision !== candidate.revision) {
+      if (isCanceled(context)) throw canceled();
+      const exists = kvs[0]?.createRevision === candidate.revision;
+      if (creator !== undefined && before === undefined) creator.hasLock = exists;
+      if (!exists || !(creator?.hasLock === true || (await candidates.takeOver(entry, context)))) {
         throw new ConcurrencyError("LOCK_SESSION_EXPIRED", "the key was deleted while the request waited");
       }
       return { header: header!, key };
     } catch (error) {
-      await tryWithdraw(this.#member, candidate, context);
+      await cleanUp(this.#member, key, entry.modRevision, context);
       throw error;
+    } finally {
+      if (before === undefined) this.#creators.delete(candidate.revision);
     }
   }
 
@@ -61,12 +71,3 @@ export class Locks {
 }
 
 export const isCanceled = ({ signal }: CallContext): boolean => signal?.aborted === true;
-
-/** Also runs for canceled callers. Ignores failures: the caller reports another error, and the key is deleted with its lease. */
-export async function tryWithdraw(...[member, candidate, context]: Parameters<typeof withdraw>): Promise<void> {
-  try {
-    await withdraw(member, candidate, withoutSignal(context));
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-  }
-}

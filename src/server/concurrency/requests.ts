@@ -37,6 +37,12 @@ export function isCreatedAt(key: Uint8Array, revision: number): Compare {
   });
 }
 
+/** True if the key was last written at this revision. */
+export function isModifiedAt(key: Uint8Array, revision: number): Compare {
+  const targetUnion = { $case: "modRevision", value: revision } as const;
+  return Compare.create({ result: Compare_CompareResult.EQUAL, target: Compare_CompareTarget.MOD, key, targetUnion });
+}
+
 export const getKey = (key: Uint8Array): RangeRequest => ({ ...RangeRequest.create(), key });
 
 /** Finds the key of a range that was created first. */
@@ -55,6 +61,12 @@ export const rangeOp = (value: RangeRequest): RequestOp => ({ request: { $case: 
 
 export function putOp(key: Uint8Array, value: Uint8Array, lease: bigint): RequestOp {
   return { request: { $case: "requestPut", value: { ...PutRequest.create(), key, value, lease } } };
+}
+
+/** Writes a key again, with its value and its lease. */
+export function touchOp(key: Uint8Array): RequestOp {
+  const value = { ...PutRequest.create(), key, ignoreValue: true, ignoreLease: true };
+  return { request: { $case: "requestPut", value } };
 }
 
 export function deleteOp(key: Uint8Array): RequestOp {

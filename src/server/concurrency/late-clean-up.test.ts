@@ -1,0 +1,66 @@
+/** A client gives a call up and repeats it. The clean-up after the first call must not take the key from the second. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { CallContext } from "../member/contract.js";
+import { bytesOf } from "../member/testing/fixture.js";
+import { type ConcurrencyFixture, concurrencyFixture, PendingCall, withOverrides } from "./testing/fixture.js";
+
+const name = bytesOf("n");
+const CALLS = {
+  lock: ({ locks }: ConcurrencyFixture, lease: bigint, context: CallContext): Promise<unknown> =>
+    locks.lock({ name, lease }, context),
+  campaign: ({ elections }: ConcurrencyFixture, lease: bigint, context: CallContext): Promise<unknown> =>
+    elections.campaign({ name, lease, value: bytesOf("") }, context),
+};
+
+for (const [kind, call] of Object.entries(CALLS)) {
+  test(`a ${kind} that is given up while its key is being created leaves no key, unless it was repeated`, async (t) => {
+    for (const isRepeated of [false, true]) {
+      let first: PendingCall<unknown> | undefined;
+      const fixture = await concurrencyFixture(t, (member) =>
+        withOverrides(member, {
+          writes: {
+            deleteRange: (...args) => member.writes.deleteRange(...args),
+            txn: (...args) => member.writes.txn(...args).finally(() => first!.cancel()),
+          },
+        }),
+      );
+      await fixture.lease(1n);
+      first = new PendingCall((context) => call(fixture, 1n, context));
+      const second = isRepeated ? new PendingCall((context) => call(fixture, 1n, context)) : undefined;
+      await fixture.settled();
+      assert.equal(second?.state, isRepeated ? "answered" : undefined);
+      assert.deepEqual(await fixture.keys(), isRepeated ? ["n/1="] : []);
+    }
+  });
+
+  test(`a repeated ${kind} keeps its key when the clean-up of the first one is late`, async (t) => {
+    const held: (() => void)[] = [];
+    const fixture = await concurrencyFixture(t, (member) =>
+      withOverrides(member, {
+        writes: {
+          deleteRange: (...args) => member.writes.deleteRange(...args),
+          txn: async (request, context) => {
+            if (context?.signal === undefined) await new Promise<void>((resolve) => held.push(resolve));
+            return member.writes.txn(request, context);
+          },
+        },
+      }),
+    );
+    const start = async (lease: bigint): Promise<PendingCall<unknown>> => {
+      const started = new PendingCall((context) => call(fixture, lease, context));
+      await fixture.settled();
+      return started;
+    };
+    await start(await fixture.lease(1n));
+    (await start(await fixture.lease(2n))).cancel();
+    const repeated = await start(2n);
+    await fixture.revoke(1n);
+    await fixture.settled();
+    assert.equal(repeated.state, "answered");
+    assert.equal(held.length, 1);
+    held[0]!();
+    await fixture.settled();
+    assert.deepEqual(await fixture.keys(), ["n/2="]);
+  });
+}

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { LineWriter, nodeLog, NodeLog, type LogOptions } from "./log.js";
@@ -95,6 +97,31 @@ test("a closed output pipe does not stop the process", () => {
   assert.deepEqual([child.status, child.stderr], [7, ""]);
   assert.equal(child.stdout.split("\n").length, 2);
 });
+
+for (const [when, end] of [
+  ["while the process runs", "process.stdin.resume()"],
+  ["at its exit", "process.exit(0)"],
+] as const) {
+  test(`a full pipe does not stop the process, and the reader gets the waiting lines ${when}`, async (t) => {
+    // Like a server, the script uses `process.stderr`, which makes the pipe non-blocking.
+    const script = `
+      import { writeSync } from "node:fs";
+      import { nodeLog } from ${JSON.stringify(new URL("log.js", import.meta.url).href)};
+      process.stderr.on("error", () => {});
+      const log = nodeLog();
+      for (let n = 0; n < 500; n++) log.info("line", { n, padding: "x".repeat(1000) });
+      writeSync(1, "logged");
+      ${end};`;
+    const child = spawn(process.execPath, ["--input-type=module", "-e", script]);
+    t.after(() => child.kill("SIGKILL"));
+    await once(child.stdout, "data");
+    const numbers: number[] = [];
+    for await (const line of createInterface({ input: child.stderr })) {
+      if (numbers.push((JSON.parse(line) as { n: number }).n) === 500) child.stdin.end();
+    }
+    assert.deepEqual(numbers, [...Array(500).keys()]);
+  });
+}
 
 test("a line contains the source position of the call, unless it has a field `caller`", () => {
   const callers = logged({}, (log) => {

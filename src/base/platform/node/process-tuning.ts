@@ -23,6 +23,18 @@ export function limitMalloc(): void {
   });
 }
 
+let lastResidentBytes = 0;
+
+/** The resident memory. Node reads it from /proc, which may be missing and takes a free descriptor; the last known value then stands, or 0. */
+export function residentBytes(): number {
+  try {
+    lastResidentBytes = process.memoryUsage.rss();
+  } catch {
+    // A figure is not worth the member.
+  }
+  return lastResidentBytes;
+}
+
 /** The resident memory without mapped files; with them where the system does not tell. */
 export function anonymousBytes(): number {
   let bytes: number | undefined;

@@ -2,12 +2,12 @@
 import type { Log } from "../../../base/platform/index.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
 import { releaseGarbage } from "../../../base/platform/node/garbage.js";
+import { residentBytes } from "../../../base/platform/node/process-tuning.js";
 import { MemoryGuard } from "./guard.js";
 import type { MemoryLimit } from "./limit.js";
 
 /** Starts a guard for this process. */
 export function guardMemory(limit: MemoryLimit, electionMs: number, log: Log): MemoryGuard {
-  const residentBytes = (): number => process.memoryUsage.rss();
   const guard = new MemoryGuard(limit, {
     clock: new NodeClock(),
     log,

@@ -55,6 +55,7 @@ export const STEPS = [
   campaign("space", "--members 3", "--quota-mb 4 --live-mb 0.2 --write-mb 12 --value-bytes 40000 --in-flight 16"),
   campaign("autopilot", "--seed SEED", "--seed SEED wipe --rounds 1 --megabytes 1 --rate 50"),
   campaign("backup", "--seed SEED", "--seed SEED two-clusters --rate 50"),
+  campaign("bad-hosts", "", "noexec no-proc log-reader-exits"),
   campaign("client-failover", "", "--only 'leader is killed'"),
   campaign("blocked-host", "", "--blocks 1"),
   campaign("mirror", "--seed SEED", "--seed SEED --keys 2000"),

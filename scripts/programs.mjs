@@ -76,6 +76,11 @@ export const CAMPAIGNS = {
     "takes a backup through lost disks and a failing store",
     "12 min",
   ),
+  "bad-hosts": program(
+    "dist/test/campaigns/bad-hosts/main.js",
+    "runs the executable and etcd on the same bad hosts; needs root",
+    "6 min",
+  ),
   "client-failover": program(
     "dist/test/campaigns/client-failover.js",
     "fails the member that clients use, in ten ways",

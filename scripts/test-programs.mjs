@@ -20,6 +20,7 @@ const PACKAGES = {
   "python3-etcd3": "/usr/bin/python3 -c 'import etcd3'",
   "python3-etcd3gw": "/usr/bin/python3 -c 'import etcd3gw'",
   "python3-grpcio": "/usr/bin/python3 -c 'import grpc'",
+  "python3-seccomp": "/usr/bin/python3 -c 'import seccomp'",
   strace: "command -v strace",
   tmux: "command -v tmux",
   "util-linux": "command -v setpriv",
@@ -29,11 +30,11 @@ const PACKAGES = {
 const isMissing = (name) => spawnSync("/bin/sh", ["-c", PACKAGES[name]]).status !== 0;
 
 /**
- * @param {{ etcd?: string[], packages?: string[], seaweedfs?: boolean }} needs the Debian suites whose etcd must be unpacked, packages of the list
- *   above, and whether the S3 server is used
+ * @param {{ etcd?: string[], packages?: string[], seaweedfs?: boolean, qemu?: boolean }} needs the Debian suites whose etcd must be unpacked, packages of the list
+ *   above, and whether the S3 server and QEMU are used
  * @returns {string[]} the commands that install what is missing
  */
-export function installCommands({ etcd = [], packages = [], seaweedfs = false }) {
+export function installCommands({ etcd = [], packages = [], seaweedfs = false, qemu = false }) {
   const folder = process.env.WALNUT_ETCD_DIR ?? ".cache/etcd";
   const path = process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "..", folder);
   const suites = etcd.filter((suite) => !existsSync(join(path, suite, "usr/bin/etcd")));
@@ -41,6 +42,7 @@ export function installCommands({ etcd = [], packages = [], seaweedfs = false })
   const weed = process.env.WALNUT_WEED ?? join(import.meta.dirname, "../.cache/seaweedfs/bin/weed");
   return [
     ...(seaweedfs && !existsSync(weed) ? ["scripts/install-seaweedfs.sh"] : []),
+    ...(qemu && !existsSync(join(import.meta.dirname, "../.cache/qemu/.complete")) ? ["scripts/install-qemu.sh"] : []),
     ...(suites.length > 0 ? [`scripts/install-etcd.sh ${folder} ${suites.join(" ")}`] : []),
     ...(missing.length > 0 ? [`apt-get install ${missing.join(" ")}`] : []),
   ];

@@ -18,6 +18,7 @@ import {
 import { describeUnknown, resolveCommand } from "./commands/command-names.js";
 import { commandVersion, emulateFlagIn } from "./commands/command-version.js";
 import { cleanEnvironment } from "./environment.js";
+import { exitDespiteLookups, skipLookupsAtExit } from "./exit.js";
 import { endFirstProcessOnSignals } from "./first-process.js";
 import { keepIgnoredSignals } from "./ignored-signals.js";
 import { isOfflineCommand } from "./offline/is-offline-command.js";
@@ -47,6 +48,7 @@ async function main(args: readonly string[]): Promise<void> {
     rejectRawBytes(args);
     const { runOfflineCommand } = await import("./offline/program.js");
     process.exitCode = await runOfflineCommand(arrangeArguments(args));
+    exitDespiteLookups();
     // The page's questions to a member that hangs or is down would keep the process until their timeouts. They only read.
     if (first === "open") setTimeout(() => process.exit(), LAST_OUTPUT_MS).unref();
   } else if (isClientCommand(args)) {
@@ -54,6 +56,7 @@ async function main(args: readonly string[]): Promise<void> {
     process.noDeprecation = true;
     const { runClientCommand } = await import("./commands/index.js");
     process.exitCode = await runClientCommand(args);
+    exitDespiteLookups();
   } else if (unknownCommand(args) !== undefined) {
     process.stderr.write(withoutPasswords(describeUnknown(unknownCommand(args)!)));
     process.exitCode = 1;
@@ -144,6 +147,7 @@ function unfinished(): void {
   process.exit(EXIT_BUG);
 }
 process.once("beforeExit", unfinished);
+skipLookupsAtExit();
 endFirstProcessOnSignals();
 keepIgnoredSignals();
 

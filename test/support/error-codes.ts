@@ -16,7 +16,7 @@ const NO_CODES = [
   /^WALNUT_/,
   /^UV_/,
   /^AWS_/,
-  /^(HTTPS?_PROXY|NOTIFY_SOCKET)$/,
+  /^(HTTPS?_PROXY|NOTIFY_SOCKET|RES_OPTIONS)$/,
   /^(Z_BUF_ERROR|WHEN_REQUIRED)$/, // of zlib and the AWS SDK
   /^ERR_/,
   /^CLUSTER_(STATE|TOKEN)$/,

@@ -7,10 +7,10 @@
  *
  * `clusterOf` evaluates the records; `discoverCluster` queries the system's DNS.
  */
-import { lookup } from "node:dns/promises";
 import { describeError } from "../../base/errors.js";
 import { canonicalAddress } from "../../base/ip-address.js";
 import type { Log } from "../../base/platform/log.js";
+import { resolveHost } from "../../base/platform/node/names.js";
 import { lookUpSrv } from "../../base/platform/node/srv-lookup.js";
 import { ArgumentError } from "./arguments.js";
 
@@ -136,5 +136,5 @@ function invalid(domain: string, detail: string): ArgumentError {
 
 const SYSTEM_NAMES: NameService = {
   srv: (name) => lookUpSrv(name),
-  addresses: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+  addresses: resolveHost,
 };

@@ -27,6 +27,7 @@ export function takeTerminal(): (screen: Screen) => void {
   };
   process.once("exit", () => {
     if (process.stdout.writable) writeSync(process.stdout.fd, LEAVE);
+    if (process.stdin.isTTY && process.stdin.readable) process.stdin.setRawMode(false); // Node does not after `_exit`
   });
   for (const signal of SIGNALS) process.once(signal, () => process.exit(0));
   if (process.stdin.isTTY) {

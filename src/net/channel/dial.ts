@@ -1,5 +1,4 @@
 /** Opens the socket of a connection: TCP with all addresses of a name, unix sockets, proxies, and TLS. */
-import { lookup } from "node:dns";
 import { connect, isIP, type Socket } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
 import { connectToHost } from "../../base/platform/node/host-connection.js";
@@ -51,7 +50,6 @@ function openSocket(target: Target, proxy: Proxy | undefined, signal: AbortSigna
   return connectToHost(proxy ?? target, signal, {
     clock: realClock,
     open: (host, port) => withNextTick(() => connect({ host, port, noDelay: true, keepAlive: true })),
-    resolve,
   });
 }
 
@@ -61,17 +59,6 @@ function connected(socket: Socket): Promise<Socket> {
     socket.once("connect", () => {
       socket.off("error", reject);
       resolve(socket);
-    });
-  });
-}
-
-function resolve(host: string): Promise<string[]> {
-  return new Promise((settle, reject) => {
-    withNextTick(() => {
-      lookup(host, { all: true }, (error, addresses) => {
-        if (error) reject(error);
-        else settle(addresses.map(({ address }) => address));
-      });
     });
   });
 }

@@ -1,6 +1,6 @@
 /** Checks the names in a certificate by Go's rules, because etcd and its clients check the same certificates. */
 import type { X509Certificate } from "node:crypto";
-import { lookup, lookupService } from "node:dns/promises";
+import { resolveAddress, resolveHost } from "../../base/platform/node/names.js";
 import type { TlsSettings } from "./settings.js";
 import { hostsOf, isValidForHost } from "./x509/hosts.js";
 
@@ -45,17 +45,18 @@ export function clientAddressProblem(
   );
 }
 
-/** Whether the address resolves to one of the hosts, or one of the hosts to the address. */
-async function leadsTo(hosts: readonly string[], address: string): Promise<boolean> {
-  const name = await lookupService(address, 0).then(
-    ({ hostname }) => hostname.replace(/\.$/, ""),
-    () => "",
-  );
-  const matches = (host: string): boolean => (host.startsWith("*.") ? name.endsWith(host.slice(1)) : host === name);
-  if (name !== "" && hosts.some(matches)) return true;
-  for (const host of hosts.filter((host) => !host.startsWith("*."))) {
-    const found = await lookup(host, { all: true }).catch(() => []);
-    if (found.some((entry) => entry.address === address)) return true;
-  }
-  return false;
+/** Whether the address resolves to one of the hosts, or one of the hosts to the address. The first match decides, so a slow name delays no other. */
+function leadsTo(hosts: readonly string[], address: string): Promise<boolean> {
+  const isListed = (found: string): boolean => {
+    const name = found.replace(/\.$/, "");
+    return hosts.some((host) => (host.startsWith("*.") ? name.endsWith(host.slice(1)) : host === name));
+  };
+  const checks = [
+    resolveAddress(address).then((names) => names.some(isListed)),
+    ...hosts.filter((host) => !host.startsWith("*.")).map(async (host) => (await resolveHost(host)).includes(address)),
+  ];
+  return new Promise((resolve) => {
+    const ended = checks.map(async (check) => (await check) && resolve(true));
+    void Promise.allSettled(ended).then(() => resolve(false));
+  });
 }

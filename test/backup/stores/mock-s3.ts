@@ -15,6 +15,11 @@ const { lookup } = dns;
 Reflect.set(dns, "lookup", (host: string, ...rest: [dns.LookupAllOptions, (error: Error | null) => void]) =>
   host === "127.0.0.1" ? lookup(host, ...rest) : rest[1](new Error(`a test has looked up ${host}`)),
 );
+// A slow lookup is repeated at the name servers.
+for (const method of ["resolve4", "resolve6"])
+  Reflect.set(dns.promises.Resolver.prototype, method, (host: string) =>
+    Promise.reject(new Error(`a test has looked up ${host}`)),
+  );
 syncBuiltinESMExports();
 
 export interface MockRequest extends S3Request {

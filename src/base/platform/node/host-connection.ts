@@ -5,9 +5,9 @@
  * has failed or has taken 300 ms (as in Go's dialer). Earlier attempts continue, so that a slow address has the
  * caller's whole timeout. The first connection is used and the others are closed.
  */
-import { lookup } from "node:dns/promises";
 import { connect, isIP, isIPv6, type Socket } from "node:net";
 import type { Clock, Timer } from "../index.js";
+import { resolveHost } from "./names.js";
 
 export interface HostConnectionDependencies {
   readonly clock: Clock;
@@ -92,8 +92,4 @@ function alternateFamilies(addresses: readonly string[]): string[] {
 
 function openSocket(host: string, port: number): Socket {
   return connect({ host, port, noDelay: true });
-}
-
-async function resolveHost(host: string): Promise<string[]> {
-  return (await lookup(host, { all: true })).map(({ address }) => address);
 }

@@ -1,8 +1,8 @@
 /** The real network, based on `node:net`. */
-import { lookup } from "node:dns/promises";
 import * as net from "node:net";
 import { remoteText } from "../../addresses.js";
 import { NetworkError, type Address, type Connection, type Listener, type Network } from "../network.js";
+import { lookUpForSocket, resolveHost } from "./names.js";
 import { nextTurn } from "./real-time.js";
 
 const CODES: Readonly<Record<string, NetworkError["code"]>> = {
@@ -50,7 +50,7 @@ export class NodeNetwork implements Network {
 
   connect(address: Address): Promise<Connection> {
     return new Promise((resolve, reject) => {
-      const socket = net.connect({ ...optionsOf(address), noDelay: true });
+      const socket = net.connect({ ...optionsOf(address), noDelay: true, lookup: lookUpForSocket });
       const onError = (error: Error): void => reject(wrap(error, `connecting to ${describe(address)}`));
       socket.once("error", onError);
       socket.once("connect", () => {
@@ -62,7 +62,7 @@ export class NodeNetwork implements Network {
 
   async resolve(host: string): Promise<string> {
     try {
-      return (await lookup(host, { verbatim: true })).address;
+      return (await resolveHost(host))[0]!;
     } catch (error) {
       throw wrap(error as Error, `looking up ${host}`);
     }

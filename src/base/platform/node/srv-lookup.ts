@@ -65,14 +65,18 @@ export function parseResolverSettings(text: string, ownName: string): ResolverSe
   return { search, dotsMin };
 }
 
-function systemSettings(): ResolverSettings {
-  let text = "";
+/** The settings in this machine's resolv.conf. */
+export function systemSettings(): ResolverSettings {
+  return parseResolverSettings(readSystemFile(RESOLVER_FILE), hostname());
+}
+
+/** A file of the resolver's settings; empty if this machine lacks it. */
+export function readSystemFile(path: string): string {
   try {
-    text = readFileSync(RESOLVER_FILE, "utf8");
+    return readFileSync(path, "utf8");
   } catch {
-    // A machine without this file has no search list.
+    return "";
   }
-  return parseResolverSettings(text, hostname());
 }
 
 function withoutDot(name: string): string {

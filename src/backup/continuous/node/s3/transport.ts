@@ -3,11 +3,10 @@
  *
  * Time counts only while the store owes progress: not while the reader of an object is busy.
  */
-import { lookup, type LookupAddress } from "node:dns";
 import * as http from "node:http";
 import * as https from "node:https";
-import type { LookupFunction } from "node:net";
 import { Readable, type Duplex } from "node:stream";
+import { lookUpForSocket } from "../../../../base/platform/node/names.js";
 import { clearTimeout, setImmediate, setTimeout } from "../../../../base/platform/node/real-time.js";
 import { kibibytes, mebibytes, seconds } from "../../../../base/units.js";
 
@@ -74,7 +73,7 @@ export class Transport {
     const options = {
       keepAlive: true,
       timeout: IDLE_MS,
-      lookup: lookUpOnce,
+      lookup: lookUpForSocket,
       autoSelectFamilyAttemptTimeout: ADDRESS_MS,
       proxyEnv: PROXY_ENV,
     };
@@ -220,32 +219,4 @@ function queryOf({ query = {} }: Request): string {
     [values].flat().map((value) => (value === null ? encode(name) : `${encode(name)}=${encode(value)}`)),
   );
   return pairs.length === 0 ? "" : `?${pairs.sort().join("&")}`;
-}
-
-type Found = (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void;
-
-/** Who waits for the addresses of each host. The first host is being looked up. */
-const lookups = new Map<string, Found[]>();
-
-/** One lookup at a time: each takes one of libuv's threads until the name server answers, however early its request has given up. */
-const lookUpOnce: LookupFunction = (host, options, done) => {
-  const found: Found = (error, addresses) => {
-    if (error !== null) done(error, []);
-    else if (options.all === true) done(null, addresses);
-    else done(null, addresses[0]!.address, addresses[0]!.family);
-  };
-  const isIdle = lookups.size === 0;
-  lookups.set(host, [...(lookups.get(host) ?? []), found]);
-  if (isIdle) lookUpNext(options.hints ?? 0);
-};
-
-function lookUpNext(hints: number): void {
-  const [host] = lookups.keys();
-  if (host === undefined) return;
-  lookup(host, { all: true, hints }, (error, addresses) => {
-    const waiting = lookups.get(host) ?? [];
-    lookups.delete(host);
-    lookUpNext(hints);
-    for (const found of waiting) found(error, addresses);
-  });
 }

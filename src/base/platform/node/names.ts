@@ -1,0 +1,54 @@
+/** Resolves host names and addresses. All lookups go through here: Node's own would queue behind each name that gets no response. */
+import { ADDRCONFIG, lookup, lookupService } from "node:dns";
+import { isIP, type LookupFunction } from "node:net";
+import { NodeClock } from "./clock.js";
+import { lookUpDirectly, lookUpNamesDirectly } from "./direct-lookup.js";
+import { type Lookup, NameCache } from "./name-cache.js";
+import { whilePending } from "./pending-lookups.js";
+
+const ofNames = cacheOf((name) => askSystem(name, 0), lookUpDirectly);
+/** As Node's sockets ask: only for the address families that this machine has. */
+const ofSockets = cacheOf((name) => askSystem(name, process.platform === "win32" ? 0 : ADDRCONFIG), lookUpDirectly);
+const ofAddresses = cacheOf(askSystemForNames, lookUpNamesDirectly);
+
+/** The addresses of a host, the preferred one first; the last known ones while DNS is slow or down. @throws the resolver's error */
+export function resolveHost(host: string): Promise<readonly string[]> {
+  return isIP(host) === 0 ? ofNames.lookUp(host) : Promise.resolve([host]);
+}
+
+/** The names of an address; the last known ones while DNS is slow or down. @throws the resolver's error */
+export function resolveAddress(address: string): Promise<readonly string[]> {
+  return ofAddresses.lookUp(address);
+}
+
+/** Like `resolveHost`, as the option `lookup` of a socket or an HTTP agent. */
+export const lookUpForSocket: LookupFunction = (host, options, done) => {
+  const answer = (addresses: readonly string[]): void => {
+    const all = addresses.map((address) => ({ address, family: isIP(address) }));
+    if (options.all === true) done(null, all);
+    else done(null, all[0]!.address, all[0]!.family);
+  };
+  const fail = (error: Error): void => done(error, []);
+  ofSockets.lookUp(host).then(answer, fail);
+};
+
+function cacheOf(system: Lookup, direct: Lookup): NameCache {
+  return new NameCache(
+    { system: (name) => whilePending(system(name)), direct: (name) => whilePending(direct(name)) },
+    new NodeClock(),
+  );
+}
+
+function askSystem(name: string, hints: number): Promise<string[]> {
+  return new Promise((resolve, reject) => {
+    lookup(name, { all: true, hints }, (error, found) =>
+      error ? reject(error) : resolve(found.map(({ address }) => address)),
+    );
+  });
+}
+
+function askSystemForNames(address: string): Promise<string[]> {
+  return new Promise((resolve, reject) => {
+    lookupService(address, 0, (error, name) => (error ? reject(error) : resolve([name])));
+  });
+}

@@ -1,0 +1,118 @@
+/** Processes whose name server never responds for some names. Such a lookup lasts longer than the test may, so whoever waits for it fails. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { until } from "../../src/base/testing/until.js";
+import { walnut } from "../support/binaries.js";
+import { launch, launchCommand, type Running, TestServers } from "../support/servers.js";
+
+const NAME_SERVER = "127.0.53.54";
+const canMount =
+  (process.env["CI"] ?? "") !== "" || (process.getuid?.() === 0 && spawnSync("unshare", ["-m", "true"]).status === 0);
+const OPTIONS = { skip: canMount ? false : "a name server and a mount namespace need root", timeout: 100_000 };
+/** More than the threads that a server has for lookups. */
+const DEAD = Array.from({ length: 8 }, (_, i) => `dead${i}.test`);
+
+interface Site {
+  readonly servers: TestServers;
+  /** The names that the name server was asked for. */
+  readonly asked: ReadonlySet<string>;
+  /** Runs the command that follows with this name server. */
+  readonly wrap: readonly string[];
+}
+
+/** `live.corp.test` is in DNS, and `listed` in /etc/hosts. Names that begin with `dead` get no response. */
+async function startSite(t: TestContext): Promise<Site> {
+  const servers = TestServers.for(t);
+  const asked = new Set<string>();
+  const socket = createSocket("udp4").on("message", (query, from) => {
+    const end = query.indexOf(0, 12);
+    const name = query.toString("latin1", 13, end).replaceAll(/[^\w-]/g, ".");
+    asked.add(name);
+    if (name.startsWith("dead")) return;
+    const exists = name === "live.corp.test";
+    const hasRecord = exists && query.readUInt16BE(end + 1) === 1;
+    const record = Buffer.from(hasRecord ? "c00c000100010000000500047f000001" : "", "hex");
+    const response = Buffer.concat([query.subarray(0, end + 5), record]);
+    response.writeUInt16BE(exists ? 0x8180 : 0x8183, 2);
+    response.writeUInt16BE(Number(hasRecord), 6);
+    response.writeUInt32BE(0, 8);
+    socket.send(response, from.port, from.address);
+  });
+  await once(socket.bind(53, NAME_SERVER), "listening");
+  t.after(() => new Promise<void>((resolve) => void socket.close(resolve)));
+  const mounts = Object.entries({
+    "resolv.conf": `nameserver ${NAME_SERVER}\nsearch other.test corp.test\noptions timeout:30 attempts:5\n`,
+    hosts: "127.0.0.1 localhost listed\n",
+    "nsswitch.conf": "hosts: files dns\n",
+  }).map(([name, text]) => {
+    writeFileSync(join(servers.folder, name), text);
+    return `mount --bind ${join(servers.folder, name)} /etc/${name}`;
+  });
+  return { servers, asked, wrap: ["unshare", "-m", "sh", "-ec", `${mounts.join("; ")}; exec "$@"`, "sh"] };
+}
+
+function endedWith(t: TestContext, running: Running): Running {
+  t.after(() => running.child.kill("SIGKILL"));
+  return running;
+}
+
+test("dead names delay neither a command's other endpoints nor its end", OPTIONS, async (t) => {
+  const { servers, wrap } = await startSite(t);
+  const { memberConfig } = await servers.start(walnut(), await servers.memberConfig());
+  const run = async (hosts: readonly string[], ...args: readonly string[]): Promise<[number | null, string]> => {
+    const endpoints = hosts.map((host) => `http://${host}:${memberConfig.clientPort}`).join();
+    const { exited, log } = endedWith(
+      t,
+      launchCommand([...wrap, ...walnut().command, ...args, "--endpoints", endpoints], {}),
+    );
+    return [(await exited).code, log.join("\n")];
+  };
+  const patient = ["--dial-timeout=60s", "--command-timeout=60s"];
+  const value = "x".repeat(100_000); // more than a pipe holds
+  assert.deepEqual(await run([...DEAD, "live"], "put", "key", value, ...patient), [0, "OK"]);
+  assert.deepEqual(await run([...DEAD, "listed"], "get", "key", ...patient), [0, `key\n${value}`]);
+  const [code, output] = await run(DEAD, "get", "key", "--dial-timeout=300ms", "--command-timeout=300ms");
+  assert.notEqual(code, 0);
+  assert.match(output, /deadline exceeded/);
+});
+
+test("a member dials a peer whose name comes after many dead ones", OPTIONS, async (t) => {
+  const { servers, wrap } = await startSite(t);
+  const [config, other] = [await servers.memberConfig(), await servers.memberConfig()];
+  const peer = createServer((socket) => socket.destroy()).listen(other.peerPort, "127.0.0.1");
+  t.after(() => peer.close());
+  const others = [...DEAD, "live"].map((host) => `${host}=http://${host}:${other.peerPort}`);
+  const flags = ["--initial-cluster", [`${config.name}=http://127.0.0.1:${config.peerPort}`, ...others].join()];
+  const { exited, log } = endedWith(t, launch(walnut(), config, { wrap, flags }));
+  const outcome = await Promise.race([once(peer, "connection").then(() => "dialed"), exited]);
+  assert.equal(outcome, "dialed", log.join("\n"));
+});
+
+test("process 1 of a container stops while its backup looks up a dead name", OPTIONS, async (t) => {
+  const { servers, asked, wrap } = await startSite(t);
+  const config = await servers.memberConfig();
+  await (await servers.start(walnut(), config)).stop();
+  const env = {
+    AWS_ENDPOINT_URL: "http://dead-store.test:9000",
+    AWS_REGION: "us-east-1",
+    AWS_ACCESS_KEY_ID: "id",
+    AWS_SECRET_ACCESS_KEY: "secret",
+    AWS_EC2_METADATA_DISABLED: "true",
+  };
+  const asFirst = [...wrap, "unshare", "--pid", "--kill-child"];
+  const running = endedWith(
+    t,
+    launch(walnut(), config, { wrap: asFirst, env, flags: ["--backup-url", "s3://bucket/a"] }),
+  );
+  await running.ready;
+  await until(() => asked.has("dead-store.test"));
+  const { pid } = running.child;
+  process.kill(Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8")), "SIGTERM");
+  assert.deepEqual(await running.exited, { code: 0, signal: null });
+});

@@ -203,7 +203,7 @@ export class BoundClientPorts {
       this.tls = loadTls({ ...tls, anyClientAddress: true }, log);
       this.#clientTls = portTls(this.tls, log);
       if (ports.some((planned) => planned.traffic === "metrics" && isSecure(planned)))
-        this.#metricsTls = portTls(loadTls(tls, log), log);
+        this.#metricsTls = portTls(loadTls({ ...tls, served: undefined }, log), log);
     }
     const urlsOf = (traffics: readonly PlannedPort["traffic"][]): string[] =>
       ports

@@ -124,6 +124,7 @@ export async function tlsSettings(
   return {
     ...common,
     ...(tls.caKeyFile === undefined ? {} : { issuing: { key: { path: tls.caKeyFile }, hosts } }),
+    served: { port: own.port, hosts: servedHosts(tls, own.advertiseUrls ?? []) },
     ...file("certificate", tls.certFile),
     ...file("key", tls.keyFile),
     ...file("clientCertificate", tls.clientCertFile),
@@ -135,6 +136,17 @@ export async function tlsSettings(
     allowedHostnames: tls.allowedHostnames ?? [],
     anyClientAddress: tls.anyClientAddress ?? false,
   };
+}
+
+/** The hosts under which others verify the certificate of a port. */
+function servedHosts(
+  { serverName, caKeyFile, certificateHosts = [] }: PeerTls,
+  advertiseUrls: readonly string[],
+): string[] {
+  const advertised = advertiseUrls.filter((url) => url.startsWith("https:")).flatMap((url) => hostOfUrl(url) ?? []);
+  const verified = serverName === undefined ? advertised : [serverName];
+  const hosts = [...verified, ...(caKeyFile === undefined ? [] : certificateHosts)];
+  return [...new Set(hosts)].filter((host) => !["", "0.0.0.0", "::"].includes(host));
 }
 
 /** Reports invalid options. @throws MemberError `OPTIONS_INVALID` */

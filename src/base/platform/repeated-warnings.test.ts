@@ -19,3 +19,10 @@ test("a warning is logged once a minute for each host and error, and ever new er
   for (let i = 0; i < 1_000; i++) reject("a:1", `error ${i}`);
   assert.equal(logged.length, 100);
 });
+
+test("the time in the error of an expired certificate does not make it a new one", () => {
+  let count = 0;
+  const warnings = new RepeatedWarnings({ ...silentLog, warn: () => void count++ }, { now: () => 0 });
+  for (const time of ["10:00:00Z", "10:00:01Z"]) warnings.warn("rejected", { error: `current time ${time} is after` });
+  assert.equal(count, 1);
+});

@@ -43,5 +43,6 @@ export class RepeatedWarnings implements Pick<Log, "warn" | "debug"> {
 
 function causeOf(message: string, fields: LogFields): string {
   const host = String(fields["remote-addr"]).replace(/:\d+$/, ""); // each connection has another port
-  return [message, host, fields["remote-peer-id"], fields["removed-member-id"], fields["error"]].map(String).join("\n");
+  const error = String(fields["error"]).replace(/current time \S+/, ""); // in Go's wording of an expired certificate
+  return [message, host, fields["remote-peer-id"], fields["removed-member-id"], error].map(String).join("\n");
 }

@@ -56,7 +56,11 @@ async function forClient(folder: ClusterDir, name: string, output: string, flags
   const isForGateway = flags.gateway === true;
   // The gateway rejects a common name. The organization only tells `walnut doctor` whose certificate it is.
   const subject = isForGateway ? { organization: name } : { commonName: name };
-  const { cert, key } = issue(all.at(-1)!, { ...subject, uses: ["client"], lifeMs: flags.validFor }, wallNow());
+  const { cert, key } = issue(
+    all.at(-1)!,
+    { ...subject, uses: ["client"], lifeMs: flags.validFor, isDated: true },
+    wallNow(),
+  );
   const ca = textOfFile(folder.read(FILES.client.certificates));
   const globals = await globalsOf({ ...flags });
   const client = openClient(globals);

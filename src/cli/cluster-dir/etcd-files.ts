@@ -43,11 +43,12 @@ export function etcdFiles(folder: ClusterDir, name: string, output: string, life
       .get("certificate-hosts")
       ?.split(",")
       .map((host) => host.trim()) ?? [];
-  const hosts = memberHosts([...own.peerUrls.flatMap((url) => hostOfUrl(url) ?? []), ...more]);
+  const hostsOf = (port: Port): string[] =>
+    memberHosts(folder.authorities(port).signer, [...own.peerUrls.flatMap((url) => hostOfUrl(url) ?? []), ...more]);
   add("trusted-ca-file", "ca.pem", textOfFile(folder.read(FILES.client.certificates)));
   add("peer-trusted-ca-file", "peer-ca.pem", textOfFile(folder.read(FILES.peer.certificates)));
-  addPair("", "client", { hosts, uses: ["server", "client"] }); // etcd's gateway is a client of its own port
-  addPair("peer-", "peer", { hosts, uses: ["server"] });
+  addPair("", "client", { hosts: hostsOf("client"), uses: ["server", "client"] }); // etcd's gateway is a client of its own port
+  addPair("peer-", "peer", { hosts: hostsOf("peer"), uses: ["server"] });
   addPair("peer-client-", "peer", { uses: ["client"] });
   const ofEtcd = [...flags].filter(([flag]) => flagDescription(flag).isOwn !== true);
   return {

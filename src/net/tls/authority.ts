@@ -1,11 +1,13 @@
 /** An authority whose key is at hand, and the certificates that it issues for members and clients (docs/start/secure-cluster.md). No I/O. */
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
-import { type CertificateOptions, makeCertificate } from "./certificates.js";
+import { isIP } from "node:net";
+import { addressBytes, type CertificateOptions, makeCertificate } from "./certificates.js";
 import { sequence } from "./der.js";
 import { invalid } from "./errors.js";
 import { parseCertificate } from "./x509/certificate.js";
+import { isPermitted } from "./x509/name-constraints.js";
 import type { Pair } from "./x509/pair.js";
-import type { ParsedCertificate } from "./x509/parsed-certificate.js";
+import type { GeneralName, NameConstraints, ParsedCertificate } from "./x509/parsed-certificate.js";
 import { cleanPem, pemBlocks } from "./x509/pem.js";
 
 export const DAY_MS = 24 * 3_600_000;
@@ -20,6 +22,8 @@ export const MEMBER_NAME = "walnut-member";
 export interface Authority {
   readonly certificate: ParsedCertificate;
   readonly key: KeyObject;
+  /** Its name constraints, and those of the authorities above it that are in the same file. */
+  readonly constraints: readonly NameConstraints[];
 }
 
 /** The authorities of a file of certificates whose keys are in a file of keys. There are two while one replaces the other. */
@@ -62,12 +66,24 @@ export function readAuthorities(certificateFile: PemFile, keyFile: PemFile): Own
   const owners = keys.map((key) => latestFirst.find(({ x509 }) => x509.ca && x509.checkPrivateKey(key)));
   const all = certificates
     .filter((certificate) => owners.includes(certificate))
-    .map((certificate) => ({ certificate, key: keys[owners.indexOf(certificate)]! }));
+    .map((certificate) => ({
+      certificate,
+      key: keys[owners.indexOf(certificate)]!,
+      constraints: constraintsOf(certificate, certificates),
+    }));
   const signer = all.find(({ key }) => key === keys[0]);
   if (signer !== undefined) return { all, signer };
   throw invalid(
     `${keyFile.name} is not the key of an authority in ${certificateFile.name}: use the certificate and the key of the same authority`,
   );
+}
+
+function constraintsOf(authority: ParsedCertificate, others: readonly ParsedCertificate[]): NameConstraints[] {
+  const chain = new Set([authority]);
+  for (const { issuer, x509 } of chain) {
+    for (const other of others) if (other.subject === issuer && x509.verify(other.x509.publicKey)) chain.add(other);
+  }
+  return [...chain].flatMap(({ nameConstraints }) => nameConstraints ?? []);
 }
 
 function readKeys({ name, bytes }: PemFile): KeyObject[] {
@@ -87,11 +103,13 @@ export interface CertificateRequest extends Pick<CertificateOptions, "commonName
   readonly uses: readonly ("server" | "client")[];
   /** Ten years by default. A certificate never outlasts its authority. */
   readonly lifeMs?: number | undefined;
+  /** Makes it valid only from a day ago. By default it is valid since its authority is, so that no clock on either side can make it too new. */
+  readonly isDated?: boolean;
 }
 
 /** A certificate with a new key. @param now milliseconds since 1970 @throws TlsError `TLS_INVALID` if the authority has expired */
 export function issue({ certificate, key }: Authority, request: CertificateRequest, now: number): Pair {
-  const { x509, subject, issuer, keyId, notAfter } = certificate;
+  const { x509, subject, issuer, keyId, notBefore, notAfter } = certificate;
   if (now > notAfter.getTime()) {
     const what = `the authority ${x509.subject.replaceAll("\n", ",")} expired at ${notAfter.toISOString()}`;
     throw invalid(`${what}: replace it, or correct the clock of this machine`);
@@ -100,15 +118,30 @@ export function issue({ certificate, key }: Authority, request: CertificateReque
     ...request,
     issuer: { name: sequence(Buffer.from(subject, "hex")), key, keyId },
     curve: "P-256",
-    notBefore: now - BACKDATED_MS,
-    notAfter: Math.min(now + (request.lifeMs ?? 10 * YEAR_MS), notAfter.getTime()),
+    notBefore: request.isDated === true ? now - BACKDATED_MS : notBefore.getTime(),
+    // A clock that is before the authority's start is wrong, as on a machine that boots in 1970.
+    notAfter: Math.min(Math.max(now, notBefore.getTime()) + (request.lifeMs ?? 10 * YEAR_MS), notAfter.getTime()),
   });
   // The other side may trust only the root above an intermediate authority.
   return { cert: certificatePem + (subject === issuer ? "" : x509.toString()), key: keyPem };
 }
 
-/** The hosts of a member's certificate: these, without the addresses that mean all interfaces, and localhost. */
-export function memberHosts(hosts: readonly string[]): string[] {
+/**
+ * The hosts of a member's certificate: these, without the addresses that mean all interfaces, and localhost. Those that the authority may not sign
+ * are left out, because one of them makes the certificate invalid for all.
+ */
+export function memberHosts(authority: Authority, hosts: readonly string[]): string[] {
   const named = hosts.filter((host) => !["", "0.0.0.0", "::"].includes(host));
-  return [...new Set([...named.map((host) => host.replace(/\.$|%.*/, "")), "localhost", "127.0.0.1", "::1"])];
+  const all = new Set([...named.map((host) => host.replace(/\.$|%.*/, "")), "localhost", "127.0.0.1", "::1"]);
+  return [...all].filter((host) => maySign(authority, host));
+}
+
+/** Whether the name constraints of an authority permit a host name or an address. */
+export function maySign({ constraints }: Authority, host: string): boolean {
+  const plain = host.replace(/\.$|%.*/, "");
+  const name: GeneralName =
+    isIP(plain) === 0
+      ? { kind: "dns", value: Buffer.from(plain) }
+      : { kind: "ip", value: Buffer.from(addressBytes(plain)) };
+  return constraints.every((each) => isPermitted(name, each));
 }

@@ -4,32 +4,16 @@ import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { DAY_MS, issue, MEMBER_NAME, memberHosts, type OwnAuthorities, readAuthorities, YEAR_MS } from "./authority.js";
-import { summaryOfPem, validityProblem } from "./certificate-summary.js";
+import { summaryOf, summaryOfPem, validityProblem } from "./certificate-summary.js";
 import { invalid } from "./errors.js";
+import type { Authorities, LoadedCertificates } from "./loaded-certificates.js";
+import { ownCertificateFaults } from "./own-certificates.js";
 import { describeSource, RenewedFiles } from "./renewed-files.js";
 import type { PemSource, TlsSettings } from "./settings.js";
 import { type Pair, readPair } from "./x509/pair.js";
 import { cleanPem, pemBlocks } from "./x509/pem.js";
 import { systemAuthorities } from "./x509/system.js";
-import { type TrustedCertificates, trustedFrom } from "./x509/trusted.js";
-
-/** The trusted authorities. */
-export interface Authorities {
-  /** PEM for OpenSSL; empty if the system's authorities are used. */
-  readonly pem: readonly string[];
-  readonly trusted: TrustedCertificates;
-}
-
-/** The parsed files. */
-export interface LoadedCertificates {
-  /** Certificate for incoming connections. */
-  readonly server: Pair | undefined;
-  /** Certificate for outgoing connections. */
-  readonly client: Pair | undefined;
-  readonly authorities: Authorities;
-  /** Undefined unless the certificates are issued here. */
-  readonly own: OwnAuthorities | undefined;
-}
+import { trustedFrom } from "./x509/trusted.js";
 
 /**
  * Loads certificates and reloads changed ones. If changed files are invalid, this is logged and the old certificates
@@ -105,7 +89,7 @@ export class CertificateFiles {
   }
 
   #warnOfFaults(): void {
-    const { server, client, authorities } = this.#material;
+    const { server, client, authorities, own: issuers } = this.#material;
     const pairs = [...new Set([server, client])].filter((pair) => pair !== undefined);
     const own = pairs.map(({ cert }) => summaryOfPem(cert));
     for (const { subject } of own.filter(({ canSign }) => canSign)) {
@@ -115,10 +99,17 @@ export class CertificateFiles {
     const problemOf = (each: CertificateSummary): string | undefined => validityProblem(each, wallNow());
     // A bundle often keeps authorities that have expired.
     const trusted = authorities.pem.map(summaryOfPem);
-    for (const each of [...own, ...(trusted.every(problemOf) ? trusted : [])].filter(problemOf)) {
+    // An issued certificate is as valid as its authority.
+    const judged =
+      issuers === undefined
+        ? [...own, ...(trusted.every(problemOf) ? trusted : [])]
+        : [summaryOf(issuers.signer.certificate.x509)];
+    for (const each of judged.filter(problemOf)) {
       const message = `a certificate ${problemOf(each)}; replace it, or correct the clock of this machine`;
       this.#log.warn(message, { ...this.#fields, subject: each.subject });
     }
+    for (const { message, error } of ownCertificateFaults(this.#material, this.#settings, wallNow()))
+      this.#log.warn(message, { ...this.#fields, error });
   }
 }
 
@@ -131,7 +122,7 @@ function issuedPairs(
   { issuing, allowedNames = [], allowedHostnames = [] }: TlsSettings,
 ): Pick<LoadedCertificates, "server" | "client"> {
   const common = { commonName: allowedNames[0] ?? MEMBER_NAME, lifeMs: YEAR_MS };
-  const hosts = memberHosts(issuing!.hosts);
+  const hosts = memberHosts(signer, issuing!.hosts);
   return {
     server: issue(signer, { ...common, uses: ["server"], hosts }, wallNow()),
     client: issue(signer, { ...common, uses: ["client"], hosts: allowedHostnames.length > 0 ? hosts : [] }, wallNow()),

@@ -121,7 +121,8 @@ function extension(id: string, value: Uint8Array, critical = false): Uint8Array 
   return sequence(oid(id), ...flag, tlv(Tag.octets, value));
 }
 
-function addressBytes(address: string): Uint8Array {
+/** An IP address as a certificate has it: 4 or 16 bytes. */
+export function addressBytes(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split("."), Number);
   // `URL` converts IPv6 to its short form; the gap stands for zeros.
   const [head = "", tail] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");

@@ -9,14 +9,15 @@
 import { constants } from "node:crypto";
 import { type ConnectionOptions, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
 import { describeError } from "../../base/errors.js";
-import type { CertificateFiles, LoadedCertificates } from "./certificate-files.js";
+import type { CertificateFiles } from "./certificate-files.js";
 import { allowedNamesProblem } from "./certificate-names.js";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { TlsError } from "./errors.js";
 import { versionsOf } from "./server-tls.js";
+import type { LoadedCertificates } from "./loaded-certificates.js";
 import type { TlsSettings } from "./settings.js";
 import type { VerifiedConnections } from "./verified-connections.js";
-import { sentBy, serverCertificateProblem } from "./x509/connection.js";
+import { maybeClockAdvice, sentBy, serverCertificateProblem } from "./x509/connection.js";
 import type { Pair } from "./x509/pair.js";
 
 /** TLS for outgoing connections. */
@@ -81,6 +82,7 @@ export class RenewedClientTls implements ClientTls {
     const { trusted } = this.#files.current().authorities;
     const why = serverCertificateProblem(sent, trusted, name) ?? allowedNamesProblem(sent[0]!, this.#settings);
     if (why === undefined) this.#connections.add(socket, sent, "server", trusted);
-    return why;
+    const advice = why === undefined ? undefined : maybeClockAdvice(sent);
+    return advice === undefined ? why : `${why}; ${advice}`;
   }
 }

@@ -18,7 +18,7 @@ export interface HandshakeFailure {
 
 /** Go's clients send an alert, "bad certificate"; Node's cannot. */
 const DISCONNECTED_AFTER_CERTIFICATE =
-  "EOF: the client disconnected after receiving this member's certificate, perhaps as a bad certificate";
+  "EOF: the client disconnected after receiving this member's certificate, perhaps as a bad certificate; check its authorities and its clock";
 
 /**
  * @param error of the server's `tlsClientError` @param suspectsCertificate whether a disconnect is

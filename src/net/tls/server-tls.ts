@@ -18,14 +18,15 @@ import type { SecureContextOptions, Server, TlsOptions, TLSSocket } from "node:t
 import { remoteHost, remoteText } from "../../base/addresses.js";
 import { describeError } from "../../base/errors.js";
 import type { Log } from "../../base/platform/index.js";
-import type { CertificateFiles, LoadedCertificates } from "./certificate-files.js";
+import type { CertificateFiles } from "./certificate-files.js";
 import { commonNameOf, clientAddressProblem, allowedNamesProblem } from "./certificate-names.js";
 import { cipherList, SIGNATURE_ALGORITHMS } from "./cipher-suites.js";
 import { handshakeFailure } from "./handshake-failure.js";
 import { RevocationList } from "./revocations.js";
+import type { LoadedCertificates } from "./loaded-certificates.js";
 import type { TlsSettings } from "./settings.js";
 import type { VerifiedConnections } from "./verified-connections.js";
-import { sentBy, clientCertificateProblem } from "./x509/connection.js";
+import { clientCertificateProblem, maybeClockAdvice, sentBy } from "./x509/connection.js";
 import { hostsOf } from "./x509/hosts.js";
 
 /** TLS for incoming connections. */
@@ -183,11 +184,13 @@ export function logRejectedConnection(
   const certificate = socket.destroyed ? undefined : socket.getPeerX509Certificate();
   const { servername } = socket as { readonly servername?: string | false | null };
   const hosts = certificate === undefined ? undefined : hostsOf(certificate);
+  const advice = certificate === undefined ? undefined : maybeClockAdvice([certificate]);
   const fields = {
     "remote-addr": remoteOf(socket),
     "server-name": typeof servername === "string" ? servername : "",
     ...(hosts === undefined ? {} : { "ip-addresses": hosts.addresses, "dns-names": hosts.names }),
     error: text,
+    ...(advice === undefined ? {} : { advice }),
   };
   if (isEarlyDisconnect) log.debug(message, fields);
   else log.warn(message, fields);

@@ -14,6 +14,8 @@ export interface TlsSettings {
   readonly key?: PemSource;
   /** Instead of certificates and keys: the key of an authority in `trustedAuthority`, with which they are issued for these hosts. */
   readonly issuing?: { readonly key: PemSource; readonly hosts: readonly string[] };
+  /** The port of a member, and the hosts for which its certificate should be valid. If set, the member checks its own certificates. */
+  readonly served?: { readonly port: "client" | "peer"; readonly hosts: readonly string[] } | undefined;
   readonly clientCertificate?: PemSource;
   readonly clientKey?: PemSource;
   /** Certificates of the trusted authorities; the system's by default. */

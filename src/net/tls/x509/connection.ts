@@ -42,6 +42,15 @@ export function isTrustedAt(
   return failed(() => sentChainProblem(sent, trusted, purpose, time)) === undefined;
 }
 
+/** What to do if a rejected chain is outside its time of validity; undefined if it is not. @param now milliseconds since 1970 */
+export function maybeClockAdvice(sent: readonly X509Certificate[], now = wallNow()): string | undefined {
+  if (sent.some(({ validFrom }) => now < Date.parse(validFrom)))
+    return "the clock of this machine is behind, or that of the certificate's issuer was ahead: correct the clock";
+  return sent.some(({ validTo }) => now > Date.parse(validTo))
+    ? "renew the certificate, or correct the clock of this machine if it is ahead"
+    : undefined;
+}
+
 function failed(verify: () => string | undefined): string | undefined {
   let why: string | undefined;
   try {

@@ -3,7 +3,7 @@
  * including intermediate authorities, must be permitted and not excluded.
  */
 import { isIP } from "node:net";
-import type { GeneralName, ParsedCertificate } from "./parsed-certificate.js";
+import type { GeneralName, NameConstraints, ParsedCertificate } from "./parsed-certificate.js";
 
 /** @param chain the certificates below the authority, the leaf first */
 export function nameConstraintProblem(
@@ -11,21 +11,23 @@ export function nameConstraintProblem(
   chain: readonly ParsedCertificate[],
 ): string | undefined {
   if (nameConstraints === undefined) return undefined;
-  for (const name of chain.flatMap(({ names = [] }) => names)) {
-    if (name.kind === "other") continue;
-    const ofKind = (list: readonly GeneralName[]): GeneralName[] => list.filter(({ kind }) => kind === name.kind);
-    const [permitted, excluded] = [ofKind(nameConstraints.permitted), ofKind(nameConstraints.excluded)];
-    const host = hostOf(name);
-    const forbidden =
-      host === undefined || // even without a constraint of its kind
-      excluded.some((constraint) => matches(host, constraint) || isPartlyIn(host, constraint)) ||
-      (permitted.length > 0 && !permitted.some((constraint) => matches(host, constraint)));
-    if (forbidden) {
-      const text = name.kind === "ip" ? [...name.value].join(".") : name.value.toString("latin1");
-      return `x509: a root or intermediate certificate is not authorized to sign for this name: ${text}`;
-    }
-  }
-  return undefined;
+  const name = chain.flatMap(({ names = [] }) => names).find((each) => !isPermitted(each, nameConstraints));
+  if (name === undefined) return undefined;
+  const text = name.kind === "ip" ? [...name.value].join(".") : name.value.toString("latin1");
+  return `x509: a root or intermediate certificate is not authorized to sign for this name: ${text}`;
+}
+
+/** Whether an authority with these constraints may sign a name. */
+export function isPermitted(name: GeneralName, constraints: NameConstraints): boolean {
+  if (name.kind === "other") return true;
+  const ofKind = (list: readonly GeneralName[]): GeneralName[] => list.filter(({ kind }) => kind === name.kind);
+  const [permitted, excluded] = [ofKind(constraints.permitted), ofKind(constraints.excluded)];
+  const host = hostOf(name);
+  return (
+    host !== undefined && // even without a constraint of its kind
+    !excluded.some((constraint) => matches(host, constraint) || isPartlyIn(host, constraint)) &&
+    (permitted.length === 0 || permitted.some((constraint) => matches(host, constraint)))
+  );
 }
 
 /** Whether Go accepts a certificate with this constraint. */

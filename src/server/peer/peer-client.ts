@@ -39,7 +39,14 @@ export class PeerClient {
     this.#d = d;
   }
 
-  fetchCluster(urls: readonly string[], checkMs?: number): Promise<RemoteCluster | undefined> {
+  async fetchCluster(urls: readonly string[], checkMs?: number): Promise<RemoteCluster | undefined> {
+    if (checkMs !== undefined && urls.length > 1) {
+      // A check expects that many do not respond, so it asks all at once. The first in the list that responds counts.
+      const answers = urls.map((url) => this.fetchCluster([url], checkMs));
+      for (const answer of answers) answer.catch(() => undefined);
+      for (const answer of answers) if ((await answer) !== undefined) return answer;
+      return undefined;
+    }
     const timeoutMs = checkMs ?? this.#d.timeouts.requestMs;
     return this.#first(
       urls,

@@ -25,3 +25,14 @@ export function listeningHost(host: string): string | undefined {
   if (host === "0.0.0.0" || /^[0:]*:[0:]*$/.test(host)) return undefined;
   return host === "localhost" ? "127.0.0.1" : host;
 }
+
+interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Whether listening on `wider` includes `other`, so that the system would not bind both. Port 0 is a different port each time. */
+export function includesAddress(wider: HostAndPort, other: HostAndPort): boolean {
+  const host = listeningHost(wider.host);
+  return wider.port === other.port && wider.port !== 0 && (host === undefined || host === listeningHost(other.host));
+}

@@ -3,8 +3,10 @@
  *
  * A place is a peer URL, or for a member with TLS `HOST` or `HOST:CLIENT_PORT:PEER_PORT`. A single port is rejected, because it could be either.
  */
+import { listeningHost } from "./addresses.js";
 import { parseInitialCluster } from "./initial-cluster.js";
 import { parsePeerUrls } from "./peer-urls.js";
+import { hostOfUrl, isLoopback } from "./security-page.js";
 
 export const CLIENT_PORT = 2379;
 export const PEER_PORT = 2380;
@@ -45,11 +47,43 @@ export function parseMemberList(content: string, refuse: (why: string) => never)
   if (urls.length === 0) refuse("it names no member; write one name=URL for each");
   const repeated = urls.find((url, at) => urls.indexOf(url) !== at);
   if (repeated !== undefined) refuse(`it has ${repeated} twice; each member needs its own URL`);
-  return [...urlsByName].map(([name, peerUrls]) => ({
+  const members = [...urlsByName].map(([name, peerUrls]) => ({
     name,
     peerUrls,
     clientPort: clientPorts.get(name) ?? CLIENT_PORT,
   }));
+  // A list of peer URLs alone is a value of `--initial-cluster`, in which etcd accepts any host, and which has no client ports.
+  if (clientPorts.size > 0) checkPlaces(members, (member) => clientPorts.has(member.name), refuse);
+  return members;
+}
+
+const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
+
+function checkPlaces(
+  members: readonly ListedMember[],
+  hasClientPort: (member: ListedMember) => boolean,
+  refuse: (why: string) => never,
+): void {
+  const urls = members.flatMap((member) => [
+    ...(hasClientPort(member) ? [clientUrlOf(member)] : []),
+    ...member.peerUrls,
+  ]);
+  const shared = urls.find((url, at) => urls.indexOf(url) !== at);
+  if (shared !== undefined) refuse(`two members would use ${shared}: give each HOST:CLIENT_PORT:PEER_PORT`);
+  const hosts = urls.flatMap((url) => hostOfUrl(url) ?? []);
+  const bad = hosts.find((host) => listeningHost(host) === undefined || isMalformedAddress(host));
+  const unreachable = bad ?? (hosts.every(isLoopback) ? undefined : hosts.find(isLoopback));
+  if (unreachable !== undefined)
+    refuse(`${unreachable} is not an address at which the other members can reach a member`);
+}
+
+/** Whether a host looks like an IP address, and is none. */
+function isMalformedAddress(host: string): boolean {
+  if (!host.includes(":")) return /^[\d.]+$/.test(host) && !IPV4.test(host);
+  const halves = host.replace(/(?<=:)[\d.]+$/, (end) => (IPV4.test(end) ? "0:0" : end)).split("::");
+  const groups = halves.filter(Boolean).flatMap((half) => half.split(":"));
+  const hasLength = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
+  return !hasLength || groups.some((group) => !/^[\da-f]{1,4}$/i.test(group));
 }
 
 /** Where a member of a cluster directory serves clients: at the host of its first peer URL, with TLS. */

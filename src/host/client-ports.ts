@@ -17,6 +17,7 @@ import {
   type StandInDependencies,
 } from "../server/api/index.js";
 import { RESERVED_FILE_DESCRIPTORS, PEER_CONNECTIONS_MAX } from "../base/limits.js";
+import { includesAddress, listeningHost } from "../base/addresses.js";
 import { BoundPort, type PortLimits, type PortTls, type SharedPort } from "../net/grpc/index.js";
 import type { Address, Log, Platform } from "../base/platform/index.js";
 import { openFilesMax } from "../base/platform/node/index.js";
@@ -107,18 +108,27 @@ function plannedPorts(options: ClientPortsOptions): PlannedPort[] {
   const split = listenClientHttpUrls.length > 0;
   const clients = group("--listen-client-urls", listenClientUrls, split ? "grpc" : "grpc+http");
   const http = group("--listen-client-http-urls", listenClientHttpUrls, "http");
-  const both = http.find((one) => clients.some((other) => isSamePort(one, other)));
+  const both = http.find((one) => clients.some((other) => includes(one, other) || includes(other, one)));
   if (both !== undefined) {
     throwInvalidOptions(
       `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${both.urls[0]!.text}: use a separate port for HTTP`,
     );
   }
-  return [...clients, ...http, ...group("--listen-metrics-urls", listenMetricsUrls, "metrics")];
+  const metrics = group("--listen-metrics-urls", listenMetricsUrls, "metrics");
+  for (const one of metrics) {
+    const [url] = [...clients, ...http].find((other) => includes(one, other) || includes(other, one))?.urls ?? [];
+    if (url !== undefined)
+      throwInvalidOptions(
+        `--listen-metrics-urls=${one.urls[0]!.text} overlaps ${url.flag}=${url.text}: use a separate port for metrics`,
+      );
+  }
+  return [...clients, ...http, ...metrics];
 }
 
-/** Port 0 is a different port each time. */
-function isSamePort(one: PlannedPort, other: PlannedPort): boolean {
-  return one.urls[0]!.endpoint === other.urls[0]!.endpoint && !(one.address.kind === "tcp" && one.address.port === 0);
+/** Whether the first port would also get the connections of the second. */
+function includes({ address: wider }: PlannedPort, { address: other }: PlannedPort): boolean {
+  if (wider.kind === "unix") return other.kind === "unix" && wider.path === other.path;
+  return other.kind === "tcp" && includesAddress(wider, other);
 }
 
 function group(flag: string, texts: readonly string[], traffic: PlannedPort["traffic"]): PlannedPort[] {
@@ -149,7 +159,7 @@ function parse(flag: string, text: string): ClientUrl {
     flag,
     text,
     secure: scheme === "https",
-    endpoint: `${shown}:${port}`,
+    endpoint: `${Number(port) === 0 ? shown : (listeningHost(bound) ?? "")}:${port}`,
     host,
     address: { kind: "tcp", host: bound, port: Number(port) },
   };
@@ -220,9 +230,18 @@ export class BoundClientPorts {
     try {
       const ports = plannedPorts(options);
       const limits = connectionLimits(ports.length, options.servesPeers, platform);
-      for (const planned of ports) bound.push({ ...planned, port: await BoundPort.bind(planned.address, limits) });
+      const widerOf = (planned: PlannedPort): PlannedPort | undefined =>
+        ports.find((other) => other !== planned && other.traffic === planned.traffic && includes(other, planned));
+      const portOf = ({ urls }: PlannedPort): BoundClientPort => bound.find((each) => each.urls === urls)!;
+      for (const planned of ports.filter((each) => widerOf(each) === undefined))
+        bound.push({ ...planned, port: await BoundPort.bind(planned.address, limits) });
+      for (const planned of ports) {
+        const wider = widerOf(planned);
+        if (wider !== undefined && planned.address.kind === "tcp")
+          bound.push({ ...planned, port: portOf(wider).port.within(planned.address.host) });
+      }
       const tls = await settingsOf(options, dataDir, platform);
-      return new BoundClientPorts(options, bound, tls, platform.log);
+      return new BoundClientPorts(options, ports.map(portOf), tls, platform.log);
     } catch (error) {
       await closeAll(bound);
       throw error;

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { once } from "node:events";
 import test from "node:test";
+import { connect as connectTls } from "node:tls";
 import { etcd, type ServerBinary, skipReason, walnut } from "../support/binaries.js";
 import { freePort } from "../support/ports.js";
 import { type Server, TestServers } from "../support/servers.js";
@@ -80,3 +81,30 @@ test(
     }
   },
 );
+
+test("with overlapping URLs the most specific one gets a connection, as in etcd", { skip }, async (t) => {
+  const testServers = TestServers.for(t);
+  for (const binary of [etcd("newest"), walnut()]) {
+    const memberConfig = await testServers.memberConfig();
+    const ports = [memberConfig.clientPort, memberConfig.peerPort];
+    const flags = ["--listen-client-urls", "--listen-peer-urls"].map(
+      (name, i) => `${name}=http://127.0.0.1:${ports[i]},https://0.0.0.0:${ports[i]},https://[::]:${ports[i]}`,
+    );
+    const server = await testServers.start(binary, memberConfig, {
+      flags: [...flags, "--socket-reuse-port", "--auto-tls", "--peer-auto-tls"],
+    });
+    const servesPlainly = (host: string, port: number): Promise<boolean> =>
+      fetch(`http://${host}:${port}/version`).then(
+        async (response) => (await response.text()).includes("etcdserver"),
+        () => false,
+      );
+    for (const port of ports) {
+      const plain = [await servesPlainly("127.0.0.1", port), await servesPlainly("127.0.0.2", port)];
+      assert.deepEqual(plain, [true, false], binary.name);
+      const secure = connectTls({ host: "127.0.0.2", port, rejectUnauthorized: false });
+      await once(secure, "secureConnect");
+      secure.destroy();
+    }
+    await server.stop();
+  }
+});

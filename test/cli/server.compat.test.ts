@@ -288,8 +288,13 @@ test(
     assert.match(shown, /^\d\d:\d\d:\d\d INFO {2}starting an etcd server .* name=/m);
     assert.doesNotMatch(shown, /"level"|MsgVote|cluster version/);
     assert.ok(shown.split("Walnut serves")[0]!.match(/ INFO /g)!.length <= 6, shown);
-    for (const words of [asEtcd, [...own, "--log-format=json"]])
-      assert.match(await onTerminal([...words, ...flags], "Stop it with Ctrl-C"), /"msg":"kvstore restored"/);
+    const chosen = await onTerminal([...own, "--log-format=json", ...flags], "Stop it with Ctrl-C");
+    assert.match(chosen, /"msg":"kvstore restored"/);
+    const log = await onTerminal([...asEtcd, ...flags], "Walnut serves etcd's API at");
+    assert.match(log, /"msg":"kvstore restored"/);
+    const failure = await onTerminal([...asEtcd, ...flags, "--logger=none"]);
+    assert.match(failure, /FLAG_INVALID/);
+    for (const text of [log, failure]) assertIsJsonLog(text.trimEnd().split("\r\n").slice(1));
 
     const help = await onTerminal([...own, "--help"]);
     assert.match(help, /walnut help server/);

@@ -23,7 +23,6 @@ export async function runInit(dir: string, words: readonly string[], flags: Init
   if (dir === "" || /^[^/]*=/.test(dir)) refuse("name the folder before the members: walnut init prod m1=10.0.0.1 …");
   const lines = words.flatMap((word) => word.split(",").filter(Boolean)).map(memberLine);
   const members = parseMemberList(lines.join("\n"), (why) => refuse(`the list of members is invalid: ${why}`));
-  checkPlaces(members);
   const backupUrl = flags.backupUrl === undefined ? undefined : parseBackupUrl(flags.backupUrl).url;
   if ((await namesIn(dir)).length > 0) {
     const wayOut = `Name a new folder. To change a cluster, edit its files ${FILES.members} and ${FILES.configuration}`;
@@ -54,17 +53,6 @@ function memberLine(word: string): string {
   if (port?.endsWith(String(PEER_PORT)) === true)
     refuse(`"${word}" has what looks like a peer port: leave it out, or write HOST:CLIENT_PORT:PEER_PORT`);
   return port === undefined ? word : `${word}:${Number(port) + 1}`;
-}
-
-function checkPlaces(members: readonly ListedMember[]): void {
-  const urls = members.flatMap((member) => [clientUrlOf(member), ...member.peerUrls]);
-  const shared = urls.find((url, at) => urls.indexOf(url) !== at);
-  if (shared !== undefined) refuse(`two members would use ${shared}: give each HOST:CLIENT_PORT:PEER_PORT`);
-  const hosts = urls.map((url) => hostOfUrl(url)!);
-  const bad = hosts.find((host) => ["0.0.0.0", "::"].includes(host) || (/^[\d.]+$|:/.test(host) && isIP(host) === 0));
-  const unreachable = bad ?? (hosts.every(isLoopback) ? undefined : hosts.find(isLoopback));
-  if (unreachable !== undefined)
-    refuse(`${unreachable} is not an address at which the other members can reach a member`);
 }
 
 const MEMBERS_HEADING = `# One line for each member: NAME=HOST, or NAME=HOST:CLIENT_PORT:PEER_PORT.

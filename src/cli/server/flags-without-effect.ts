@@ -48,7 +48,7 @@ export const WITHOUT_EFFECT = {
   "socket-reuse-port": {
     kind: "boolean",
     default: "false",
-    noEffect: "not every Node that Walnut runs on can share a port; give each member ports of its own",
+    noEffect: "the URLs of one flag may overlap without it, and no port is shared with another process",
   },
   ...RENAMED,
   ...formerNamesOf(RENAMED),

@@ -7,6 +7,7 @@ import { cleanEnvironment, type Environment } from "../environment.js";
 import { parseArguments } from "./arguments.js";
 import { parseConfigFile } from "./config-file.js";
 import { meaningOfKey } from "./config-keys.js";
+import { defaultClientUrl } from "./default-client-url.js";
 import { flagDescription, SERVER_FLAGS, type FlagName } from "./flags.js";
 import { gatherFlags } from "./gather-flags.js";
 import { directoriesInUse } from "./misnamed-directories.js";
@@ -109,5 +110,21 @@ test("variables from a file whose lines end with CR alone are rejected", async (
   await assert.rejects(
     gathered([], { ETCD_NAME: "m1\rETCD_DATA_DIR=d\r" }),
     /ETCD_NAME contains the line of ETCD_DATA_DIR/,
+  );
+});
+
+test("a configuration file may leave out advertise-client-urls, and gets etcd's default with a warning", async (t) => {
+  const listening = "listen-client-urls: http://127.0.0.1:1000\n";
+  workIn(t, { "without.yml": listening, "empty.yml": `${listening}advertise-client-urls:\n` });
+  for (const file of ["without.yml", "empty.yml"]) {
+    const { given, warnings } = await gatherFlags(parseArguments(["--config-file", file]).given, {});
+    assert.deepEqual(settingsOf(given).member.advertiseClientUrls, ["http://localhost:2379"]);
+    assert.match(warnings[0]!.message, /has no advertise-client-urls/);
+  }
+  const { given } = await gatherFlags(new Map(), { ETCD_LISTEN_CLIENT_URLS: "http://127.0.0.1:1000" });
+  assert.throws(() => settingsOf(given), /--advertise-client-urls is required/);
+  assert.deepEqual(
+    ["10.0.0.1", undefined].map((host) => defaultClientUrl("http://0.0.0.0:1000", () => host)),
+    ["http://10.0.0.1:1000", "http://localhost:2379"],
   );
 });

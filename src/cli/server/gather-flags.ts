@@ -4,6 +4,7 @@ import { describeError } from "../../base/errors.js";
 import { cleanEnvironment, type Environment } from "../environment.js";
 import { ArgumentError, localPath, parseEnvironment, type GivenFlags, type Warning } from "./arguments.js";
 import { decodeConfigText } from "./config-text.js";
+import { defaultClientUrl } from "./default-client-url.js";
 import { flagDescription, SERVER_FLAGS, variableOf, variablesOf, type FlagName } from "./flags.js";
 import { warningsOfSettings } from "./ignored-settings.js";
 import { warningsOfVariables } from "./unknown-variables.js";
@@ -22,9 +23,19 @@ export async function gatherFlags(commandLine: GivenFlags, asWritten: Environmen
   const source = path === undefined ? "flags" : "file";
   const { given, warnings } = set.given.has("cluster-dir")
     ? (await import("../cluster-dir/server.js")).withClusterDir(set.given)
-    : { given: set.given, warnings: [] };
+    : withClientUrl(set.given, path);
   const unknown = warningsOfVariables(environment, given, source);
   return { given, warnings: [...set.warnings, ...warnings, ...unknown, ...warningsOfSettings(given, source)] };
+}
+
+/** @param path of the configuration file, if there is one */
+function withClientUrl(given: GivenFlags, path: string | undefined): Gathered {
+  const listenUrls = given.get("listen-client-urls");
+  if (path === undefined || listenUrls === undefined || given.has("advertise-client-urls"))
+    return { given, warnings: [] };
+  const url = defaultClientUrl(listenUrls);
+  const message = "the configuration file has no advertise-client-urls; set it if clients cannot reach the default";
+  return { given: new Map(given).set("advertise-client-urls", url), warnings: [{ message, fields: { path, url } }] };
 }
 
 /** A shell reads a file whose lines end with CR alone as one variable. */

@@ -2,7 +2,7 @@
  * Messages of the server for a person: where it listens and what to try next, and why it ends.
  *
  * Log collectors parse every line of standard output and standard error as JSON, and containers join the two. So text is written only to a terminal
- * with the default log, or where the log is written to files alone. Elsewhere the message is a line of the log.
+ * with the default log, or where the log is written to files alone. Elsewhere, and on a terminal under the name `etcd`, the message is a line of the log.
  */
 import { withoutPasswords } from "../given-passwords.js";
 import { escapeLine, escapeLines } from "../../base/control-characters.js";
@@ -11,6 +11,7 @@ import { shellWord } from "../../base/shell-word.js";
 import type { Log } from "../../base/platform/log.js";
 import { nodeLog } from "../../base/platform/node/log.js";
 import { writeOutput } from "../output.js";
+import { standsInFor } from "../program-name.js";
 import { isLogOnStream } from "./log-settings.js";
 
 /** Writes such messages as text or to the log. */
@@ -30,7 +31,7 @@ export class Reporter {
   /** The stream; undefined where text and progress bars must not be written to it. */
   textStream(name: "stdout" | "stderr"): NodeJS.WriteStream | undefined {
     const stream = process[name];
-    const isPersonal = this.#outputs.includes("default") && stream.isTTY;
+    const isPersonal = this.#outputs.includes("default") && stream.isTTY && standsInFor() !== "server";
     return isPersonal || !isLogOnStream(this.#outputs) ? stream : undefined;
   }
 

@@ -12,11 +12,12 @@
 import net from "node:net";
 import tls from "node:tls";
 import { listeningHost } from "../../base/addresses.js";
-import { CodedError } from "../../base/errors.js";
+import { CodedError, invariant } from "../../base/errors.js";
 import { TCP_KEEP_ALIVE_MS } from "../../base/limits.js";
 import type { HttpServer } from "../http/index.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Address } from "../../base/platform/network.js";
+import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
 import type { ClientSecurity } from "./handler.js";
 import { GRPC_LIMITS, type GrpcLimits } from "./limits.js";
@@ -138,6 +139,14 @@ export class BoundPort {
     const bound = server.address();
     const port = typeof bound === "object" && bound !== null ? bound.port : 0;
     return new BoundPort(server, address.kind === "tcp" ? { ...address, port } : address);
+  }
+
+  /** A port for one of the addresses on which this one listens. It takes over the connections to `host`; close both together. */
+  within(host: string): BoundPort {
+    invariant(this.address.kind === "tcp", "only a TCP port has several addresses");
+    const server = net.createServer();
+    listenWithin(this.#server, host, server);
+    return new BoundPort(server, { ...this.address, host });
   }
 
   /** Serves waiting and new connections. The object cannot be used afterwards. */

@@ -8,7 +8,7 @@
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { RepeatedWarnings } from "../../base/platform/repeated-warnings.js";
-import { listeningHost, remoteHost } from "../../base/addresses.js";
+import { includesAddress, listeningHost, remoteHost } from "../../base/addresses.js";
 import {
   PEER_BODY_BYTES_MAX,
   PIPELINE_REQUESTS_MAX,
@@ -23,6 +23,7 @@ import {
   type StreamedAnswer,
 } from "../../net/http/index.js";
 import type { Clock, Log } from "../../base/platform/index.js";
+import { listenWithin } from "../../base/platform/node/overlapping-ports.js";
 import { removeStaleSocket } from "../../base/platform/node/stale-socket.js";
 import { logRejectedConnection, type ServerTls } from "../../net/tls/index.js";
 import { PeerError } from "./errors.js";
@@ -81,7 +82,7 @@ export class PeerPort {
   static async listen(options: PeerPortOptions): Promise<PeerPort> {
     const port = new PeerPort(options);
     try {
-      for (const url of options.listenUrls) await port.#listen(url);
+      await port.#listen(options.listenUrls);
     } catch (error) {
       await port.close();
       throw error;
@@ -144,8 +145,26 @@ export class PeerPort {
     });
   }
 
-  async #listen(url: string): Promise<void> {
-    const address = peerAddress(url);
+  /** An address that another one includes is not bound, and gets its connections from that one. */
+  async #listen(urls: readonly string[]): Promise<void> {
+    const all = urls.map((url, at) => ({ url, at, address: peerAddress(url) }));
+    const isWide = ({ address }: (typeof all)[number]): number => Number(listeningHost(address.host) === undefined);
+    const bound: { readonly address: PeerAddress; readonly server: net.Server }[] = [];
+    for (const { url, at, address } of all.toSorted((a, b) => isWide(b) - isWide(a))) {
+      const server = this.#addServer(address, url);
+      const wider = bound.find((other) => mayServe(other.address, address));
+      if (wider !== undefined) {
+        listenWithin(wider.server, address.host, server);
+        this.#urls[at] = url;
+        continue;
+      }
+      if (address.socketPath !== undefined) await removeStaleSocket(address.socketPath);
+      this.#urls[at] = await bind(server, address, url);
+      bound.push({ address, server });
+    }
+  }
+
+  #addServer(address: PeerAddress, url: string): net.Server {
     const server = this.#createServer(address, url);
     this.#servers.push(server);
     server.maxConnections = this.#options.connectionsMax;
@@ -156,8 +175,7 @@ export class PeerPort {
     server.on("drop", (data) =>
       this.#refused(remoteHost(data ?? {}), `more than ${this.#options.connectionsMax} connections`),
     );
-    if (address.socketPath !== undefined) await removeStaleSocket(address.socketPath);
-    this.#urls.push(await bind(server, address, url));
+    return server;
   }
 
   #createServer(address: PeerAddress, url: string): net.Server {
@@ -232,6 +250,12 @@ const REFUSED = "rejected connection on peer endpoint";
 
 /** Handshakes that a stopping member can abandon: two streams, the pipeline, a probe and a call. */
 const CANCELED_DIALS_MAX = 4 + PIPELINE_REQUESTS_MAX;
+
+/** One address cannot have both schemes, because a peer port does not detect TLS. */
+function mayServe(wider: PeerAddress, other: PeerAddress): boolean {
+  if ((wider.socketPath ?? other.socketPath) !== undefined) return false;
+  return includesAddress(wider, other) && (wider.secure === other.secure || !includesAddress(other, wider));
+}
 
 function bind(server: net.Server, { host, port, secure, socketPath }: PeerAddress, url: string): Promise<string> {
   return new Promise((resolve, reject) => {

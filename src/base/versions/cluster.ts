@@ -2,7 +2,7 @@
 import { isOlderVersion } from "./compare.js";
 
 export interface ClusterBehaviour {
-  /** Whether the puts of nested transactions count for the quota, and are rejected during the alarm NOSPACE. */
+  /** Whether the puts of nested transactions count for the quota when an entry is applied, and are rejected during the alarm NOSPACE. */
   readonly chargesNestedTxns: boolean;
   /** Whether entries about members also have the form of a v2 request, the only one that 3.4 reads. */
   readonly writesV2Requests: boolean;

@@ -8,6 +8,7 @@ type FirstPatches = Readonly<Record<string, number>>;
 const CHECKS_ALL_OF_A_TRANSACTION: FirstPatches = { "3.5": 30, "3.6": 11 };
 const MEMBER_LIST_NEEDS_LOGIN: FirstPatches = { "3.4": 42, "3.5": 28, "3.6": 9 };
 const UPDATE_KEEPS_LEARNER: FirstPatches = { "3.5": 31, "3.6": 12 };
+const CHARGES_NESTED_TXNS: FirstPatches = { "3.5": 33, "3.6": 14, "3.7": 1 };
 
 /** If a release applies transactions that Walnut rejects for a missing permission, the release to upgrade it to. */
 export function maybeUpgradeForAuth(release: string): string | undefined {
@@ -23,6 +24,17 @@ export function listsMembersForAnybody(release: string): boolean {
 export function updatesLearnersDifferently(release: string): boolean {
   const keepsLearner = maybeFirstWith(UPDATE_KEEPS_LEARNER, release) === undefined;
   return keepsLearner !== clusterBehaviour(`${minorVersion(release)}.0`).updateKeepsLearner;
+}
+
+/**
+ * Whether a release and Walnut disagree on whether a put in a nested transaction is applied during the alarm NOSPACE.
+ *
+ * @param clusterVersion by which Walnut decides; by default that of the release
+ */
+export function chargesNestedPutsDifferently(release: string, clusterVersion = `${minorVersion(release)}.0`): boolean {
+  if (CHARGES_NESTED_TXNS[minorVersion(release)] === undefined) return false;
+  const charges = maybeFirstWith(CHARGES_NESTED_TXNS, release) === undefined;
+  return charges !== clusterBehaviour(clusterVersion).chargesNestedTxns;
 }
 
 /** Undefined if the release has the change. */

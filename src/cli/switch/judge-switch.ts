@@ -197,7 +197,7 @@ function checkVersions(member: MemberReading): Outcome {
     return { ...outcome, findings: [problem("critical", "etcd-too-old", summary, advice)] };
   }
   const staying = cluster.etcdMembers.filter((each) => each !== own);
-  return { ...outcome, findings: applyProblems(staying, { hasAuth: hasAuth(member), hasLearner: cluster.hasLearner }) };
+  return { ...outcome, findings: applyProblems(staying, cluster, hasAuth(member)) };
 }
 
 function checkClients(member: MemberReading): Outcome {

@@ -2,13 +2,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { settle, SimDisk } from "../../../sim/index.js";
-import { Compare, Compare_CompareTarget, type RequestOp } from "../../base/proto/generated/etcdserverpb/kv.js";
+import {
+  Compare,
+  Compare_CompareTarget,
+  type RequestOp,
+  TxnRequest,
+} from "../../base/proto/generated/etcdserverpb/kv.js";
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmType,
 } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import type { EtcdVersion } from "../../base/versions/index.js";
 import type { MemberOptions } from "./options.js";
+import { costOfTxn } from "./tables/quota.js";
 import {
   bytesOf,
   machineOf,
@@ -76,22 +82,28 @@ for (const [version, lease] of [
   });
 }
 
-test("during NOSPACE a nested put is applied in a cluster of 3.5, and rejected after its upgrade", async () => {
-  const disk = new SimDisk();
-  const nested = txnRequest({
-    success: [{ request: { $case: "requestTxn", value: txnRequest({ success: [putOperation("a")] }) } }],
+for (const version of ["3.5", "3.6"] as const) {
+  test(`during NOSPACE a nested put does not reach the log of a cluster of ${version}`, async () => {
+    const nesting = (operation: RequestOp): TxnRequest =>
+      txnRequest({ success: [{ request: { $case: "requestTxn", value: txnRequest({ success: [operation] }) } }] });
+    const running = await startAs(version);
+    const { member } = running;
+    const alarm = { action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE };
+    await timePassesUntil(running, member.maintenance.alarm(alarm));
+    const [put, before] = [nesting(putOperation("a")), member.maintenance.status().raftIndex];
+    await assert.rejects(timePassesUntil(running, member.writes.txn(put)), { code: "SERVER_NO_SPACE" });
+    const encoded = TxnRequest.encode(put).finish();
+    const withCallback = new Promise((resolve, reject) =>
+      member.writes.txnWithCallback(put, encoded, { resolve, reject }),
+    );
+    await assert.rejects(timePassesUntil(running, withCallback), { code: "SERVER_NO_SPACE" });
+    assert.equal(member.maintenance.status().raftIndex, before);
+    await timePassesUntil(running, member.writes.txn(nesting({ request: { $case: "requestRange", value: KEYS } })));
+    // If another member has proposed the put, its cost decides whether it is applied.
+    assert.equal(costOfTxn(put, { clusterVersion: `${version}.0` }) > 0, version === "3.6");
+    await stopMember(running);
   });
-  const older = await startAs("3.5", {}, disk);
-  await timePassesUntil(
-    older,
-    older.member.maintenance.alarm({ action: AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE }),
-  );
-  assert.equal((await timePassesUntil(older, older.member.writes.txn(nested))).header?.revision, 2);
-  await stopMember(older);
-  const newer = await startAs("3.6", {}, disk);
-  await assert.rejects(timePassesUntil(newer, newer.member.writes.txn(nested)), { code: "SERVER_NO_SPACE" });
-  await stopMember(newer);
-});
+}
 
 for (const [version, isKept] of [
   ["3.5", false],

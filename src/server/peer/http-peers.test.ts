@@ -252,6 +252,21 @@ test("a member that restarts on the same port is connected again", async (t) => 
   assert.ok(a.peers.activeSince(b.id)! > since!);
 });
 
+test("the log warns once of each patch of etcd that applies entries differently", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const a = await fixture.startNode(0xan);
+  a.peers.add(0xbn, ["http://127.0.0.1:1"]);
+  for (const release of ["3.5.16", "3.5.30", "3.5.33", "3.5.33", "3.6.14"]) {
+    const raw = new RawConnection(a.url);
+    fixture.onCleanup(() => raw.close());
+    const headers = headerLines(0xbn, { "X-Raft-To": "a", "X-Server-Version": release });
+    raw.send(`GET /raft/stream/message/b HTTP/1.1\r\n${headers}\r\n`);
+    await until(() => raw.text().includes("200 OK"), "the stream");
+  }
+  const causes = fixture.logged.flatMap((line) => /older etcd|nested transactions/.exec(line)?.[0] ?? []);
+  assert.deepEqual(causes, ["older etcd", "nested transactions"]);
+});
+
 test("a newer stream replaces an older one", async (t) => {
   const fixture = PeerFixture.for(t);
   const a = await fixture.startNode(0xan);

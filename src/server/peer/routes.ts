@@ -12,7 +12,7 @@ import { concatBytes } from "../../base/bytes.js";
 import { CodedError, describeError } from "../../base/errors.js";
 import { PEER_REQUESTS_BYTES_MAX, SNAPSHOTS_RECEIVED_MAX } from "../../base/limits.js";
 import { textFromUtf8 } from "../../base/text.js";
-import { maybeUpgradeForAuth } from "../../base/versions/index.js";
+import { chargesNestedPutsDifferently, maybeUpgradeForAuth } from "../../base/versions/index.js";
 import { type ResponseStream, type HttpAnswer, type HttpRequest, plainAnswer } from "../../net/http/index.js";
 import { type StreamedAnswer } from "../../net/http/index.js";
 import { memberIdText } from "../../storage/membership/index.js";
@@ -80,8 +80,8 @@ class NegativeAnswer extends RejectedRequest {}
 export class Routes {
   readonly #context: TransportContext;
   readonly #inbound: InboundPeers;
-  /** The members whose version was warned of. */
-  readonly #olderMembers = new Set<bigint>();
+  /** The release with which each member has last connected. */
+  readonly #releases = new Map<bigint, string>();
   /** Size of the messages that are currently being read. */
   #pendingBytes = 0;
   #snapshots = 0;
@@ -181,21 +181,28 @@ export class Routes {
     if (receiverOf(request) !== memberIdText(this.#context.local.memberId)) {
       throw new RejectedRequest(412, "to field mismatch");
     }
-    this.#warnIfOlder(from, request.header(SERVER_VERSION_HEADER) ?? "");
+    this.#warnOfPatch(from, request.header(SERVER_VERSION_HEADER) ?? "");
     const name = kind === "msgapp" ? "append" : "message";
     return { status: 200, begin: (stream) => this.#inbound.attachStream(from, name, stream) };
   }
 
-  /** Also while authentication is disabled, because it can be enabled at any time. */
-  #warnIfOlder(id: bigint, release: string): void {
+  /** Also without authentication and an alarm, because both can begin at any time. */
+  #warnOfPatch(id: bigint, release: string): void {
+    if (this.#releases.get(id) === release) return;
+    this.#releases.set(id, release);
+    const warn = (message: string, advice: string): void =>
+      this.#context.log.warn(message, { "remote-peer-id": memberIdText(id), "remote-version": release, advice });
     const upgrade = maybeUpgradeForAuth(release);
-    if (upgrade === undefined || this.#olderMembers.has(id)) return;
-    this.#olderMembers.add(id);
-    this.#context.log.warn("a member runs an older etcd; if authentication is enabled, the members' data can diverge", {
-      "remote-peer-id": memberIdText(id),
-      "remote-version": release,
-      advice: `upgrade that member to etcd ${upgrade} or a later patch, or switch it to Walnut`,
-    });
+    if (upgrade !== undefined)
+      warn(
+        "a member runs an older etcd; if authentication is enabled, the members' data can diverge",
+        `upgrade that member to etcd ${upgrade} or a later patch, or switch it to Walnut`,
+      );
+    if (chargesNestedPutsDifferently(release))
+      warn(
+        "a member's etcd counts nested transactions differently for the quota; during the alarm NOSPACE, the members' data can diverge",
+        "keep the database below its quota until every member runs Walnut",
+      );
   }
 
   async #message(request: HttpRequest, headers: AnswerHeaders): Promise<HttpAnswer> {

@@ -268,3 +268,16 @@ test("a command quotes foreign text, and unsets the variables that its flags wou
     "env -u ETCDCTL_ENDPOINTS walnut member add --endpoints='http://[::1]:2379' --cacert='/my ca.pem' -- '-$(x)'",
   );
 });
+
+test("Walnut beside an etcd that differs in nested puts is a warning, and critical during NOSPACE", () => {
+  const severity = (own: string, other: string, more: MemberChange = {}): string | undefined => {
+    const walnut = { version: own, walnutVersion: "0.2.0", ...more };
+    const { findings } = judgeCluster(facts([walnut, walnut, { version: other }]), PLAIN);
+    return findings.find(({ code }) => code === "nested-puts-differ")?.severity;
+  };
+  assert.deepEqual([severity("3.5.30", "3.5.32"), severity("3.6.14", "3.6.16")], [undefined, undefined]);
+  assert.equal(severity("3.5.30", "3.5.33"), "warning");
+  assert.equal(severity("3.6.14", "3.6.13"), "warning");
+  assert.equal(severity("3.5.30", "3.6.14"), "warning");
+  assert.equal(severity("3.5.30", "3.5.33", NOSPACE), "critical");
+});

@@ -14,20 +14,18 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "../../../base/proto/generated/etcdserverpb/kv.js";
-import type { Membership } from "../../../storage/membership/membership.js";
 import type { Access } from "../access/access.js";
 import type { CallContext, Receiver } from "../contract.js";
 import type { CurrentTables } from "../tables/current-tables.js";
 import type { KeyReads } from "./key-reads.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
 import type { Answer } from "../log/proposals.js";
-import { costOfPut, costOfTxn } from "../tables/quota.js";
+import { costOfPut, costOfTxn, rejectNestedPutsDuringAlarm } from "../tables/quota.js";
 import { settleReceiver } from "./receivers.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 
 export interface KeyWritesDependencies {
   readonly current: CurrentTables;
-  readonly membership: Pick<Membership, "clusterVersion">;
   readonly access: Access;
   readonly requests: LoggedRequests;
   readonly reads: KeyReads;
@@ -77,8 +75,9 @@ export class KeyWrites {
   async txn(request: TxnRequest, context?: CallContext): Promise<TxnResponse> {
     const { reads, current, requests } = this.#d;
     if (isReadOnlyTxn(request)) return reads.txn(request, context);
-    const cost = costOfTxn(request, this.#d.membership);
+    const cost = costOfTxn(request);
     if (this.#mustDelay(cost)) await new Promise<void>((resolve) => current.quotaGuard!.delay(cost, resolve));
+    rejectNestedPutsDuringAlarm(request, current.tables.alarms);
     if (!current.fitsQuota(cost)) await this.#d.maintenance.refuseForQuota();
     const { response } = await requests.requestOf({ txn: request }, context);
     return requests.withHeader(response as TxnResponse);
@@ -95,7 +94,7 @@ export class KeyWrites {
       settleReceiver(receiver, this.txn(request, context));
       return;
     }
-    const cost = costOfTxn(request, this.#d.membership);
+    const cost = costOfTxn(request);
     if (!this.#mustDelay(cost)) this.#txn(request, encoded, cost, receiver, context);
     else this.#delay(cost, receiver, this.#txn.bind(this, request, encoded, cost, receiver, context));
   }
@@ -108,6 +107,7 @@ export class KeyWrites {
     context: CallContext | undefined,
   ): void {
     const { current, requests, access } = this.#d;
+    rejectNestedPutsDuringAlarm(request, current.tables.alarms);
     if (!current.fitsQuota(cost)) {
       this.#d.maintenance.refuseForQuota().catch((error: unknown) => receiver.reject(error));
       return;

@@ -70,7 +70,7 @@ import { ATTRIBUTES_PATH, CLUSTER_VERSION_PATH } from "../../../storage/membersh
 import { META_BUCKET, META_KEYS, type Progress } from "../../../storage/data-directory/index.js";
 import { type AuthApplier, callerOf } from "./auth-applier.js";
 import { MemberError, RequestError } from "../errors.js";
-import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota } from "./quota.js";
+import { COST_OF_LEASE, costOfPut, costOfTxn, fitsQuota, noSpaceAlarm } from "./quota.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { SnapshotData } from "../snapshots/snapshot-data.js";
 
@@ -514,9 +514,7 @@ export class Applier {
    * @returns whether the request fits; pass it to `#unlessOverQuota` after applying the request
    */
   #checkQuota(cost: number): boolean {
-    if (cost > 0 && this.#dependencies.alarms.has(AlarmType.NOSPACE)) {
-      throw new RequestError("SERVER_NO_SPACE", "the NOSPACE alarm is active: compact, defragment, then disarm it");
-    }
+    if (cost > 0 && this.#dependencies.alarms.has(AlarmType.NOSPACE)) throw noSpaceAlarm();
     const { sizeBytes } = this.#dependencies.table;
     return fitsQuota(cost, sizeBytes, this.#quotaBytes) || this.#allowsOverrun?.(sizeBytes + cost) === true;
   }

@@ -4,6 +4,9 @@
  */
 import type { PutRequest, TxnRequest, RequestOp } from "../../../base/proto/generated/etcdserverpb/kv.js";
 import { clusterBehaviour } from "../../../base/versions/index.js";
+import { AlarmType } from "../../../base/proto/generated/etcdserverpb/maintenance.js";
+import type { Alarms } from "../../alarm/alarms.js";
+import { RequestError } from "../errors.js";
 
 /** Estimated size of a key's metadata, in addition to key and value. */
 const KEY_OVERHEAD_BYTES = 256;
@@ -20,22 +23,42 @@ interface Cluster {
 }
 
 /**
- * The cost of the more expensive branch; 0 for a transaction without puts. In a cluster of 3.5 nested transactions count as 0, so they are applied
- * even while the NOSPACE alarm is active.
+ * The cost of the more expensive branch; 0 for a transaction without puts.
+ *
+ * @param cluster that applies the transaction: in one of 3.5 nested transactions count as 0. Before it is proposed, they always count.
  */
-export function costOfTxn(request: TxnRequest, cluster: Cluster): number {
+export function costOfTxn(request: TxnRequest, cluster?: Cluster): number {
   return Math.max(costOfOperations(request.success, cluster), costOfOperations(request.failure, cluster));
 }
 
-function costOfOperations(operations: readonly RequestOp[], cluster: Cluster): number {
+function costOfOperations(operations: readonly RequestOp[], cluster: Cluster | undefined): number {
   let cost = 0;
   for (const { request } of operations) {
     if (request?.$case === "requestPut") cost += costOfPut(request.value);
-    else if (request?.$case === "requestTxn" && clusterBehaviour(cluster.clusterVersion).chargesNestedTxns) {
+    else if (
+      request?.$case === "requestTxn" &&
+      (cluster === undefined || clusterBehaviour(cluster.clusterVersion).chargesNestedTxns)
+    ) {
       cost += costOfTxn(request.value, cluster);
     }
   }
   return cost;
+}
+
+/**
+ * During the alarm NOSPACE, some patches of etcd apply a transaction whose puts are all nested, and others reject it. It must stay out of the log,
+ * or the members' data would diverge.
+ *
+ * @throws RequestError `SERVER_NO_SPACE`
+ */
+export function rejectNestedPutsDuringAlarm(request: TxnRequest, alarms: Pick<Alarms, "has">): void {
+  if (alarms.has(AlarmType.NOSPACE) && costOfTxn(request, { clusterVersion: "3.5.0" }) === 0 && costOfTxn(request) > 0)
+    throw noSpaceAlarm();
+}
+
+/** The error for a request that would add data during the alarm NOSPACE. */
+export function noSpaceAlarm(): RequestError {
+  return new RequestError("SERVER_NO_SPACE", "the NOSPACE alarm is active: compact, defragment, then disarm it");
 }
 
 /** Keeps `db` within its quota by other means than the alarm. Its methods are called in the middle of the member's work, and must not throw. */

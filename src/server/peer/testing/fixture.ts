@@ -162,6 +162,11 @@ export class PeerFixture {
     return this.#metrics.counts.get(id === undefined ? name : `${name} ${id}`) ?? 0;
   }
 
+  /** The messages of the log, in order. */
+  get logged(): readonly string[] {
+    return this.#lines;
+  }
+
   /** How often a message was logged. */
   logCount(message: string): number {
     return this.#lines.filter((line) => line === message).length;

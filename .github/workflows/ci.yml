@@ -28,13 +28,13 @@ jobs:
       # Tests create namespaces, mount file systems and trace processes. --init reaps the processes that outlive their parents.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       # The folder belongs to the runner's user, and git rejects the repository of another user.
       - run: chown -R root:root .
       # .ci/run installs the S3 server of the tests with it.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -49,15 +49,15 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
       - run: npm ci --no-audit --no-fund
       # The package is built. This Node only installs and runs it.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
       - run: npm run campaign installs npm pnpm yarn1 yarn4-pnp yarn4-node-modules

@@ -20,7 +20,7 @@ jobs:
     env:
       DEBIAN_FRONTEND: noninteractive
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       # The folder belongs to the runner's user, and git rejects the repository of another user.
@@ -37,7 +37,7 @@ jobs:
       - run: npm ci && scripts/install-etcd.sh && scripts/install-arm64.sh
       - run: npm run package -- --arm64
       - run: npm run test:packages && scripts/test-packages.sh arm64
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: |
@@ -55,10 +55,10 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
           path: release

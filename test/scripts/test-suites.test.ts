@@ -1,6 +1,6 @@
 /** Every test file has one command, CI runs these commands, and they say what they miss. */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -151,4 +151,23 @@ test("the GitHub workflow runs every part of .ci/run", () => {
   const parts = new Set(readFileSync(join(PROJECT, ".ci/run"), "utf8").match(/(?<=^part )\w+/gm));
   const workflow = readFileSync(join(PROJECT, ".github/workflows/ci.yml"), "utf8");
   assert.deepEqual(new Set(/part: \[(.*)\]/.exec(workflow)![1]!.split(", ")), parts);
+});
+
+test("the workflows use no action that is built for Node 20", () => {
+  // The first major version whose action.yml has `using: node24`. Look it up for a new action.
+  const firstOnNode24: Readonly<Record<string, number>> = {
+    "actions/checkout": 5,
+    "actions/setup-node": 5,
+    "actions/upload-artifact": 6,
+    "actions/download-artifact": 7,
+    "mamba-org/setup-micromamba": 3,
+    "oven-sh/setup-bun": 2,
+    "denoland/setup-deno": 2,
+  };
+  const folder = join(PROJECT, ".github/workflows");
+  const uses = readdirSync(folder).flatMap((name) => [
+    ...readFileSync(join(folder, name), "utf8").matchAll(/uses: (\S+)@v?(\w+)/g),
+  ]);
+  assert.ok(uses.length > 0);
+  for (const [line, action, major] of uses) assert.ok(Number(major) >= (firstOnNode24[action!] ?? Infinity), line);
 });

@@ -9,7 +9,7 @@ import { shownValue } from "../given-passwords.js";
 import { flagOfVariable } from "../server/flags.js";
 import type { EtcdProcess } from "./etcd-process.js";
 import { needsRoot, type SwitchFacts } from "./judge-switch.js";
-import type { Unit } from "./service.js";
+import type { StaticPod, Unit } from "./service.js";
 
 /** Both are empty while the member must not be switched. */
 export interface Plan {
@@ -48,7 +48,7 @@ function planRestart({ etcd, service, program }: SwitchFacts, uid: number): Plan
     case "systemd":
       return planUnit(service, etcd, program);
     case "static-pod":
-      return planStaticPod(service.manifest, service.image);
+      return planStaticPod(service);
     case "container":
       return {
         switch: [
@@ -96,7 +96,8 @@ function planUnit(
   };
 }
 
-function planStaticPod(manifest: string, image: string): Plan {
+/** The steps that change the image of the pod. */
+export function planStaticPod({ manifest, image, cgroups }: StaticPod): Plan {
   // The kubelet would take a temporary file in its folder for another pod.
   const edited = posix.join(manifest, "../../etcd.yaml.new");
   const setImage = (from: string, to: string): Step =>
@@ -104,11 +105,16 @@ function planStaticPod(manifest: string, image: string): Plan {
       "As root, change the image in the manifest. The kubelet then restarts the pod",
       `sed ${shellWord(`/image:/s|${from}|${to}|`)} ${manifest} > ${edited} && chmod 600 ${edited} && mv ${edited} ${manifest}`,
     );
+  // CRI-O has no command that imports an image, but shares its images with Podman.
+  const importer = cgroups.includes("/crio-") ? "podman load --input" : "ctr --namespace k8s.io images import";
   const load = step(
     "As root, import Walnut's image from the folder that has its file",
-    `ctr --namespace k8s.io images import walnut-${VERSION}-image.tar`,
+    `${importer} walnut-${VERSION}-image.tar`,
   );
-  return { switch: [load, setImage(image, IMAGE)], goBack: [setImage(IMAGE, image)] };
+  const keep = step(
+    "From now on, add --etcd-upgrade=false to `kubeadm upgrade`, or it puts etcd back. It then no longer renews the certificates of etcd: do that with `kubeadm certs renew`",
+  );
+  return { switch: [load, setImage(image, IMAGE), keep], goBack: [setImage(IMAGE, image)] };
 }
 
 function planProcess(etcd: EtcdProcess, program: readonly string[], uid: number): Plan {

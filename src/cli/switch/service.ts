@@ -23,11 +23,17 @@ export interface Unit {
   readonly environment: EtcdProcess["environment"];
 }
 
+/** The static pod of kubeadm. */
+export interface StaticPod {
+  readonly kind: "static-pod";
+  readonly manifest: string;
+  readonly image: string;
+  /** The content of `/proc/PID/cgroup`, which names the container runtime. */
+  readonly cgroups: string;
+}
+
 /** What starts etcd. */
-export type Service =
-  | Unit
-  | { readonly kind: "static-pod"; readonly manifest: string; readonly image: string }
-  | { readonly kind: "container" | "process" };
+export type Service = Unit | StaticPod | { readonly kind: "container" | "process" };
 
 const KUBEADM_MANIFEST = "/etc/kubernetes/manifests/etcd.yaml";
 
@@ -37,7 +43,8 @@ export function serviceOf(etcd: EtcdProcess): Service {
   const text = maybeRead(KUBEADM_MANIFEST) ?? "";
   const image = /^[ -]*image: *["']?([\w./:@-]+)/m.exec(text)?.[1];
   const isOfManifest = image !== undefined && etcd.args.length > 0 && etcd.args.every((word) => text.includes(word));
-  return isOfManifest ? { kind: "static-pod", manifest: KUBEADM_MANIFEST, image } : { kind: "container" };
+  const cgroups = maybeRead(`/proc/${etcd.pid}/cgroup`) ?? "";
+  return isOfManifest ? { kind: "static-pod", manifest: KUBEADM_MANIFEST, image, cgroups } : { kind: "container" };
 }
 
 /** The words that start this Walnut without a `PATH`: the executable, or Node and the script. */

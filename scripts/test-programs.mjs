@@ -27,6 +27,29 @@ const PACKAGES = {
   "xz-utils": "command -v xz",
 };
 
+const etcdOf = (suite) =>
+  join(process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "../.cache/etcd"), suite, "usr/bin/etcd");
+
+const REFERENCE_PATCH = 30;
+
+/** The test files that compare answers which later patches than the reference have changed. */
+const NEED_NO_LATER_PATCH = ["test/compat/check-switch.test.ts"];
+
+/** Those that need what 3.5.16 does not have yet. */
+const NEED_NO_EARLIER_PATCH = ["test/compat/check-switch.test.ts"];
+
+/**
+ * `scripts/install-etcd.sh` installs another patch of 3.5 when Debian no longer has the reference.
+ *
+ * @returns {{ paths: string[], reason: string }} the test files that cannot pass with the installed patch
+ */
+export function filesForOtherPatch() {
+  const { stdout } = spawnSync(etcdOf("sid"), ["--version"], { encoding: "utf8" });
+  const patch = Number(/^etcd Version: 3\.5\.(\d+)/.exec(stdout ?? "")?.[1] ?? REFERENCE_PATCH);
+  const paths = patch === REFERENCE_PATCH ? [] : patch > REFERENCE_PATCH ? NEED_NO_LATER_PATCH : NEED_NO_EARLIER_PATCH;
+  return { paths, reason: `it compares with etcd 3.5.${REFERENCE_PATCH}, and 3.5.${patch} is installed` };
+}
+
 const isMissing = (name) => spawnSync("/bin/sh", ["-c", PACKAGES[name]]).status !== 0;
 
 /**
@@ -36,8 +59,7 @@ const isMissing = (name) => spawnSync("/bin/sh", ["-c", PACKAGES[name]]).status 
  */
 export function installCommands({ etcd = [], packages = [], seaweedfs = false, qemu = false }) {
   const folder = process.env.WALNUT_ETCD_DIR ?? ".cache/etcd";
-  const path = process.env.WALNUT_ETCD_DIR ?? join(import.meta.dirname, "..", folder);
-  const suites = etcd.filter((suite) => !existsSync(join(path, suite, "usr/bin/etcd")));
+  const suites = etcd.filter((suite) => !existsSync(etcdOf(suite)));
   const missing = packages.filter(isMissing);
   const weed = process.env.WALNUT_WEED ?? join(import.meta.dirname, "../.cache/seaweedfs/bin/weed");
   return [

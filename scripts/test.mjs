@@ -10,7 +10,7 @@ import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { runBatch } from "./test-process.mjs";
-import { installCommands } from "./test-programs.mjs";
+import { filesForOtherPatch, installCommands } from "./test-programs.mjs";
 import { batchesOf, runQueue } from "./test-queue.mjs";
 import { SUITES, TAG, testFiles } from "./test-suites.mjs";
 
@@ -99,7 +99,10 @@ if (values.jobs !== undefined && !/^[1-9]\d*$/.test(values.jobs))
   fail(`--jobs must be a positive integer, not '${values.jobs}'`);
 const suite = SUITES[values.suite];
 const all = testFiles(root);
-const selected = select(all);
+// A file that a filter names always runs.
+const unfit = filters.length === 0 && suite?.needs.etcd !== undefined ? filesForOtherPatch() : { paths: [] };
+const leftOut = select(all).filter(({ path }) => !values.list && unfit.paths.includes(path));
+const selected = select(all).filter((file) => !leftOut.includes(file));
 if (values.list) {
   process.stdout.on("error", () => process.exit()); // the reader has seen enough
   const lines = selected.map(({ path, suite }) => `${SUITES[suite].command.padEnd(COMMAND_WIDTH)}${path}\n`);
@@ -146,6 +149,7 @@ const [passed, failedTests, skipped] = ["passed", "failed", "skipped"].map((kind
 const failed = failedTests + (complaints === undefined ? 0 : 1);
 if (values.suite === "basic") printOtherCommands(all);
 if (complaints !== undefined) console.log(`✖ npm run lint\n${complaints}`);
+for (const { path } of leftOut) console.log(`not run: ${path}: ${unfit.reason}`);
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 if (failOnSkip && skipped > 0) console.error("a test was skipped, which is an error here: see its reason above");
 process.exitCode = failed > 0 || passed === 0 || (failOnSkip && skipped > 0) ? 1 : 0;

@@ -232,7 +232,10 @@ test(
     const server = await starting;
     const unreachable = "http://127.0.0.1:1";
     await decidedVersions(peerServer, etcdUrl);
-    assert.deepEqual(await peerServer.fetchVersions([unreachable, etcdUrl]), { server: "3.5.30", cluster: "3.5.0" });
+    assert.deepEqual(await peerServer.fetchVersions([unreachable, etcdUrl]), {
+      server: etcd("newest").version,
+      cluster: "3.5.0",
+    });
     assert.equal(await peerServer.fetchVersions([unreachable]), undefined);
     const cluster = await peerServer.fetchCluster([etcdUrl]);
     assert.deepEqual(
@@ -271,7 +274,7 @@ test(
     await server.client.put("greeting", "hello over TLS");
     const carries = (text: string): boolean => scripted.entries.some(({ data }) => Buffer.from(data).includes(text));
     await scripted.until(() => carries("hello over TLS"), "the entry of a put");
-    assert.equal((await peerServer.fetchVersions([etcdUrl]))?.server, "3.5.30");
+    assert.equal((await peerServer.fetchVersions([etcdUrl]))?.server, etcd("newest").version);
   },
 );
 

@@ -33,7 +33,7 @@ export interface EtcdRelease extends ServerBinary {
   readonly etcdutl: string;
 }
 
-/** The releases used by tests, with the Debian suite that contains them. `newest` is 3.5.30 or a newer 3.5. */
+/** The releases used by tests, with the Debian suite that contains them. `newest` is 3.5.30, or another 3.5 if Debian no longer has it. */
 const SUITES = { "3.5.16": "trixie", newest: "sid" } as const;
 export type EtcdName = keyof typeof SUITES;
 

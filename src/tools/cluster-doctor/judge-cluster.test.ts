@@ -270,7 +270,7 @@ test("a command quotes foreign text, and unsets the variables that its flags wou
 });
 
 test("Walnut beside an etcd that differs in nested puts is a warning, and critical during NOSPACE", () => {
-  const severity = (own: string, other: string, more: MemberChange = {}): string | undefined => {
+  const severity = (own: string, other: string, more: Partial<typeof NOSPACE> = {}): string | undefined => {
     const walnut = { version: own, walnutVersion: "0.2.0", ...more };
     const { findings } = judgeCluster(facts([walnut, walnut, { version: other }]), PLAIN);
     return findings.find(({ code }) => code === "nested-puts-differ")?.severity;

@@ -32,11 +32,11 @@ const etcdOf = (suite) =>
 
 const REFERENCE_PATCH = 30;
 
-/** The test files that compare answers which later patches than the reference have changed. */
-const NEED_NO_LATER_PATCH = ["test/compat/check-switch.test.ts"];
+/** The files of `test/compat/` that compare answers which are different in 3.5.33. */
+const NEED_NO_LATER_PATCH = ["auth", "gateway", "maintenance", "metrics", "peer"];
 
-/** Those that need what 3.5.16 does not have yet. */
-const NEED_NO_EARLIER_PATCH = ["test/compat/check-switch.test.ts"];
+/** The same for 3.5.16. */
+const NEED_NO_EARLIER_PATCH = ["auth", "check-switch", "gateway", "metrics", "peer", "transport", "watch"];
 
 /**
  * `scripts/install-etcd.sh` installs another patch of 3.5 when Debian no longer has the reference.
@@ -46,7 +46,8 @@ const NEED_NO_EARLIER_PATCH = ["test/compat/check-switch.test.ts"];
 export function filesForOtherPatch() {
   const { stdout } = spawnSync(etcdOf("sid"), ["--version"], { encoding: "utf8" });
   const patch = Number(/^etcd Version: 3\.5\.(\d+)/.exec(stdout ?? "")?.[1] ?? REFERENCE_PATCH);
-  const paths = patch === REFERENCE_PATCH ? [] : patch > REFERENCE_PATCH ? NEED_NO_LATER_PATCH : NEED_NO_EARLIER_PATCH;
+  const names = patch === REFERENCE_PATCH ? [] : patch > REFERENCE_PATCH ? NEED_NO_LATER_PATCH : NEED_NO_EARLIER_PATCH;
+  const paths = names.map((name) => `test/compat/${name}.test.ts`);
   return { paths, reason: `it compares with etcd 3.5.${REFERENCE_PATCH}, and 3.5.${patch} is installed` };
 }
 

@@ -183,6 +183,9 @@ const DEACTIVATE = 2;
 
 const one = (operation: Message): Message => ({ success: [operation] });
 
+/** During NOSPACE etcd applies it up to 3.5.32, and Walnut rejects it like later patches (`src/server/member/answers.test.ts`). */
+const NESTED_PUT = one({ request_txn: one({ request_put: put("d") }) });
+
 /** All kinds of requests, for a server with an active alarm. Leases have fixed IDs, so that the responses are equal. */
 const UNDER_ALARM: readonly (readonly [Method, Message])[] = [
   ["Put", put("b")],
@@ -191,7 +194,7 @@ const UNDER_ALARM: readonly (readonly [Method, Message])[] = [
   ["Txn", one({ request_put: put("c") })],
   ["Txn", one({ request_range: { key: bytes("a") } })],
   ["Txn", one({ request_delete_range: { key: bytes("nothing") } })],
-  ["Txn", one({ request_txn: one({ request_put: put("d") }) })],
+  ["Txn", NESTED_PUT],
   ["Txn", { compare: [{ key: bytes("a"), target: 3, value: bytes("no") }], success: [{ request_put: put("e") }] }],
   ["Range", { key: bytes("a") }],
   ["Range", { key: bytes("a"), serializable: true }],
@@ -227,7 +230,8 @@ for (const [name, alarm] of [
         };
         await call("Alarm", { action: ACTIVATE, memberID: member, alarm });
         await call("Alarm", { action: ACTIVATE, memberID: member, alarm });
-        for (const [method, request] of UNDER_ALARM) await call(method, request);
+        for (const [method, request] of UNDER_ALARM)
+          if (alarm !== NOSPACE || request !== NESTED_PUT) await call(method, request);
         const health = await fetch(`http://${server.address}/health`);
         outcomes.push(health.status, await health.text());
         await call("Alarm", { action: DEACTIVATE, memberID: 12345, alarm });

@@ -29,7 +29,7 @@ export function median(values: readonly number[]): number {
 
 /** Formats a number: `12,345`; below 100, with three significant digits. */
 export function readable(value: number): string {
-  const decimals = value >= 100 || value === 0 ? 0 : Math.min(3, Math.max(0, 2 - Math.floor(Math.log10(value))));
+  const decimals = value === 0 ? 0 : Math.min(3, Math.max(0, 2 - Math.floor(Math.log10(Math.abs(value)))));
   return value.toLocaleString("en-US", { minimumFractionDigits: decimals, maximumFractionDigits: decimals });
 }
 

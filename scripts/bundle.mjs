@@ -5,10 +5,10 @@ import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { builtinModules, SourceMap } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
+import { parseArgs } from "node:util";
 import { rolldown } from "rolldown";
 import { minifySync } from "rolldown/utils";
-import { withPlainMembers } from "./plain-members.mjs";
-import { withDirectCalls } from "./direct-calls.mjs";
+import { rejectMissingTraces } from "./code-edits.mjs";
 import { entryPoints } from "./entry-points.mjs";
 import { withLazyModules } from "./lazy-modules.mjs";
 import { isInGroup, moduleName, rejectUnmatched } from "./module-patterns.mjs";
@@ -16,7 +16,9 @@ import { threadCode, threadFiles } from "./thread-code.mjs";
 
 const root = join(import.meta.dirname, "..");
 const compiled = join(root, "dist/src");
-const folder = join(root, "dist/package");
+/** For `bench/tricks.ts`: `--without STEP` leaves a step out, and writes the package to `dist/tricks/STEP`. */
+const { without } = parseArgs({ options: { without: { type: "string" } } }).values;
+const folder = join(root, "dist", without === undefined ? "package" : `tricks/${without}`);
 const command = join(compiled, "cli/main.js");
 const launcher = join(compiled, "cli/start/launcher.js");
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -77,7 +79,10 @@ const REPLACED = {
 const LEFT_OUT = ["bufferutil", "utf-8-validate"];
 
 /** Parts of packages that Walnut does not use: pino's logs in other threads, and prom-client's gateway, clusters, summaries and exemplars. */
-const UNUSED = ["thread-stream", "./lib/pushgateway", "./lib/cluster", "./lib/summary", "@opentelemetry/api"];
+const UNUSED =
+  without === "unused"
+    ? []
+    : ["thread-stream", "./lib/pushgateway", "./lib/cluster", "./lib/summary", "@opentelemetry/api"];
 
 /** Passes the compiler's source maps on, and replaces the modules of the lists above. */
 const sources = {
@@ -100,18 +105,6 @@ const sources = {
       ...UNUSED.map((name) => `unused:${name}`),
     ];
     rejectUnmatched(patterns, [...this.getModuleIds()].map(nameOf));
-  },
-};
-
-/** For the modules that requests pass through. Keys, tokens and what programs hold in their hands stay private, so that they are never printed. */
-const plainMembers = {
-  name: "plain-members",
-  transform: {
-    filter: {
-      id: /[/\\]dist[/\\]src[/\\](base|raft|storage|net[/\\](?!tls|channel)|server[/\\](?!auth|credentials|member.access))/,
-      code: "this.#",
-    },
-    handler: (code) => ({ code: withPlainMembers(code), map: null }),
   },
 };
 
@@ -235,7 +228,7 @@ const bundle = await rolldown({
     ...Object.fromEntries(entries.map(({ file, module }) => [file, module])),
   },
   platform: "node",
-  plugins: [awsSdk, sources, plainMembers],
+  plugins: [awsSdk, sources],
 });
 const { output } = await bundle.generate({
   dir: folder,
@@ -248,21 +241,35 @@ const { output } = await bundle.generate({
   comments: { jsdoc: false, annotation: true, legal: true },
   // The launcher's modules have no `import()`.
   dynamicImportInCjs: false,
-  codeSplitting: { groups: GROUPS.map((group) => ({ name: group.name, test: (id) => isInGroup(group, nameOf(id)) })) },
+  codeSplitting: {
+    groups: GROUPS.filter(({ name }) => without !== "groups" || !["common", "messages", "flags"].includes(name)).map(
+      (group) => ({ name: group.name, test: (id) => isInGroup(group, nameOf(id)) }),
+    ),
+  },
   // No other line works with the launchers that all package managers make for Windows.
   banner: ({ facadeModuleId }) => (facadeModuleId === launcher ? "#!/usr/bin/env node" : ""),
 });
 const chunks = output.filter(({ type }) => type === "chunk");
-const lazy = chunks.map(({ fileName, code }) => [fileName, withoutRequire(withLazyModules(code))]);
+const lazy = chunks.map(({ fileName, code }) => [
+  fileName,
+  withoutRequire(without === "lazy-modules" ? code : withLazyModules(code)),
+]);
 // Other packages and the generated codecs are the largest part of this package, which has most of them twice. Nobody reads them here.
+const MINIFIED = ["aws-sdk", "age", "ws", "prom-client", "messages"];
+const chunkNames = chunks.map(({ fileName }) => fileName);
+if (without === undefined)
+  rejectUnmatched(
+    MINIFIED.map((name) => `chunk-${name}.cjs`),
+    chunkNames,
+  );
 const isMinified = ({ name, moduleIds }) =>
-  ["aws-sdk", "age", "ws", "prom-client", "messages"].includes(name) ||
-  (moduleIds.length > 0 && moduleIds.every((id) => id.includes("node_modules")));
+  MINIFIED.includes(name) || (moduleIds.length > 0 && moduleIds.every((id) => id.includes("node_modules")));
 const toMinify = new Set(chunks.filter(isMinified).map(({ fileName }) => fileName));
 // Walnut's own classes and functions keep their names, for stack traces and for programs that print them.
 const minifyOptions = (name) => ({ compress: false, mangle: { toplevel: name !== "chunk-messages.cjs" } });
-const minified = (name, code) => (toMinify.has(name) ? minifySync(name, code, minifyOptions(name)).code : code);
-const codes = [...withDirectCalls(new Map(lazy))].map(([name, code]) => [name, minified(name, code)]);
+const minified = (name, code) =>
+  toMinify.has(name) && without !== "minify" ? minifySync(name, code, minifyOptions(name)).code : code;
+const codes = lazy.map(([name, code]) => [name, minified(name, code)]);
 for (const [name, code] of codes)
   if (/(?<![\w$.#])import\(/.test(code)) throw new Error(`${name} has an import(), which the launcher cannot run`);
 const build = createHash("sha256").update(JSON.stringify(codes)).digest("hex").slice(0, 16);
@@ -300,6 +307,29 @@ const files = new Map([
   // The declarations describe CommonJS, too.
   ["package.json", '{ "type": "commonjs" }\n'],
 ]);
+/** What each rewrite leaves in the package. */
+const TRACES = {
+  "lazy packages": /import_\w+\$loaded \?\?= /,
+  "lazy modules of Node": /node_\w+\$loaded \?\?= \(globalThis/,
+  "lazy copies of exports": /\$loaded \?\?= \S*__toESM\(/,
+  "modules that nothing uses": /\/\* not loaded \*\//,
+  "modules of Node without require": /process\.getBuiltinModule\?\.\("node:/,
+  "copies of timers": /\.\.\.\(globalThis\.process\.getBuiltinModule\?\.\("node:timers/,
+  "own path": /createRequire\)\(typeof __filename/,
+  "backup's thread in a member's thread": /THREAD_CODE = codeOfThread\(/,
+  "threads without indentation": /\{\\nreturn /,
+  "declarations with tabs": /\{\n\treadonly \w+: /,
+  "positions of log lines": /"\d+":"[\w/-]+\.ts:\d+"/,
+};
+if (without === undefined) {
+  rejectMissingTraces(TRACES, [...new Map(lazy).values(), ...files.values()]); // minifying removes some
+  const placeholders = Object.keys(PLACEHOLDERS).map((name) => [name, new RegExp(String.raw`\b${name}\b`)]);
+  rejectMissingTraces(
+    Object.fromEntries(placeholders),
+    codes.map(([, code]) => code),
+  );
+  rejectMissingTraces({ "one module of the AWS SDK": /client-s3/ }, awsModules);
+}
 for (const [name, content] of files) {
   const path = join(folder, name);
   mkdirSync(dirname(path), { recursive: true });

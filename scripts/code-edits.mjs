@@ -18,3 +18,18 @@ export function edited(code, edits) {
   }
   return result + code.slice(at);
 }
+
+/**
+ * The steps recognize the bundler's output by its form, which a new version may change. So each must have left its trace.
+ *
+ * @param {Record<string, RegExp>} traces what each rewrite leaves in the code, by its name
+ * @param {string[]} codes the rewritten files
+ * @throws if no file has one of the traces
+ */
+export function rejectMissingTraces(traces, codes) {
+  const missing = Object.keys(traces).filter((name) => !codes.some((code) => traces[name].test(code)));
+  if (missing.length > 0)
+    throw new Error(
+      `these rewrites of the bundle match nothing: ${missing.join(", ")}; correct them in scripts/, or delete them`,
+    );
+}

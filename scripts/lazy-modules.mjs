@@ -47,7 +47,7 @@ export function withLazyModules(code) {
       found.load = `${textOf(callee)}(${[found.load, ...args.slice(1).map(textOf)].join(", ")})`;
       edits.push({ start, end, text: "" });
     } else if (isUnusedModule(expression)) {
-      edits.push({ start, end, text: "" });
+      edits.push({ start, end, text: "/* not loaded */" });
     } else {
       others.push(statement);
     }

@@ -179,6 +179,7 @@ export const BENCHMARKS = {
   start: program("dist/bench/start.js", "start and restart of Walnut and etcd"),
   testing: program("dist/bench/testing.js", "start and reset of an etcd for tests"),
   tools: program("dist/bench/tools.js", "memory and time of the commands on a data directory of 6 GB"),
+  tricks: program("dist/bench/tricks.js", "what each flag of V8 and each rewrite of the bundle gains"),
   usage: program("dist/bench/usage.js", "the cost of the accounting for walnut top", "20 min"),
   written: program("dist/bench/written-bytes.js", "bytes written by small puts while db has many free pages"),
 };

@@ -1,7 +1,6 @@
 /** The bundle's code means the same after `scripts/lazy-modules.mjs`, and loads less. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { compileFunction } from "node:vm";
@@ -70,11 +69,4 @@ console.log(process.moduleLoadList.filter((name) => !before.has(name)).join("\\n
   const loaded = execFileSync(process.execPath, ["-e", program, join(BUNDLE, "index.cjs")], { encoding: "utf8", env });
   assert.match(loaded, /^NativeModule net$/m);
   assert.doesNotMatch(loaded, /^NativeModule (crypto|https?|tls|zlib)$/m);
-});
-
-test("the built package has lazy packages, constant imports and inline invariants", () => {
-  const files = readdirSync(BUNDLE).filter((name) => name.endsWith(".cjs"));
-  const code = files.map((name) => readFileSync(join(BUNDLE, name), "utf8")).join("\n");
-  for (const text of ["import_prom_client$loaded ??=", "invariant: common$invariant", "invariant(false, "])
-    assert.ok(code.includes(text), `no file contains ${text}`);
 });

@@ -15,7 +15,7 @@ import { CodedError } from "../errors.js";
 /**
  * `DISK_NOT_FOUND` ENOENT/ENOTDIR, `DISK_EXISTS` EEXIST/ENOTEMPTY/EISDIR, `DISK_FULL` ENOSPC/EDQUOT, `DISK_DENIED` EACCES/EPERM,
  * `DISK_READ_ONLY` EROFS, `DISK_DESCRIPTORS` EMFILE/ENFILE, `DISK_LOCKED` another process holds the lock,
- * `DISK_UNSUPPORTED` a data directory on Windows, `DISK_IO` anything else.
+ * `DISK_UNSUPPORTED` a mount point, a feature that the file system lacks, or a data directory on Windows, `DISK_IO` anything else.
  */
 export type DiskErrorCode =
   | "DISK_NOT_FOUND"
@@ -52,6 +52,9 @@ const CODES_BY_SYSTEM_CODE: Readonly<Record<string, DiskErrorCode>> = {
   EROFS: "DISK_READ_ONLY",
   EMFILE: "DISK_DESCRIPTORS",
   ENFILE: "DISK_DESCRIPTORS",
+  ENOSYS: "DISK_UNSUPPORTED",
+  ENOTSUP: "DISK_UNSUPPORTED",
+  EOPNOTSUPP: "DISK_UNSUPPORTED",
 };
 
 /** What the user can do about each error. */
@@ -63,9 +66,20 @@ const ADVICE: Readonly<Record<DiskErrorCode, string>> = {
   DISK_READ_ONLY: "the file system is mounted read-only",
   DISK_DESCRIPTORS: "no file descriptors left; raise the limit of open files (ulimit -n)",
   DISK_LOCKED: "another process holds the lock",
-  DISK_UNSUPPORTED: "not possible on this operating system",
+  DISK_UNSUPPORTED: "the file system does not support this operation; use a local one, such as ext4 or XFS",
   DISK_IO: "the disk or the file system failed; check the system log (dmesg)",
 };
+
+/** Errors that mean a limit of the file system only for some operations, by the operation's first word. */
+function maybeLimitation(systemCode: string, operation: string): string | undefined {
+  const kind = operation.split(" ")[0];
+  if (kind === "lock" && ["ENOLCK", "EINVAL", "ENOSYS", "ENOTSUP", "EOPNOTSUPP"].includes(systemCode))
+    return "the file system has no file locks; use a local one, such as ext4 or XFS, or enable the locks of NFS";
+  if ((kind === "fsync" || kind === "fdatasync") && systemCode === "EINVAL") return ADVICE.DISK_UNSUPPORTED;
+  if (kind === "rename" && (systemCode === "EBUSY" || systemCode === "EXDEV"))
+    return "a mount point cannot be renamed or replaced, and nothing can be renamed across mounts; use a folder inside the mounted volume";
+  return undefined;
+}
 
 /**
  * Creates the error for a failed system call.
@@ -74,9 +88,15 @@ const ADVICE: Readonly<Record<DiskErrorCode, string>> = {
  * @param operation the failed operation, as a noun: `open`, `fdatasync`
  */
 export function diskErrorOf(systemCode: string, operation: string, path: string, cause?: unknown): DiskError {
-  const code = CODES_BY_SYSTEM_CODE[systemCode] ?? "DISK_IO";
+  const limitation = maybeLimitation(systemCode, operation);
+  const code = limitation === undefined ? (CODES_BY_SYSTEM_CODE[systemCode] ?? "DISK_IO") : "DISK_UNSUPPORTED";
   const options = cause === undefined ? undefined : { cause };
-  return new DiskError(code, path, `${operation} of ${path} failed with ${systemCode}: ${ADVICE[code]}`, options);
+  return new DiskError(
+    code,
+    path,
+    `${operation} of ${path} failed with ${systemCode}: ${limitation ?? ADVICE[code]}`,
+    options,
+  );
 }
 
 /** An entry of a folder. */
@@ -115,6 +135,8 @@ export interface Disk {
   space?(path: string): Promise<DiskSpace>;
   /** Follows symbolic links. Optional for a disk. */
   ownership?(path: string): Promise<Ownership>;
+  /** Whether something is mounted at a path, which then cannot be renamed. False where that is unknown. Optional for a disk. */
+  isMountPoint?(path: string): Promise<boolean>;
 }
 
 /** What is left on a file system. */

@@ -81,7 +81,10 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
   const cluster = await checkRestore(d, options);
   const made: string[] = [];
   try {
-    const dataDir = await makeTemporaryFolder(d.disk, options.dataDir, made);
+    // A mount point cannot be replaced, so only `member` is renamed there.
+    const isMountPoint = (await d.disk.isMountPoint?.(options.dataDir)) === true;
+    const final = isMountPoint ? layoutOf(options.dataDir).memberDir : options.dataDir;
+    const dataDir = await makeTemporaryFolder(d.disk, final, made);
     const walFolder =
       options.walDir === undefined ? undefined : await makeTemporaryFolder(d.disk, options.walDir, made);
     const { memberDir, snapDir, dbPath, walDir } = layoutOf(dataDir);
@@ -94,7 +97,8 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
       await publish(d.disk, log, options.walDir, made);
       await d.disk.removeTree(walFolder!);
     }
-    await publish(d.disk, dataDir, options.dataDir, made);
+    await publish(d.disk, isMountPoint ? memberDir : dataDir, final, made);
+    if (isMountPoint) await d.disk.removeTree(dataDir);
   } catch (error) {
     for (const folder of made) await d.disk.removeTree(folder).catch(() => undefined); // the first failure is the one to report
     throw error;

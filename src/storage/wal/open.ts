@@ -112,7 +112,7 @@ export async function listSegments(disk: Disk, folder: string): Promise<SegmentN
  * Creates a log and opens it for writing. Its parent folder must exist.
  *
  * @param metadata written at the head of each segment; identifies the member and the cluster
- * @throws WalError `WAL_EXISTS`, `WAL_WRITE_FAILED`
+ * @throws WalError `WAL_EXISTS`, `WAL_WRITE_FAILED`; DiskError `DISK_UNSUPPORTED` for a mount point
  */
 export async function createWal(
   dependencies: WalDependencies,
@@ -148,7 +148,7 @@ export async function createWal(
     if (error instanceof WalError) throw error;
     throw new WalError(
       "WAL_WRITE_FAILED",
-      `${folder} could not be created (${describeError(error)}); free some disk space or repair the disk, then start again`,
+      `${folder} could not be created (${describeError(error)})`,
       { segment: name },
       { cause: error },
     );
@@ -169,6 +169,11 @@ export async function createWal(
 /** The folder may exist without segments, as a crash leaves it; other files in it are not ours to remove. */
 async function requireFree(disk: Disk, folder: string): Promise<void> {
   if ((await disk.stat(folder)) === undefined) return;
+  if ((await disk.isMountPoint?.(folder)) === true) {
+    const inside = joinPath(folder, "wal");
+    const detail = `cannot create a log in ${folder}: it is a mount point, and a log is created and repaired by renaming its folder; use a folder inside the volume, such as --wal-dir ${inside}`;
+    throw new DiskError("DISK_UNSUPPORTED", folder, detail);
+  }
   await removeStalePipelineFiles(disk, folder);
   const [occupant] = await disk.list(folder);
   if (occupant === undefined) return;

@@ -157,8 +157,7 @@ export class SegmentPipeline {
       await file?.close().catch(() => undefined); // the first failure is the one to report
       if (error instanceof WalError) return { error };
       const detail = `the next segment ${path} of ${this.#segmentBytes} bytes cannot be prepared (${describeError(error)})`;
-      const advice = "free some disk space or repair the disk, then start again";
-      return { error: new WalError("WAL_WRITE_FAILED", `${detail}; ${advice}`, {}, { cause: error }) };
+      return { error: new WalError("WAL_WRITE_FAILED", detail, {}, { cause: error }) };
     }
   }
 

@@ -23,7 +23,7 @@ import {
 } from "../../base/limits.js";
 import { mebibytes } from "../../base/units.js";
 import type { Clock } from "../../base/platform/clock.js";
-import { joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
+import { DiskError, joinPath, type Disk, type DiskFile } from "../../base/platform/disk.js";
 import type { Log } from "../../base/platform/log.js";
 import type { Entry, HardState } from "../../base/proto/raft.js";
 import type { WalSnapshot } from "../../base/proto/wal.js";
@@ -573,10 +573,11 @@ export class WalWriter {
 
   #failure(code: WalErrorCode, what: string, cause: unknown): WalError {
     const { name } = this.#tail;
+    const isUnsupported = cause instanceof DiskError && cause.code === "DISK_UNSUPPORTED";
     return new WalError(
       code,
-      `${what} of ${name} at byte ${this.#offset} failed (${describeError(cause)}); unacknowledged writes may be lost: ` +
-        "stop this member, check the disk and start again",
+      `${what} of ${name} at byte ${this.#offset} failed (${describeError(cause)}); unacknowledged writes may be lost` +
+        (isUnsupported ? "" : ": stop this member, check the disk and start again"),
       { segment: name, offset: this.#offset },
       { cause },
     );

@@ -2,9 +2,8 @@
  * Allocates disk space for a file before it is written. Node has no such function, so libc's `posix_fallocate` is called (through koffi,
  * in libuv's thread pool). The allocated blocks are not written and read as zeros, so this causes no disk writes.
  */
-import { getSystemErrorName } from "node:util";
 import { diskErrorOf } from "../disk.js";
-import { cLibrary, hasWideOffsets, type NativeFunction } from "./libc.js";
+import { cLibrary, errorNameOf, hasWideOffsets, type NativeFunction } from "./libc.js";
 
 /** The errors of libc when the operating system or the file system does not support it. */
 const NOT_POSSIBLE: ReadonlySet<string> = new Set(["EOPNOTSUPP", "ENOTSUP", "ENOSYS", "EINVAL", "ENODEV", "EPERM"]);
@@ -37,7 +36,7 @@ export async function allocateDescriptor(fd: number, path: string, size: number)
       });
     });
     if (code === 0) return true;
-    const name = getSystemErrorName(-code);
+    const name = errorNameOf(code);
     if (name === "EINTR") continue;
     if (NOT_POSSIBLE.has(name)) return false;
     throw diskErrorOf(name, "fallocate", path);

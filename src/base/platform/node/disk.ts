@@ -24,7 +24,9 @@ import {
 import { allocateDescriptor } from "./allocate.js";
 import { AppendBlocks, maybeOpenDirect } from "./direct-appends.js";
 import { endOfData } from "./holes.js";
+import { errorNameOf } from "./libc.js";
 import { lockDescriptor, unlockDescriptor } from "./locks.js";
+import { maybeMountOf } from "./mounts.js";
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
   read: constants.O_RDONLY,
@@ -64,7 +66,8 @@ function call<Value>(
 }
 
 function wrap(error: unknown, operation: string, path: string): DiskError {
-  return diskErrorOf((error as NodeJS.ErrnoException).code ?? "EIO", operation, path, error);
+  const { code = "EIO", errno = 0 } = error as NodeJS.ErrnoException;
+  return diskErrorOf(errno < 0 && !code.startsWith("E") ? errorNameOf(-errno) : code, operation, path, error);
 }
 
 function codeOf(error: DiskError): string | undefined {
@@ -110,16 +113,26 @@ export class NodeDisk implements Disk {
   }
 
   async space(path: string): Promise<DiskSpace> {
-    const { bavail, bsize, blocks, files, ffree } = await call<fs.StatsFs>("statfs", path, (done) =>
-      fs.statfs(path, done),
+    // Some file systems report nothing or no totals, because they have no limit.
+    const found = await call<fs.StatsFs | undefined>("statfs", path, (done) =>
+      fs.statfs(path, (error, stats) => (error?.code === "ENOSYS" ? done(null) : done(error, stats))),
     );
-    // Some file systems report no totals, because they have no limit.
+    const { bavail = 0, bsize = 0, blocks = 0, files = 0, ffree = 0 } = found ?? {};
     return { freeBytes: blocks === 0 ? Infinity : bavail * bsize, canCreateFiles: files === 0 || ffree > 0 };
   }
 
   async ownership(path: string): Promise<Ownership> {
     const { uid, gid, mode } = await call<fs.Stats>("stat", path, (done) => fs.stat(path, done));
     return { uid, gid, mode: mode & 0o777 };
+  }
+
+  async isMountPoint(path: string): Promise<boolean> {
+    try {
+      const real = await fs.promises.realpath(path);
+      return maybeMountOf(await fs.promises.readFile("/proc/self/mountinfo", "utf8"), real)?.point === real;
+    } catch {
+      return false; // the path does not exist, or this system has no such table
+    }
   }
 
   async makeFolder(path: string): Promise<boolean> {

@@ -2,6 +2,7 @@
  * Calls system functions that Node does not offer, in the C library that Node itself uses. The calls go through the native part of koffi,
  * which is a package for each platform. It is loaded on first use; koffi's own package would compile where it finds no native part.
  */
+import { constants } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { loadNativePackage } from "./own-files.js";
 
@@ -41,6 +42,14 @@ export function hasWideOffsets(): boolean {
   return process.platform === "linux" && WIDE_OFFSETS.has(process.arch);
 }
 
+/** The name of an error number. Node's own function lacks some, such as `ENOLCK`, and `EDQUOT` in older versions. */
+export function errorNameOf(errno: number): string {
+  const name = getSystemErrorName(-errno);
+  return name.startsWith("E")
+    ? name
+    : (Object.entries(constants.errno).find(([, each]) => each === errno)?.[0] ?? name);
+}
+
 let loaded: CLibrary | undefined;
 
 /** @throws the loader's error when the native part is missing or has another version */
@@ -52,7 +61,7 @@ export function cLibrary(): CLibrary {
   loaded = {
     koffi,
     declare: (signature) => library.func(signature),
-    errorName: () => getSystemErrorName(-koffi.errno()),
+    errorName: () => errorNameOf(koffi.errno()),
   };
   return loaded;
 }

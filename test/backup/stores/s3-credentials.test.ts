@@ -163,6 +163,8 @@ test("a store's certificate is checked, with the authorities of AWS_CA_BUNDLE or
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
   const env = { AWS_ENDPOINT_URL: `https://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0"; // meant for some application
+  t.after(() => delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"]);
   await fails(create((await mockStore(t, () => undefined, { env })).store, "1"), "BACKUP_UNREACHABLE", /AWS_CA_BUNDLE/);
   const trusting = await mockStore(t, () => undefined, {
     env: { ...env, AWS_CA_BUNDLE: authority.trustedAuthority.path },

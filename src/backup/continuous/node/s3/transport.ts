@@ -76,6 +76,7 @@ export class Transport {
       lookup: lookUpForSocket,
       autoSelectFamilyAttemptTimeout: ADDRESS_MS,
       proxyEnv: PROXY_ENV,
+      rejectUnauthorized: true, // whatever NODE_TLS_REJECT_UNAUTHORIZED says
     };
     this.#agents = { http: new http.Agent(options), https: new SecureAgent(options) };
   }

@@ -21,8 +21,5 @@ export const NATIVE_INDEX = "native.json";
 /** The script that a worker thread runs first. */
 export const THREAD_PRELUDE = "thread-prelude.cjs";
 
-/** Where the .deb and the image have those files. A fixed path that only root can write to, wherever the executable is. */
-export const NATIVE_FOLDER = "/usr/lib/walnut";
-
 /** The name of a file's compiled code. */
 export const compiledName = (role: Role, file: string): string => `compiled/${role}/${file}`;

@@ -2,17 +2,21 @@
 import { chmodSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { rolldown } from "rolldown";
+import { NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.js";
 import { NODE_FLAGS, ROLES } from "../../src/cli/start/role.js";
 import { licenses } from "../licenses.js";
 import { type Build, BUNDLE, manifestIn, NODE, nodeOf, packagesOf, PROJECT, RUNTIME, type Target } from "../release.js";
 import { PackagingError, tool } from "../tool.js";
 import { gzip, PROGRAM_MODE, Tree } from "../tree.js";
-import { NATIVE_FOLDER, NATIVE_INDEX, nativePackages, THREAD_PRELUDE } from "./assets.js";
+import { NATIVE_INDEX, nativePackages, THREAD_PRELUDE } from "./assets.js";
 
 /** The text in Node's binary that tells it to look for an application. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 /** Without it V8's compiled code differs from run to run. It does not count as another flag when the code is loaded. */
 const FIXED_SEED = "--random-seed=1";
+
+/** SIGUSR1 would open the debugger before Walnut can ignore it, and an `OPENSSL_CONF` for another OpenSSL would prevent the start. */
+const SEALING_FLAGS = ["--disable-sigusr1", "--openssl-config=/dev/null"];
 
 /** The launcher of the npm package, and the large text of a worker thread, which only programs start. */
 const LEFT_OUT = ["walnut.cjs", "chunk-worker-member.cjs"];
@@ -89,7 +93,8 @@ async function makeApplication(assets: Tree, execArgv: readonly string[]): Promi
     main: "launcher.cjs",
     output: "application.blob",
     disableExperimentalSEAWarning: true,
-    execArgv,
+    execArgv: [...execArgv, ...SEALING_FLAGS],
+    execArgvExtension: "none", // NODE_OPTIONS is meant for applications
     assets: Object.fromEntries(names.map((name) => [name, name])),
   };
   assets.write("settings.json", JSON.stringify(settings));

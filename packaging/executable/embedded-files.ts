@@ -17,10 +17,11 @@ const files: EmbeddedFiles = {
   loadNative(name) {
     const file = (JSON.parse(asset(NATIVE_INDEX).toString()) as Record<string, string>)[name];
     if (file === undefined) throw new Error(`the executable does not contain ${name}`);
-    if (!libraries.has(name)) libraries.set(name, loadLibrary(file, asset(file)));
+    if (!libraries.has(name)) libraries.set(name, loadLibrary(file, asset(file), files.dataDir));
     return libraries.get(name);
   },
   threadPrelude: () => `(() => {\n${asset(THREAD_PRELUDE).toString()}\n})();\n`,
+  dataDir: undefined,
 };
 
 export function provideFiles(): void {

@@ -1,6 +1,6 @@
 /**
  * The first code that the single executable runs. It loads the bundle and its compiled code from the executable itself, and so needs no cache.
- * `NODE_DEBUG=walnut` shows whether V8 accepts that code; V8's flags in `NODE_OPTIONS` make it compile the files again.
+ * `NODE_DEBUG=walnut` shows whether V8 accepts that code.
  */
 import { createRequire } from "node:module";
 import { debuglog } from "node:util";

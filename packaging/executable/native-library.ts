@@ -3,19 +3,22 @@
  * executable alone writes a copy to a private folder, which it removes at once.
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NATIVE_FOLDER } from "./assets.js";
-
-/** Tried after `$TMPDIR` or `/tmp`, which may be read-only or mounted with `noexec`. */
-const OTHER_FOLDERS = ["/var/tmp", "/dev/shm"];
+import { libraryFolders, NATIVE_FOLDER } from "../../src/base/platform/node/library-folders.js";
 
 /** Returns the library's exports. @throws when no folder can hold it */
-export function loadLibrary(file: string, content: Uint8Array): unknown {
+export function loadLibrary(file: string, content: Uint8Array, dataDir: string | undefined): unknown {
   const installed = join(NATIVE_FOLDER, file);
   if (existsSync(installed)) return open(installed);
   const failures: string[] = [];
-  for (const parent of new Set([tmpdir(), ...OTHER_FOLDERS])) {
+  const user = {
+    uid: process.geteuid!(),
+    program: process.execPath,
+    folder: workingFolder(),
+    environment: process.env,
+    dataDir,
+  };
+  for (const parent of libraryFolders(user)) {
     try {
       return openCopy(parent, file, content);
     } catch (error) {
@@ -23,7 +26,15 @@ export function loadLibrary(file: string, content: Uint8Array): unknown {
       failures.push(`${parent}: ${code === "ERR_DLOPEN_FAILED" ? message : code}`);
     }
   }
-  throw new Error(`no temporary folder can hold ${file} (${failures.join("; ")})`);
+  throw new Error(`no folder can hold ${file} (${failures.join("; ")})`);
+}
+
+function workingFolder(): string {
+  try {
+    return process.cwd();
+  } catch {
+    return "/"; // it was deleted
+  }
 }
 
 function openCopy(parent: string, file: string, content: Uint8Array): unknown {

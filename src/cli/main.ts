@@ -27,6 +27,7 @@ import { standsInFor } from "./program-name.js";
 import { hasRawBytes, rawArguments } from "./raw-text.js";
 import { ArgumentError, parseArguments } from "./server/arguments.js";
 import { EXIT_BUG, exitCodeOfFailedStart } from "./server/exit-codes.js";
+import { fitThreadPool } from "./thread-limit.js";
 import { clientVersions, serverVersions } from "./versions.js";
 
 /** Exit codes where the output could not be written: an offline command has failed then, but a client's request was carried out. */
@@ -46,6 +47,7 @@ async function main(args: readonly string[]): Promise<void> {
     runCompletion(rest);
   } else if (isOfflineCommand(first)) {
     rejectRawBytes(args);
+    fitThreadPool();
     const { runOfflineCommand } = await import("./offline/program.js");
     process.exitCode = await runOfflineCommand(arrangeArguments(args));
     exitDespiteLookups();
@@ -54,6 +56,7 @@ async function main(args: readonly string[]): Promise<void> {
   } else if (isClientCommand(args)) {
     // Node warns of every TLS connection to an IP address.
     process.noDeprecation = true;
+    fitThreadPool();
     const { runClientCommand } = await import("./commands/index.js");
     process.exitCode = await runClientCommand(args);
     exitDespiteLookups();

@@ -103,6 +103,34 @@ async function withHiddenChanges(): Promise<void> {
   console.log("ok  a removed drop-in and a shell are not ready");
 }
 
+/** The verdict on a hardened unit must agree with what Walnut then does in it. */
+async function withHardening(): Promise<void> {
+  const noexec = "PrivateTmp=yes\nProtectSystem=strict\nNoExecPaths=/tmp /var/tmp -/dev/shm";
+  const cases: readonly (readonly [lines: string, code?: string])[] = [
+    [
+      `${noexec}\nRestrictAddressFamilies=AF_INET AF_UNIX\nEnvironment=NODE_OPTIONS=--unknown\nSystemCallFilter=@system-service`,
+    ],
+    [`${noexec} /var/lib/etcd`, "no-folder-for-library"],
+    [`NoExecPaths=${INSTALLED[0]}`, "program-out-of-reach"],
+    ["SystemCallFilter=~@aio", "system-call-filter"],
+    ["SystemCallFilter=~@aio capget sched_getparam sched_getscheduler statx sysinfo\nSystemCallErrorNumber=EPERM"],
+    ["LimitNPROC=16", "thread-limit"],
+  ];
+  for (const [lines, code] of cases) {
+    const restart = (program: string): string => {
+      const unit = `[Service]\nType=notify\nUser=etcd\nStateDirectory=etcd\nLimitCORE=0\nExecStart=${program} --data-dir /var/lib/etcd/a`;
+      writeFileSync(`${UNITS}/etcd.service`, `${unit}\n${lines}\n`);
+      return "systemctl daemon-reload; systemctl reset-failed; systemctl restart etcd";
+    };
+    await shell(restart("/usr/local/bin/etcd"));
+    const report = await checkSwitch("", INSTALLED);
+    assertProblems(report, code === undefined ? [] : [code]);
+    assert.equal((await inShell(restart(INSTALLED[0]!))).code === 0, report.verdict !== "critical", lines);
+  }
+  await shell(`systemctl stop etcd; rm -r /var/lib/etcd ${UNITS}/etcd.service`);
+  console.log("ok  Walnut starts in a hardened unit unless the check has a critical finding");
+}
+
 function installAsKubespray(member: number, { authority, certificate, key }: PeerTls): void {
   const [client, peer] = [`https://127.0.0.${member}:2379`, `https://127.0.0.${member}:2380`];
   const tls = [`TRUSTED_CA_FILE=${authority}`, `CERT_FILE=${certificate}`, `KEY_FILE=${key}`, "CLIENT_CERT_AUTH=True"];
@@ -159,6 +187,7 @@ async function main(executable: string, servers: TestServers): Promise<void> {
       await shell(`systemctl stop 'etcd*'; systemctl reset-failed; rm -r /var/lib/etcd* ${UNITS}/etcd*`);
     }
   }
+  await withHardening();
   await withHiddenChanges();
 }
 

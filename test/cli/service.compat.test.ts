@@ -7,7 +7,7 @@ import { etcd, type ServerBinary, skipReason, walnut } from "../support/binaries
 import { type MemberConfig, TestServers } from "../support/servers.js";
 import { ServiceManager } from "../support/service-manager.js";
 import { run } from "../support/tools.js";
-import { WITHOUT_OFD_LOCKS } from "../support/without-ofd-locks.js";
+import { WITHOUT_OFD_LOCKS } from "../support/seccomp.js";
 
 const skip = skipReason();
 

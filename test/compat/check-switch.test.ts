@@ -59,6 +59,11 @@ for (const [name, binary] of Object.entries({ "3.4": older, "3.5.16": () => etcd
   });
 }
 
+test("NODE_OPTIONS of etcd keeps the npm command from being ready, although the shell has none", options, async (t) => {
+  const [{ pid }] = await startOne(t, reference(), { env: { NODE_OPTIONS: "--require ./tracing.js" } });
+  assertProblems(await checkSwitch(`--pid=${pid}`), ["node-options"]);
+});
+
 test("the printed commands switch a process and go back", options, async (t) => {
   const [{ pid, address }, { folder }] = await startOne(t, reference());
   const report = await checkSwitch(`--pid=${pid}`);

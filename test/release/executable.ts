@@ -5,7 +5,7 @@ import test from "node:test";
 import { PACKAGES } from "../../packaging/release.js";
 import { OFFLINE_GROUPS, OFFLINE_SINGLE } from "../../src/cli/commands/command-names.js";
 import { reference } from "../support/binaries.js";
-import { host, Root, type Start } from "./root.js";
+import { host, type Program, Root, type Start } from "./root.js";
 
 const WALNUT = "/alone/walnut";
 const AS_USER: Start = { user: [1234, 1234], cwd: "/data" };
@@ -88,6 +88,12 @@ test("the executable on a machine without Node", async (t) => {
   const root = bareMachine();
   const walnut = async (command: string): Promise<string> => root.run([WALNUT, ...command.split(" ")], AS_USER);
   const etcdctl = (...args: string[]): string => host(reference().etcdctl, "--command-timeout=60s", ...args);
+  /** The flags of a member whose second thread soon logs a rehearsal. */
+  const backingUp = (name: string): string[] => {
+    mkdirSync(root.path(`/data/${name}`));
+    chmodSync(root.path(`/data/${name}`), 0o777);
+    return [`--data-dir=${name}.etcd`, `--backup-url=file:///data/${name}`, "--backup-rehearsal-interval=1s"];
+  };
   const debugging = { ...AS_USER, env: { NODE_DEBUG: "walnut" } };
   const server = root.start([WALNUT], debugging);
   t.after(async () => server.stop("SIGKILL"));
@@ -176,17 +182,66 @@ test("the executable on a machine without Node", async (t) => {
   });
 
   await t.test("a member's thread uploads a backup and rehearses its restore; archive hand-over", async () => {
-    mkdirSync(root.path("/data/bucket"));
-    chmodSync(root.path("/data/bucket"), 0o777);
-    const flags = ["--data-dir=backed-up.etcd", "--backup-url=file:///data/bucket", "--backup-rehearsal-interval=1s"];
-    const member = root.start([WALNUT, ...flags], AS_USER);
+    const member = root.start([WALNUT, ...backingUp("bucket")], AS_USER);
     await member.prints('"outcome":"restored"');
     await member.stop();
     assert.match(await walnut("archive hand-over file:///data/bucket --cluster-id=c1"), /^Timeline 1 .* has ended/);
   });
 
-  await t.test("where /tmp forbids programs, the error says what to do, and TMPDIR helps", async () => {
+  await t.test("the variables of a Node application have no effect, and nothing opens a debugger", async () => {
+    root.write("/data/openssl.cnf", "not for this OpenSSL");
+    const NODE_OPTIONS = "--inspect --require ./tracing.js --of-another-node";
+    const env = { NODE_OPTIONS, OPENSSL_CONF: "/data/openssl.cnf" };
+    const member = root.start([WALNUT, ...backingUp("variables")], { ...AS_USER, env });
+    await member.prints('"outcome":"restored"');
+    // This thread would open it, also before Walnut has a listener for the signal.
+    const threads = readdirSync(`/proc/${member.pid}/task`).map((id) =>
+      readFileSync(`/proc/${member.pid}/task/${id}/comm`, "utf8"),
+    );
+    assert.ok(threads.includes("MainThread\n") && !threads.includes("SignalInspector\n"), threads.join(""));
+    process.kill(member.pid, "SIGUSR1");
+    const child = await root.run([WALNUT, "lock", "a", "--", "/bin/sh", "-c", 'echo "$NODE_OPTIONS"'], {
+      ...AS_USER,
+      env,
+    });
+    assert.equal(child, `${NODE_OPTIONS}\n`, "a program that Walnut starts still gets them");
+    assert.equal((await member.stop()).signal, "SIGTERM");
+    assert.doesNotMatch(member.stderr, /Debugger/);
+  });
+
+  await t.test("under a small limit of threads it serves, or names the limit", async () => {
+    root.addProgram("/usr/bin/prlimit");
+    const under = (limit: number, ...args: string[]): Program =>
+      root.start(["prlimit", `--nproc=${limit}`, WALNUT, ...args], AS_USER);
+    const member = under(8, ...backingUp("threads"));
+    await member.prints('"outcome":"restored"');
+    await member.stop();
+    assert.match(member.stderr, /"limit":"LimitNPROC=8 .*raise the limit to 20/);
+    assert.equal((await under(7, "db", "check", "threads.etcd").ended).code, 0);
+    for (const args of [[], ["db", "check", "threads.etcd"]]) {
+      const refused = under(6, ...args);
+      assert.equal((await refused.ended).code, 1);
+      assert.match(refused.stderr, /THREAD_LIMIT: .*LimitNPROC=6/);
+    }
+  });
+
+  await t.test("where /tmp forbids programs, native code is loaded through the data directory", async () => {
     host("mount", "-t", "tmpfs", "-o", "noexec", "tmpfs", root.path("/tmp"));
+    const member = root.start([WALNUT, ...backingUp("noexec"), "--data-dir=/data/new/noexec.etcd"], {
+      ...AS_USER,
+      cwd: "/",
+    });
+    await member.prints('"outcome":"restored"');
+    await member.stop();
+    assert.deepEqual(
+      readdirSync(root.path("/data")).filter((name) => name.startsWith("walnut-")),
+      [],
+    );
+    assert.match(await walnut("db check restored.etcd"), /: consistent$/m);
+  });
+
+  await t.test("a folder in which others could replace the library is used only as TMPDIR", async () => {
+    chmodSync(root.path("/data"), 0o777);
     const refused = root.start([WALNUT], AS_USER);
     assert.equal((await refused.ended).code, 1);
     assert.match(refused.stderr, /set TMPDIR to a folder/);

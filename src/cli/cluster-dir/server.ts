@@ -1,6 +1,5 @@
 /** `--cluster-dir` for a server: its settings lie below those of the variables and the command line. */
 import { statSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
 import type { Member } from "../../server/member/index.js";
 import type { GivenFlags, Warning } from "../server/arguments.js";
@@ -10,6 +9,7 @@ import type { FlagName } from "../server/flags.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { ClusterDirError, FILES } from "./layout.js";
 import { impliedFlags } from "./member-flags.js";
+import { ownAddresses } from "./own-addresses.js";
 
 interface Settings {
   readonly given: GivenFlags;
@@ -41,8 +41,7 @@ export function readConfiguration(folder: ClusterDir): Settings {
 export function withClusterDir(overrides: GivenFlags): Settings {
   const folder = new ClusterDir(overrides.get("cluster-dir")!);
   const file = readConfiguration(folder);
-  const addresses = Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
-  const place = { folder: folder.path, members: folder.members(), addresses };
+  const place = { folder: folder.path, members: folder.members(), addresses: ownAddresses() };
   const own = new Map([...impliedFlags(place, new Map([...file.given, ...overrides])), ...file.given]);
   const overridden = [...overrides.keys()].filter(
     (name) => REPLACE_FILES.includes(name) || (own.has(name) && own.get(name) !== overrides.get(name)),

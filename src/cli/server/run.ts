@@ -5,12 +5,14 @@ import type { MemberServer } from "../../host/index.js";
 import { SERVERS, type SwitchWarning } from "../../base/versions/index.js";
 import type { Log } from "../../base/platform/log.js";
 import { type LineFormat, nodeLog } from "../../base/platform/node/log.js";
+import { offerDataDir } from "../../base/platform/node/own-files.js";
 import { layoutOf } from "../../storage/data-directory/layout.js";
 import { IS_FIRST_PROCESS, STOP_SIGNALS } from "../first-process.js";
 import { ignoreStraySignals } from "../ignored-signals.js";
 import { ignoreOutputFailures } from "../output.js";
 import { standsInFor } from "../program-name.js";
 import { rawEnvironment } from "../raw-text.js";
+import { fitThreadPool } from "../thread-limit.js";
 import { BootProgressBar } from "./boot-progress-bar.js";
 import { ArgumentError, type CommandLine } from "./arguments.js";
 import { withDiscoveredCluster } from "./discovery/discovered-cluster.js";
@@ -57,10 +59,12 @@ async function endAfterRemoval(starting: Promise<MemberServer>, reporter: Report
 }
 
 async function startServer(commandLine: CommandLine, reporter: Reporter): Promise<void> {
+  const smallPool = fitThreadPool();
   const environment = rawEnvironment();
   const { given, warnings } = await gatherFlags(commandLine.given, environment);
   const meant = settingsOf(given);
   const memoryLimit = memoryLimitOf(given);
+  offerDataDir(meant.member.dataDir);
   const initialRootPassword = await readInitialRootPassword(given);
   const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);
   const settings = { ...meant, member: { ...meant.member, ...directories } };
@@ -76,6 +80,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const serviceStart = new ServiceStart(log);
   serviceStart.keepExtending();
   for (const { message, fields } of [...warnings, ...misnamed]) log.warn(message, fields);
+  if (smallPool !== undefined) log.warn("the limit of threads is low, so slow work may delay other work", smallPool);
   const { emulate } = settings.member;
   log.info("starting an etcd server", {
     // Without the setting the cluster decides, and the member logs its version when it has read the data directory.

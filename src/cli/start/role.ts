@@ -24,7 +24,7 @@ const HEAP_GROWTH = "--heap-growing-percent=200";
  * Node's default of 4 is too few for a disk that hangs: a commit of `db` alone makes 4 writes at a time, and the log, which may be on another disk,
  * name lookups and password hashes would wait behind them. Node reads the variable when the pool is first used.
  */
-const POOL_THREADS = "12";
+export const POOL_THREADS = 12;
 
 /** Node's modules that every server loads. After a change of V8's flags, Node would compile them instead of using its cache: 30 ms. */
 const SERVER_BUILTINS = [
@@ -52,5 +52,5 @@ export function setFlagsOf(role: Role): void {
   const hasTls = process.argv.some((argument) => argument.includes("https://"));
   for (const name of [...SERVER_BUILTINS, ...(hasTls ? TLS_BUILTINS : [])]) load(`node:${name}`);
   setFlagsFromString(HEAP_GROWTH);
-  process.env["UV_THREADPOOL_SIZE"] ??= POOL_THREADS;
+  process.env["UV_THREADPOOL_SIZE"] ??= String(POOL_THREADS);
 }

@@ -9,6 +9,9 @@ import { type ClusterReport, reportOf } from "../../tools/cluster-doctor/judge-c
 import type { Warning } from "../server/arguments.js";
 import { isOfIgnoredSetting } from "../server/ignored-settings.js";
 import { hasRoom, LIMIT_BYTES_MIN, suggestedLimit } from "../server/memory/sizes.js";
+import { POOL_THREADS } from "../start/role.js";
+import { poolThreads, threadAdvice } from "../thread-limit.js";
+import type { Conditions } from "./conditions.js";
 import type { EtcdProcess } from "./etcd-process.js";
 import type { AcceptedSettings } from "./read-settings.js";
 import type { Comparison, Rehearsal } from "./rehearsal.js";
@@ -29,9 +32,9 @@ export interface MemberReading {
 export interface SwitchFacts {
   readonly etcd: EtcdProcess;
   readonly service: Service;
-  /** The words that start Walnut, and those of them that etcd's user cannot run. */
+  /** The words that start Walnut. */
   readonly program: readonly string[];
-  readonly outOfReach: readonly string[];
+  readonly conditions: Conditions;
   /** Unknown, with the error of the start, if the settings are rejected. */
   readonly member: MemberReading | Unknown;
 }
@@ -91,17 +94,61 @@ function settingProblem({ message, fields }: Warning): Problem {
   return problem(isHarmless ? "note" : "warning", "setting-ignored", `Walnut ignores the setting ${name}: ${reason}.`);
 }
 
-function checkService({ etcd, service, outOfReach, member }: SwitchFacts): Outcome {
-  if (service.kind === "static-pod") return { seen: `the static pod of ${service.manifest}` };
-  if (service.kind === "container") return { seen: "a container", gaps: ["it is not known what starts the container"] };
+function threadProblems({ threads }: Conditions): Problem[] {
+  const pool = poolThreads(POOL_THREADS, threads?.room ?? Infinity);
+  if (threads === undefined || pool === POOL_THREADS) return [];
+  const effect =
+    pool === 0
+      ? "Walnut would not start"
+      : `Walnut would have only ${pool} of its ${POOL_THREADS} threads for files, so slow work may delay other work`;
+  const advice = `Before you switch, ${threadAdvice(threads, POOL_THREADS)}`;
+  return [
+    problem(
+      pool === 0 ? "critical" : "warning",
+      "thread-limit",
+      `etcd runs under ${threads.setting}. ${effect}.`,
+      advice,
+    ),
+  ];
+}
+
+/** What keeps this program from starting in the place of etcd. An image brings its own. */
+function programProblems({ outOfReach, uselessFolders, nodeOptions }: Conditions): Problem[] {
   const findings = outOfReach.map((path) =>
     problem(
       "critical",
       "program-out-of-reach",
       `The user or the unit of etcd cannot run ${path}.`,
-      "Install Walnut's executable in /usr/local/bin, and check again with that one",
+      "Install Walnut's executable in /usr/local/bin, and check again with that one. If the unit has ExecPaths, add the path there",
     ),
   );
+  if (uselessFolders !== undefined) {
+    const summary = `The executable needs a folder for its native library, but for etcd each of these is mounted with noexec or not writable: ${uselessFolders.join(", ")}.`;
+    const advice =
+      "Set TMPDIR for etcd to a writable folder without noexec, restart etcd, and check again. The Debian package needs no such folder";
+    findings.push(problem("critical", "no-folder-for-library", summary, advice));
+  }
+  if (nodeOptions !== "") {
+    const summary =
+      "etcd's environment has NODE_OPTIONS. Node obeys it before Walnut runs, so it may prevent the start or open a debugger.";
+    findings.push(
+      problem(
+        "critical",
+        "node-options",
+        summary,
+        "Remove the variable and restart etcd, or use Walnut's executable, which ignores it",
+      ),
+    );
+  }
+  return findings;
+}
+
+function checkService({ etcd, service, conditions, member }: SwitchFacts): Outcome {
+  const findings = threadProblems(conditions);
+  if (service.kind === "static-pod") return { seen: `the static pod of ${service.manifest}`, findings };
+  if (service.kind === "container")
+    return { seen: "a container", findings, gaps: ["it is not known what starts the container"] };
+  findings.push(...programProblems(conditions));
   if (service.kind !== "systemd") return { seen: "a process without a unit of its own", findings };
   const { name, environment } = service;
   if (service.deniesWriteExecute) {
@@ -114,6 +161,11 @@ function checkService({ etcd, service, outOfReach, member }: SwitchFacts): Outco
         "Set MemoryDenyWriteExecute=no. The commands for the switch do that",
       ),
     );
+  }
+  if (service.fatalCalls.length > 0) {
+    const summary = `The SystemCallFilter of ${name} would kill Walnut for these calls: ${service.fatalCalls.join(", ")}.`;
+    const advice = "Set SystemCallErrorNumber=EPERM, so that they only fail. Then restart etcd, and check again";
+    findings.push(problem("critical", "system-call-filter", summary, advice));
   }
   const changed = Object.keys({ ...etcd.environment, ...environment }).filter(
     (each) => etcd.environment[each] !== environment[each],

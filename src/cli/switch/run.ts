@@ -21,6 +21,7 @@ import { readTls } from "../commands/tls-files.js";
 import { withClientErrors } from "../offline/client-flags.js";
 import { type NodePlatform, offlinePlatform } from "../offline/offline-command.js";
 import type { ServerSettings } from "../server/settings.js";
+import { conditionsOf } from "./conditions.js";
 import { fail, findEtcd, openFiles } from "./etcd-process.js";
 import type { SwitchFlags } from "./flags.js";
 import { judgeSwitch, type MemberReading, type SwitchFacts } from "./judge-switch.js";
@@ -28,7 +29,7 @@ import { planSwitch } from "./plan.js";
 import { type AcceptedSettings, readSettings } from "./read-settings.js";
 import { maybeMemberId, rehearse } from "./rehearsal.js";
 import { switchReport, switchText } from "./report.js";
-import { canRun, serviceOf, walnutProgram } from "./service.js";
+import { serviceOf, walnutProgram } from "./service.js";
 
 /** etcd reads its whole database for a hash. */
 const HASH_TIMEOUT_MS = 600_000;
@@ -63,9 +64,10 @@ async function readFacts(context: CommandContext, flags: SwitchFlags): Promise<S
     return { unknown: describeError(error) };
   });
   const program = walnutProgram();
-  const outOfReach = program.filter((path) => !canRun(etcd, path));
+  const dataDir = isKnown<AcceptedSettings>(settings) ? settings.layout.dataDir : undefined;
+  const conditions = conditionsOf({ ...etcd, environment }, program, dataDir);
   const member = isKnown<AcceptedSettings>(settings) ? await readMember(platform, settings, context, flags) : settings;
-  return { etcd, service, program, outOfReach, member };
+  return { etcd, service, program, conditions, member };
 }
 
 async function readMember(

@@ -1,10 +1,10 @@
 /** Finds out what starts etcd, since the switch is made there. */
 import { spawnSync } from "node:child_process";
 import { existsSync, realpathSync, statSync } from "node:fs";
-import { basename, dirname } from "node:path";
+import { basename } from "node:path";
 import { maybeRead } from "../server/memory/limit.js";
 import { assignmentsIn, type EtcdProcess, maybeFileId, maybeUnitOf } from "./etcd-process.js";
-import { givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
+import { fatalCalls, givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
 
 /** A unit of systemd. */
 export interface Unit {
@@ -13,6 +13,8 @@ export interface Unit {
   /** Its `ExecStart` before and after the path of etcd; undefined if a script starts etcd. */
   readonly startLine: readonly [before: string, after: string] | undefined;
   readonly deniesWriteExecute: boolean;
+  /** The system calls of Node for which its `SystemCallFilter` would kill the process. */
+  readonly fatalCalls: readonly string[];
   /** What was edited after etcd was started, so that a restart may run another command than the one that was checked. */
   readonly edits: readonly string[];
   /** Whether all flags and variables of the next start are known: no shell or script is in between, and each file was read. */
@@ -52,19 +54,6 @@ export function walnutProgram(): string[] {
   const script = process.argv[1] ?? "";
   const isExecutable = process.getBuiltinModule?.("node:sea").isSea() ?? false;
   return isExecutable ? [process.execPath] : [process.execPath, realpathSync(script)];
-}
-
-/** Whether etcd's user could run a program, and sees it: a unit may hide `/home` and `/tmp`. */
-export function canRun({ pid, uid }: EtcdProcess, program: string): boolean {
-  if (maybeFileId(`/proc/${pid}/root${program}`) !== maybeFileId(program)) return false;
-  if (uid === 0) return true;
-  const groups = (maybeRead(`/proc/${pid}/status`)?.match(/^(Gid|Groups):.*/gm) ?? []).join(" ").split(/\s+/);
-  for (let path = program; path !== "/"; path = dirname(path)) {
-    const file = statSync(path);
-    const executeBit = file.uid === uid ? 0o100 : groups.includes(String(file.gid)) ? 0o010 : 0o001;
-    if ((file.mode & executeBit) === 0) return false;
-  }
-  return true;
 }
 
 function maybeUnit(etcd: EtcdProcess): Unit | undefined {
@@ -111,6 +100,7 @@ function maybeUnit(etcd: EtcdProcess): Unit | undefined {
     name,
     startLine,
     deniesWriteExecute,
+    fatalCalls: fatalCalls(properties["SystemCallFilter"] ?? "", properties["SystemCallErrorNumber"] ?? ""),
     edits,
     isDirect,
     dropIn: `${folder}/${lastDropIn(dropIns)}`,

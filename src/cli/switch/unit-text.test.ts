@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
+import { fatalCalls, givesArguments, lastDropIn, nextEnvironment, splitStartLine } from "./unit-text.js";
 
 const replaced = (text: string): string | undefined =>
   splitStartLine(text, (path) => ["/bin/etcd", "etcd"].includes(path))?.join("W");
@@ -38,4 +38,14 @@ test("Walnut's drop-in is read last, and replaces none", () => {
   assert.equal(lastDropIn(["/x/override.conf"]), "walnut.conf");
   assert.equal(lastDropIn(["/a/zz.conf", "/x/override.conf"]), "zz_walnut.conf");
   assert.equal(lastDropIn(["/x/walnut.conf"]), "walnut_walnut.conf");
+});
+
+test("a filter is fatal only for the calls of Node that it answers by killing", () => {
+  const kills = "2147483646";
+  assert.deepEqual(fatalCalls("~", kills), []);
+  assert.deepEqual(fatalCalls("~io_setup io_uring_setup statx:EPERM", kills), ["io_uring_setup"]);
+  assert.deepEqual(fatalCalls("~io_uring_setup statx:kill", "1"), ["statx"]);
+  assert.ok(fatalCalls("read write statx", kills).includes("io_uring_setup"));
+  assert.ok(!fatalCalls("read write statx", kills).includes("statx"));
+  assert.deepEqual(fatalCalls("read write", "1"), []);
 });

@@ -44,6 +44,31 @@ export function givesArguments(command: string, variables: Variables, args: read
   return wordsOf(next).slice(1).join(" ") === wordsOf(args.join(" ")).join(" ");
 }
 
+/** System calls that Node makes and etcd does not. Node goes on if they fail. */
+const CALLS_OF_NODE = [
+  "capget",
+  "io_uring_enter",
+  "io_uring_setup",
+  "sched_getparam",
+  "sched_getscheduler",
+  "statx",
+  "sysinfo",
+];
+/** Linux's highest error number. systemd shows 0 or a higher one if the process is killed instead. */
+const ERROR_NUMBER_MAX = 4095;
+
+/** Those of Node's calls for which a unit kills the process, by its properties `SystemCallFilter` and `SystemCallErrorNumber`. */
+export function fatalCalls(filter: string, errorNumber: string): string[] {
+  const listed: readonly string[] = filter.replace(/^~/, "").match(/\S+/g) ?? [];
+  const kills = !(Number(errorNumber) > 0 && Number(errorNumber) <= ERROR_NUMBER_MAX);
+  if (listed.length === 0) return [];
+  return CALLS_OF_NODE.filter((call) =>
+    filter.startsWith("~")
+      ? listed.includes(`${call}:kill`) || (kills && listed.includes(call))
+      : kills && !listed.includes(call),
+  );
+}
+
 /** A name for Walnut's drop-in that systemd reads after those at these paths. */
 export function lastDropIn(paths: readonly string[]): string {
   const last =

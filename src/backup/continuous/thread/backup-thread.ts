@@ -2,7 +2,7 @@
 import { Worker } from "node:worker_threads";
 import { describeFailure } from "../../../base/errors.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
-import { withOwnFiles } from "../../../base/platform/node/own-files.js";
+import { isSingleExecutable, withOwnFiles } from "../../../base/platform/node/own-files.js";
 import { BackupError } from "../../service/errors.js";
 import type { BackupSource, BackupState } from "../../service/index.js";
 import type { BackupCalls, MemberCalls } from "./calls.js";
@@ -39,6 +39,7 @@ export class BackupThread {
       eval: true,
       name: "walnut-backup",
       execArgv: [], // a program's loaders and `--input-type` are not for this code
+      ...(isSingleExecutable() ? { env: { ...process.env, NODE_OPTIONS: "" } } : {}), // a thread would read it again
       resourceLimits: HEAP_LIMITS,
     });
     this.link = new Link(this.#worker, this.#memberCalls());

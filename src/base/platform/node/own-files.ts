@@ -11,6 +11,8 @@ export interface EmbeddedFiles {
   loadNative(packageName: string): unknown;
   /** A script that provides them to a worker thread. */
   threadPrelude(): string;
+  /** A further place for native code. */
+  dataDir: string | undefined;
 }
 
 /** The property of the global object that holds them: the launcher is no part of the bundle, so the two share no module. */
@@ -33,7 +35,16 @@ export function loadNativePackage(name: string): unknown {
   return embedded()?.loadNative(name) ?? createRequire(import.meta.url)(name);
 }
 
+/** Lets the single executable load native code through a server's data directory, where no temporary folder allows that. */
+export function offerDataDir(dataDir: string): void {
+  const files = embedded();
+  if (files !== undefined) files.dataDir = dataDir;
+}
+
 /** The code of a worker thread, with what it needs to find these files. */
 export function withOwnFiles(threadCode: string): string {
-  return (embedded()?.threadPrelude() ?? "") + threadCode;
+  const files = embedded();
+  if (files === undefined) return threadCode;
+  const own = `globalThis[Symbol.for(${JSON.stringify(EMBEDDED_FILES.description)})]`;
+  return `${files.threadPrelude()}${own}.dataDir = ${JSON.stringify(files.dataDir)};\n${threadCode}`;
 }

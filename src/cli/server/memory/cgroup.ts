@@ -3,6 +3,7 @@
  * misses the limit of a parent, such as a slice of systemd.
  */
 import { posix } from "node:path";
+import { parseMount } from "../../../base/platform/node/mounts.js";
 
 /** Returns the text of a file; undefined if it cannot be read. */
 export type ReadText = (path: string) => string | undefined;
@@ -31,21 +32,30 @@ export function groupLimit(read: ReadText, machineBytes: number): GroupLimit | u
 }
 
 function limitFiles(groups: string, mounts: string): string[] {
+  const names = maybeGroupV1(groups, "memory") === undefined ? FILES_V2 : FILES_V1;
+  return groupFolders(groups, mounts, "memory").flatMap((folder) => names.map((name) => posix.join(folder, name)));
+}
+
+/** The folders of a process's group and of its parents, for one controller. @param groups the text of `/proc/PID/cgroup` */
+export function groupFolders(groups: string, mounts: string, controller: "memory" | "pids"): string[] {
   // On a machine with both versions, a controller that version 1 has is missing in version 2.
-  const groupV1 = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(.*)$/m.exec(groups)?.[1];
+  const groupV1 = maybeGroupV1(groups, controller);
   const group = groupV1 ?? /^0::(.*)$/m.exec(groups)?.[1];
   if (group === undefined) return [];
-  const [kind, names] = groupV1 === undefined ? [/ - cgroup2 /, FILES_V2] : [/ - cgroup \S* \S*\bmemory\b/, FILES_V1];
+  const kind = groupV1 === undefined ? / - cgroup2 / : new RegExp(` - cgroup \\S* \\S*\\b${controller}\\b`);
   return mounts
     .split("\n")
     .filter((line) => kind.test(line))
-    .flatMap((line) => foldersOf(group, line))
-    .flatMap((folder) => names.map((name) => posix.join(folder, name)));
+    .flatMap((line) => foldersOf(group, line));
+}
+
+function maybeGroupV1(groups: string, controller: string): string | undefined {
+  return new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(.*)$`, "m").exec(groups)?.[1];
 }
 
 /** The folders of a group and of its parents in one mount, which may show only a part of the tree. */
 function foldersOf(group: string, mount: string): string[] {
-  const [, , , root = "", mountPoint = ""] = mount.split(" ").map(unescaped);
+  const { root, point: mountPoint } = parseMount(mount);
   const [rootNames, groupNames] = [namesOf(root), namesOf(group)];
   const below = groupNames.slice(rootNames.length);
   if (rootNames.some((name, at) => name !== groupNames[at]) || below.includes("..")) return [];
@@ -55,8 +65,3 @@ function foldersOf(group: string, mount: string): string[] {
 }
 
 const namesOf = (path: string): string[] => path.split("/").filter((name) => name !== "");
-
-/** The table of mounts has spaces and backslashes as octal numbers. */
-function unescaped(field: string): string {
-  return field.replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8)));
-}

@@ -34,6 +34,28 @@ export function offer(
   return { ...askFor(cause, [situation, ...choices.map(sentenceOf)].join(". ")), choices };
 }
 
+/** A choice between two histories. `lostWrites`: the clients' writes since the fork in the history that it gives up; undefined if unknown. */
+export interface WeighedChoice {
+  readonly kind: OrderKind;
+  readonly effect: string | undefined;
+  readonly lostWrites: number | undefined;
+}
+
+/** The effects for `offer`, each with its loss, and the one that loses fewer writes first. The given order stays if the counts do not tell. */
+export function byLoss(choices: readonly WeighedChoice[]): Partial<Record<OrderKind, string | undefined>> {
+  const isKnown = choices.every(({ lostWrites }) => lostWrites !== undefined);
+  const ordered = isKnown ? choices.toSorted((a, b) => a.lostWrites! - b.lostWrites!) : choices;
+  return Object.fromEntries(
+    ordered.map(({ kind, effect, lostWrites }) => [
+      kind,
+      effect && (lostWrites === undefined ? effect : `${effect}. This choice loses ${writesText(lostWrites)}`),
+    ]),
+  );
+}
+
+const writesText = (count: number): string =>
+  count === 0 ? "no client write" : `${count} client write${count === 1 ? "" : "s"}`;
+
 const sentenceOf = ({ command, effect }: Choice): string => `\`${command}\` ${effect}`;
 
 /** The reason of a wait without its choices. */

@@ -4,7 +4,7 @@ import { SimDisk } from "../../../sim/index.js";
 import { machineOf } from "../../server/member/testing/fixture.js";
 import { Journal } from "../journal.js";
 import { historyOf } from "../testing/answers.js";
-import { offer } from "./choices.js";
+import { byLoss, offer } from "./choices.js";
 import { giveOrder } from "./order-files.js";
 import { Orders } from "./orders.js";
 
@@ -41,3 +41,22 @@ for (const [title, { index = 10, cause, ms = 0, backupMs }, isTaken] of CASES) {
     );
   });
 }
+
+test("the choice that loses fewer writes comes first, and each names its loss", () => {
+  const effects = (own: number | undefined, other: number | undefined): string[] =>
+    Object.values(
+      byLoss([
+        { kind: "set-aside", effect: "gives up", lostWrites: own },
+        { kind: "continue", effect: "goes on", lostWrites: other },
+      ]),
+    ) as string[];
+  assert.deepEqual(effects(20, 1), [
+    "goes on. This choice loses 1 client write",
+    "gives up. This choice loses 20 client writes",
+  ]);
+  assert.deepEqual(effects(0, 0), [
+    "gives up. This choice loses no client write",
+    "goes on. This choice loses no client write",
+  ]);
+  assert.deepEqual(effects(undefined, undefined), ["gives up", "goes on"]);
+});

@@ -1,5 +1,6 @@
 /** A member's side of its continuous backup (docs/operate/backup.md). `backup/continuous` does the work. */
 export type * from "./contract.js";
+export { isClientWrite } from "./client-writes.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
 export { isContained, relate, type History, type Relation } from "./histories.js";
 export { sourceOfMember } from "./member-source.js";

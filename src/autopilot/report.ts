@@ -103,6 +103,14 @@ export interface MemberHistory extends History {
   readonly revision: number;
 }
 
+/** The backup's settings on one member. It has no secret. */
+export interface BackupReport {
+  /** Empty without a backup. */
+  readonly url: string;
+  /** `BackupService.keyIds`. */
+  readonly keyIds: readonly string[];
+}
+
 export interface Report {
   /** Random, and new at each start. An empty member joins with it as its ID. */
   readonly process: bigint;
@@ -117,6 +125,8 @@ export interface Report {
   readonly history?: MemberHistory | undefined;
   /** The peer URLs that its list has ever had, of the present members. */
   readonly listedUrls?: readonly string[] | undefined;
+  /** Set by a member without data, unless it is of an earlier release. */
+  readonly backup?: BackupReport | undefined;
 }
 
 export function encode(message: Question | Report): string {
@@ -193,6 +203,7 @@ const report = object<Report>({
     }),
   ),
   listedUrls: optional(list(text)),
+  backup: optional(object<BackupReport>({ url: text, keyIds: list(text) })),
   repair: optional(
     object<RepairReport>({
       files: optional(text),

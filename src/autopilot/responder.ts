@@ -13,6 +13,7 @@ import {
   type SpaceReport,
   type Standing,
 } from "./report.js";
+import { backupReportOf } from "./restore/agreement.js";
 import { runningOf, type Answer } from "./survey.js";
 
 export class Responder {
@@ -86,6 +87,7 @@ export class Responder {
       list: lists.list.text,
       standing,
       ...this.files?.(),
+      backup: state.kind === "empty" ? backupReportOf(this.#context.backup) : undefined,
       repair: await this.repair?.(question, readAttachment),
     });
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { BackupReport } from "../report.js";
 import { timingOf } from "../settings.js";
 import type { Answer } from "../survey.js";
 import {
@@ -36,6 +37,12 @@ const neverServed = [1, 2, 3].map((n) => memberOf(n, { clientUrls: [] }));
 const withLearner = [memberOf(1), memberOf(2), memberOf(3, { id: 103n, isLearner: true })];
 const otherList = { list: listOf(1, 2, 3, 4, 5).text };
 
+const withKeys = (...keyIds: string[]): BackupReport => ({ url: "s3://bucket/new", keyIds });
+const [NEW, OLD, NONE] = [withKeys("a"), { url: "s3://bucket/old", keyIds: ["a"] }, { url: "", keyIds: [] }];
+const RESTORE = { backup: { kind: "restore" } } as const;
+const told = (backups: (BackupReport | undefined)[]): Answer[] =>
+  backups.map((backup, i) => empty(i + 1, 0n, { backup }));
+
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ArrivalFacts>][] = [
   [
     "its files are one level down",
@@ -63,6 +70,16 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["all are empty, and a cluster asks for it", [empty(1), empty(2), empty(3)], "wait expected", { isExpected: true }],
   ["all are empty, and the backup is unknown", [empty(1), empty(2), empty(3)], "look", { backup: undefined }],
   ["all are empty, with a backup", [empty(1), empty(2), empty(3)], "restore", { backup: { kind: "restore" } }],
+  ["one has a former backup URL", told([OLD, NEW, NEW]), "wait backups-differ!", RESTORE],
+  ["one has no backup URL", told([NEW, NONE, NEW]), "wait backups-differ!", RESTORE],
+  ["nothing is at its own backup URL, and the others have another", told([NEW, NEW, OLD]), "wait backups-differ!"],
+  ["none has a backup URL", told([NONE, NONE, NONE]), "agree"],
+  ["one has another key", told([NEW, withKeys("b"), NEW]), "wait backups-differ!", RESTORE],
+  ["one does not encrypt", told([NEW, withKeys(), NEW]), "wait backups-differ!", RESTORE],
+  ["a key is being added", told([NEW, withKeys("a", "b"), NEW]), "restore", RESTORE],
+  ["a key is being removed", told([withKeys("b"), withKeys("a", "b"), withKeys("b")]), "restore", RESTORE],
+  ["an earlier release tells no backup URL", told([NEW, undefined, NEW]), "restore", RESTORE],
+  ["two differ beside an earlier release", told([OLD, undefined, NEW]), "wait backups-differ!", RESTORE],
   ["one is silent, with a backup", [empty(1), silent(2), empty(3)], "wait no-answer", { backup: { kind: "restore" } }],
   ["one is silent", [empty(1), silent(2), empty(3)], "wait no-answer"],
   ["one has files", [empty(1), starting(2), empty(3)], "wait no-answer"],
@@ -124,4 +141,11 @@ test("a cluster is founded when all agree on the same one, also late; a restarte
   assert.ok(again.kind === "agree");
   assert.notEqual(again.cluster.clusterId, clusterId);
   assert.ok(again.cluster.members.every(({ id }) => first.cluster.members.every((before) => before.id !== id)));
+});
+
+test("the wait for equal backup settings names the members that differ", () => {
+  const wait = decideArrival(factsOf(told([OLD, NEW, NEW]), RESTORE));
+  assert.ok(wait.kind === "wait");
+  assert.match(wait.reason, /s3:..bucket.old on m1[;.]/);
+  assert.match(wait.reason, /s3:..bucket.new on m2, m3[;.]/);
 });

@@ -9,6 +9,7 @@ import { majorityOf } from "../../base/majority.js";
 import { computeClusterId, initialMembers, memberIdText, type Member } from "../../storage/membership/member.js";
 import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
+import { backupsWait } from "../restore/agreement.js";
 import type { RestoreDecision } from "../restore/decide-restore.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
@@ -117,6 +118,8 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
     );
   }
   if (backup === undefined) return { kind: "look" };
+  const disagreement = backupsWait(answers);
+  if (disagreement !== undefined) return disagreement;
   if (backup.kind !== "no-backup") return backup;
   const objection = objectionToFounding(facts);
   if (objection !== undefined) return objection;

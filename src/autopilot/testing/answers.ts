@@ -28,6 +28,7 @@ function reportOf(n: number, standing: Report["standing"], fields: Partial<Repor
     repair: undefined,
     history: undefined,
     listedUrls: undefined,
+    backup: undefined,
     ...fields,
   };
 }

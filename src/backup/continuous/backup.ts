@@ -16,6 +16,7 @@ import {
   type StoredMember,
 } from "../service/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
+import { keyIdsOf } from "./codec.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
 import { handOver } from "./hand-over.js";
@@ -85,6 +86,10 @@ export class Backup implements BackupService {
       );
     }
     void this.#checkStore();
+  }
+
+  get keyIds(): readonly string[] {
+    return keyIdsOf(this.#d.codec);
   }
 
   get state(): BackupState {

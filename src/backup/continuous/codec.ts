@@ -6,6 +6,8 @@ export interface Codec {
   readonly canDecrypt: boolean;
   /** A fingerprint of the set of recipients, by which a writer sees that they have changed. Undefined without recipients. */
   readonly recipientsId?: string | undefined;
+  /** A fingerprint of each recipient and identity, sorted. Without it, `recipientsId` stands for the only key. */
+  readonly keyIds?: readonly string[] | undefined;
   /** The parts may change once the next one is requested; the results stay valid. An error of `parts` is passed on. */
   pack(parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncIterable<Uint8Array>;
   /**
@@ -14,4 +16,9 @@ export interface Codec {
    * @throws BackupError `BACKUP_WRONG_KEY` or `BACKUP_DAMAGED`; its detail is a clause without the object's name
    */
   unpack(parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, isEncrypted: boolean): AsyncIterable<Uint8Array>;
+}
+
+/** `BackupService.keyIds`. */
+export function keyIdsOf({ keyIds, recipientsId }: Codec): readonly string[] {
+  return keyIds ?? (recipientsId === undefined ? [] : [recipientsId]);
 }

@@ -178,6 +178,8 @@ export interface RestoreOrder {
 export interface BackupService {
   /** Without credentials. */
   readonly url: string;
+  /** A fingerprint of each key that this member encrypts for or decrypts with, sorted. Empty without encryption. */
+  readonly keyIds: readonly string[];
   readonly state: BackupState;
   /** For a member that has data and may have to wait for a quorum: tells those who ask that its cluster lives, until `follow` or `unfollow`. */
   answerFor(clusterId: string): void;

@@ -48,6 +48,7 @@ const WAITS: Predicates = {
   "backup-unreachable": "cannot reach the backup",
   "backup-unread": "cannot read the backup",
   "backup-unusable": "cannot use the backup",
+  "backups-differ": "disagrees with another member on the URL or the key of the backup",
   "before-force": "is about to force a new cluster",
   "behind-backup": "has older data than the backup",
   "cannot-rejoin": "is damaged and cannot join again by itself",

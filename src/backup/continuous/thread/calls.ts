@@ -28,8 +28,8 @@ export interface BackupCalls extends Pick<
   | "completeRestore"
   | "close"
 > {
-  /** The first call. Checks the settings, and returns the URL. */
-  open(setup: BackupSetup): Promise<string>;
+  /** The first call. Checks the settings, and returns the URL and the keys. */
+  open(setup: BackupSetup): Promise<Pick<BackupService, "url" | "keyIds">>;
   follow(source: number, paths: SourcePaths): void;
 }
 

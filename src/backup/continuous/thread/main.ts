@@ -7,6 +7,7 @@ import { NodeRandom } from "../../../base/platform/node/random.js";
 import type { BackupFinding, BackupSetup, BackupSource, RestoreOrder, StoredMember } from "../../service/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { Backup } from "../backup.js";
+import { keyIdsOf } from "../codec.js";
 import { openBackupDependencies, scratchFolder } from "../node/index.js";
 import { DEFAULT_TIMING } from "../writing/options.js";
 import { REPORT_MS, type BackupCalls, type MemberCalls, type SourcePaths } from "./calls.js";
@@ -28,7 +29,7 @@ class Service implements BackupCalls {
     process.removeAllListeners("warning").on("warning", ({ message, name }) => this.#log.warn(message, { name }));
   }
 
-  async open(setup: BackupSetup): Promise<string> {
+  async open(setup: BackupSetup): ReturnType<BackupCalls["open"]> {
     const { member, scratchDir } = setup;
     const { retentionMs = DEFAULT_TIMING.keepMs, rehearsalIntervalMs = DEFAULT_TIMING.rehearsalMs } = setup;
     const { dataDir, memberDir, walDir } = layoutOf(member.dataDir, member.walDir);
@@ -48,7 +49,7 @@ class Service implements BackupCalls {
     const keepMs = retentionMs === Infinity ? undefined : retentionMs;
     const rehearsalMs = rehearsalIntervalMs === 0 ? undefined : rehearsalIntervalMs;
     this.#create = () => new Backup(d, { ...DEFAULT_TIMING, keepMs, rehearsalMs, scratch });
-    return d.store.url;
+    return { url: d.store.url, keyIds: keyIdsOf(d.codec) };
   }
 
   get #backup(): Backup {

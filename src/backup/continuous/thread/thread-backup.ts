@@ -40,6 +40,7 @@ export interface ThreadDependencies extends Pick<Platform, "clock" | "log"> {
 
 export class ThreadBackup implements BackupService {
   url = "";
+  keyIds: readonly string[] = [];
   readonly #d: ThreadDependencies;
   readonly #shown = new ShownState();
   readonly #pauses = new Retry(PAUSE_MS_MIN, PAUSE_MS_MAX);
@@ -60,7 +61,7 @@ export class ThreadBackup implements BackupService {
   static async open(setup: BackupSetup, dependencies: ThreadDependencies): Promise<ThreadBackup> {
     const backup = new ThreadBackup(setup, dependencies);
     try {
-      backup.url = await backup.#thread.link.call("open", setup);
+      ({ url: backup.url, keyIds: backup.keyIds } = await backup.#thread.link.call("open", setup));
       backup.#phase = "running";
       backup.#thread.unref();
       return backup;

@@ -19,6 +19,8 @@ export async function newIdentityText(): Promise<string> {
 export class AgeKeys {
   readonly identityFile: string | undefined;
   readonly #recipients = new Set<string>();
+  /** The public keys of the identities. */
+  readonly #own = new Set<string>();
   readonly #encrypter = new Encrypter();
   readonly #decrypter = new Decrypter();
 
@@ -39,8 +41,8 @@ export class AgeKeys {
       keys.#decrypter.addIdentity(identity);
       identities.push(identity);
     });
-    if (recipients.length === 0)
-      for (const identity of identities) keys.#addRecipient(await identityToRecipient(identity));
+    for (const identity of identities) keys.#own.add(await identityToRecipient(identity));
+    if (recipients.length === 0) for (const recipient of keys.#own) keys.#addRecipient(recipient);
     if (recipients.length > 0 && !(await keys.#opensOwnObjects()))
       throw invalid(
         `no identity in ${printable(identityFile)} belongs to a recipient, so it could not open the backup: \`age-keygen -y FILE\` prints the recipients of a file`,
@@ -48,12 +50,12 @@ export class AgeKeys {
     return keys;
   }
 
-  /** A hash, because whoever knows a recipient can encrypt a forged object for it. */
   get recipientsId(): string {
-    return createHash("sha256")
-      .update([...this.#recipients].sort().join())
-      .digest("hex")
-      .slice(0, 16);
+    return fingerprintOf([...this.#recipients].sort().join());
+  }
+
+  get keyIds(): string[] {
+    return [...new Set([...this.#recipients, ...this.#own])].map(fingerprintOf).sort();
   }
 
   async *encrypt(parts: Parts): AsyncGenerator<Uint8Array, void> {
@@ -147,6 +149,11 @@ async function checkRecipient(recipient: string, name: string): Promise<void> {
       `${name}, ${printable(recipient)}, is mistyped or needs a plugin: copy what \`age-keygen -y FILE\` prints`,
     );
   }
+}
+
+/** Recipients are shown only as a hash, because whoever knows one can encrypt a forged object for it. */
+function fingerprintOf(recipients: string): string {
+  return createHash("sha256").update(recipients).digest("hex").slice(0, 16);
 }
 
 function isWrongKey(error: unknown): boolean {

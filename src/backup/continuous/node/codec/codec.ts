@@ -16,12 +16,14 @@ class NodeCodec implements Codec {
   readonly encrypts: boolean;
   readonly canDecrypt: boolean;
   readonly recipientsId: string | undefined;
+  readonly keyIds: readonly string[] | undefined;
   readonly #keys: AgeKeys | undefined;
 
   constructor(keys: AgeKeys | undefined) {
     this.#keys = keys;
     this.encrypts = keys !== undefined;
     this.recipientsId = keys?.recipientsId;
+    this.keyIds = keys?.keyIds;
     this.canDecrypt = keys?.identityFile !== undefined;
   }
 

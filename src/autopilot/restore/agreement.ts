@@ -1,0 +1,44 @@
+/**
+ * Empty members restore a backup, or bootstrap a cluster, only if all have the same URL and a key in common. A machine that was rebuilt from an
+ * older copy of the settings would otherwise decide for all, and restore a backup that ended long ago.
+ */
+import { groupsOf } from "../../base/majority.js";
+import type { BackupService } from "../../backup/service/index.js";
+import { askFor, type Wait } from "../journal.js";
+import type { BackupReport } from "../report.js";
+import { namesOf, type Answer, type Place } from "../survey.js";
+
+export function backupReportOf(backup: Pick<BackupService, "url" | "keyIds"> | undefined): BackupReport {
+  return { url: backup?.url ?? "", keyIds: backup?.keyIds ?? [] };
+}
+
+/**
+ * Set when the settings differ. A member of an earlier release does not tell its settings, and objects to nothing.
+ *
+ * @param answers of all listed members, this one included
+ */
+export function backupsWait(answers: readonly Answer[]): Wait | undefined {
+  const told = answers.flatMap(({ name, peerUrls, report }) =>
+    report?.backup === undefined ? [] : [{ name, peerUrls, ...report.backup }],
+  );
+  const differing = (what: string, textOf: (member: Place & BackupReport) => string, wayOut: string): Wait => {
+    const groups = groupsOf(told, textOf).map((group) => `${textOf(group[0]!)} on ${namesOf(group)}`);
+    return askFor(
+      "backups-differ",
+      `all listed members are empty, and their ${what} differ: ${groups.join("; ")}. Nothing is restored or bootstrapped until they agree. ` +
+        `With --cluster-dir, copy the newest folder to all machines. Without it, ${wayOut}. Then restart the members whose settings have changed`,
+    );
+  };
+  if (told.some(({ url }) => url !== told[0]!.url)) {
+    const wayOut = "give all members the --backup-url that the cluster used last";
+    return differing("backup URLs", ({ url }) => url || "no backup", wayOut);
+  }
+  // While a key is replaced, some members have the old and the new one. One common key opens what any of them uploads.
+  const ids = told.flatMap(({ keyIds }) => keyIds);
+  if (ids.length === 0 || ids.some((id) => told.every(({ keyIds }) => keyIds.includes(id)))) return undefined;
+  return differing(
+    "backup keys",
+    ({ keyIds }) => (keyIds.length === 0 ? "no key" : `fingerprint ${keyIds.join(" and ")}`),
+    "give all members the --backup-identity-file that the cluster used last",
+  );
+}

@@ -131,7 +131,7 @@ export class Member {
       ? []
       : [`--endpoints=${clientUrl(this.number)}`];
     // Some commands ignore their own timeout.
-    return run("timeout", ["--verbose", "30", reference().etcdctl, ...endpoints, "--command-timeout=25s", ...args]);
+    return run("timeout", ["--verbose", "90", reference().etcdctl, ...endpoints, "--command-timeout=85s", ...args]);
   }
 }
 

@@ -13,13 +13,13 @@ import { STARVED } from "./starved.js";
 
 export const HOSTS: Readonly<Record<string, Host>> = {
   ...NAME_SERVERS,
+  ...OUTPUT,
   ...PAUSES,
   ...CERTIFICATES,
   ...SANDBOXES,
   ...LIMITS,
   ...FILE_SYSTEMS,
   ...ENVIRONMENT,
-  ...OUTPUT,
   ...SETTINGS,
   ...STARVED,
 };

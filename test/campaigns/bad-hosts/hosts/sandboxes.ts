@@ -26,6 +26,7 @@ const NEW_CALLS = [
 export const SANDBOXES: Record<string, Host> = {
   qemu: {
     situation: "QEMU 10 runs the server, as Docker does with an image of another architecture.",
+    runsAlone: true,
     async play(trial) {
       const member = trial.start({ wrap: [QEMU] });
       await member.serves(150_000);

@@ -157,7 +157,7 @@ export class Trial {
   constructor(family: Trial["family"], program: string, folder: string) {
     this.family = family;
     this.folder = folder;
-    chmodSync(folder, 0o777);
+    chmodSync(folder, 0o1777); // without the sticky bit, Walnut rightly loads no library from here
     this.program = this.write(family, "");
     execFileSync("mount", ["--bind", program, this.program]);
   }

@@ -7,6 +7,10 @@ import { clientPort, clientUrl, type Host, type Member } from "../trial.js";
 import { lifeCycle, work } from "../workload.js";
 
 const MIB = 2 ** 20;
+const TINY_ADDRESS_SPACE = {
+  wrap: ["prlimit", `--as=${2_048 * MIB}`],
+  flags: { "quota-backend-bytes": String(100 * MIB) },
+};
 
 /** Sends the deepest transaction that etcd accepts, and JSON that is far too deep. */
 async function recurse(member: Member, file: string): Promise<void> {
@@ -60,10 +64,12 @@ export const LIMITS: Record<string, Host> = {
   "tiny-address-space": {
     situation: "ulimit -v allows 2 GiB of address space, and the quota is 100 MiB.",
     report: "nodejs/node#25933",
-    async play(trial) {
-      const flags = { "quota-backend-bytes": String(100 * MIB) };
-      await lifeCycle(trial, { wrap: ["prlimit", `--as=${2_048 * MIB}`], flags });
-    },
+    limit: "`MALLOC_ARENA_MAX=1`",
+    play: async (trial) => lifeCycle(trial, TINY_ADDRESS_SPACE),
+  },
+  "one-malloc-arena": {
+    situation: "The same with the README's remedy: glibc does not reserve 64 MiB for each thread.",
+    play: async (trial) => lifeCycle(trial, { ...TINY_ADDRESS_SPACE, env: { MALLOC_ARENA_MAX: "1" } }),
   },
   "small-data-segment": {
     situation: "ulimit -d allows 1 GiB of private mappings.",

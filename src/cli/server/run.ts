@@ -25,7 +25,7 @@ import { Reporter } from "./reporter.js";
 import { ServiceStart } from "./service-start.js";
 import { settingsOf, type ServerSettings } from "./settings.js";
 import { maybeTerminalFormat } from "./terminal-log.js";
-import { tuneAfterStart } from "./tuning.js";
+import { tuneAfterStart, tuneBeforeStart } from "./tuning.js";
 import { isOfIgnoredSetting, warningsOfVersion } from "./ignored-settings.js";
 
 /** Starts a member and returns when it serves clients. The process runs until a signal or a failure ends it. */
@@ -64,6 +64,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const { given, warnings } = await gatherFlags(commandLine.given, environment);
   const meant = settingsOf(given);
   const memoryLimit = memoryLimitOf(given);
+  tuneBeforeStart();
   offerDataDir(meant.member.dataDir);
   const initialRootPassword = await readInitialRootPassword(given);
   const { warnings: misnamed, ...directories } = directoriesInUse(meant.member, commandLine.asWritten, environment);

@@ -64,12 +64,7 @@ export const LIMITS: Record<string, Host> = {
   "tiny-address-space": {
     situation: "ulimit -v allows 2 GiB of address space, and the quota is 100 MiB.",
     report: "nodejs/node#25933",
-    limit: "`MALLOC_ARENA_MAX=1`",
     play: async (trial) => lifeCycle(trial, TINY_ADDRESS_SPACE),
-  },
-  "one-malloc-arena": {
-    situation: "The same with the README's remedy: glibc does not reserve 64 MiB for each thread.",
-    play: async (trial) => lifeCycle(trial, { ...TINY_ADDRESS_SPACE, env: { MALLOC_ARENA_MAX: "1" } }),
   },
   "small-data-segment": {
     situation: "ulimit -d allows 1 GiB of private mappings.",

@@ -170,7 +170,14 @@ export class Autopilot {
       if (await this.#prepare(run, plan)) this.#forced = run;
       member = await this.#startMember(run);
       run.ports.serve(member);
-      this.#d.backup?.follow(sourceOfMember(member, this.#options, () => this.#notes?.content.uncheckedAfter));
+      const { isCopy } = this.#returns;
+      this.#d.backup?.follow(
+        sourceOfMember(
+          member,
+          this.#options,
+          () => this.#notes && { uncheckedAfter: this.#notes.content.uncheckedAfter, isCopy },
+        ),
+      );
       this.#hasServed = true;
       this.#served = run;
       onServing();

@@ -71,7 +71,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   ]),
   canary("owner-is-silent", "an idle owner does not answer a clone", ({ rival }) => rival === "clone", [
     "backup/continuous/owner-check",
-    "if (clusterId === undefined)",
+    "if (this.#maybeOwner() === undefined)",
     "if (true)",
   ]),
   canary("owner-is-forgotten", "a clone takes the backup while its owner is down", ({ rival }) => rival === "clone", [

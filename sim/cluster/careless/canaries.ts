@@ -55,7 +55,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
   ]),
   canary("clone-takes-backup", "an idle owner does not answer its clone", "clone", [
     "backup/continuous/owner-check",
-    "if (clusterId === undefined)",
+    "if (this.#maybeOwner() === undefined)",
     "if (true)",
   ]),
   canary("rejection-is-quiet", "a cluster that has lost its backup does not ask for a person", "clone", [

@@ -1,11 +1,22 @@
-/** Compares a member's log with the backup, and appends the entries that it lacks. */
+/** Compares a member's log with the backup, weighs the two if they differ, asks the backup's owner, and appends the entries that the log lacks. */
 import { CodedError } from "../../base/errors.js";
 import type { Entry } from "../../base/proto/raft.js";
 import { mebibytes } from "../../base/units.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import type { LogPoint } from "../../storage/membership/forks.js";
 import { memberIdText } from "../../storage/membership/member.js";
-import { BackupError, isUnreadable, type BackupComparison, type BackupService } from "../../backup/service/index.js";
+import {
+  BackupError,
+  decideTakeBack,
+  isUnreadable,
+  OWNER_SILENT_MS,
+  UNWEIGHED,
+  type Addressee,
+  type BackupComparison,
+  type BackupService,
+  type StoredMember,
+  type Weights,
+} from "../../backup/service/index.js";
 import type { Member } from "../../server/member/index.js";
 import type { Run } from "../run.js";
 import { decideCatchUp, firstCompared } from "./decide-catch-up.js";
@@ -16,6 +27,8 @@ export const STORE_TIMEOUT_MS = 5000;
 /** The next start holds the entries in memory. A member that lacks more, or more than `snapshotBytes`, is better restored. */
 const CATCH_UP_BYTES_MAX = mebibytes(256);
 const ENTRY_OVERHEAD_BYTES = 200;
+/** Counts of a backup that has writes of its own are only shown, so they may be this old. */
+const WEIGHTS_MS_MAX = 60_000;
 
 interface Failure {
   readonly code: string;
@@ -30,6 +43,10 @@ export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
   readonly failure?: Failure | undefined;
+  /** Set by `inquire`, if each side has entries that the other one lacks. */
+  readonly weights?: Weights | undefined;
+  /** Set by `inquire`, if the member would take the backup from an owner that is silent. `open`: the owner still has time to answer. */
+  readonly owner?: "open" | "silent" | "alive" | undefined;
 }
 
 export class BackupCheck {
@@ -40,6 +57,10 @@ export class BackupCheck {
   /** A comparison that has taken too long. It goes on, so that a slow store gives an answer in the end. */
   #pending: Promise<BackupFacts> | undefined;
   #isTooFarBehind = false;
+  #weighed: { readonly weights: Weights; readonly at: number } | undefined;
+  /** The cluster to which a question is open, and when the owner last answered one. */
+  #askedId: string | undefined;
+  #answeredAt = -Infinity;
 
   constructor(run: Run, service: BackupService, member: Member, notes: Notes) {
     this.#run = run;
@@ -53,6 +74,28 @@ export class BackupCheck {
     this.#pending ??= this.#compare(final).finally(() => (this.#pending = undefined));
     const facts = await this.#run.within(STORE_TIMEOUT_MS, this.#pending);
     return facts ?? this.#unknown(new BackupError("BACKUP_UNREACHABLE", "the store has not answered in time"));
+  }
+
+  /**
+   * Adds `weights` and `owner`, where they matter.
+   *
+   * @param wouldForce whether the member is about to go on without the other voters
+   * @throws the cause of the run's end
+   */
+  async inquire(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
+    const { relation, end } = facts;
+    if (end === undefined) return facts;
+    const to = { clusterId: end.clusterId, needsLeader: end.clusterId === memberIdText(this.#member.clusterId) };
+    if (relation === "forked" || relation === "replaced") {
+      const weights = await this.#weigh();
+      // After a restore in place, clients may have seen the raised revision.
+      if (weights.taker === "in-place" || decideTakeBack(weights) === "no") return { ...facts, weights };
+      const owner = await this.#askOwner(to);
+      return { ...facts, weights, owner: typeof owner === "string" ? owner : undefined };
+    }
+    if (!wouldForce || !to.needsLeader || (relation !== "same" && relation !== "ahead")) return facts;
+    const owner = await this.#askOwner(to);
+    return typeof owner === "string" ? { ...facts, owner } : this.#unknown(owner);
   }
 
   /**
@@ -112,14 +155,51 @@ export class BackupCheck {
     }
   }
 
-  async #compare(final: LogPoint): Promise<BackupFacts> {
+  async #weigh(): Promise<Weights> {
+    const { clock } = this.#run.context.platform;
+    const last = this.#weighed;
+    if (last !== undefined && clock.now() - last.at < WEIGHTS_MS_MAX) return last.weights;
+    try {
+      const weights = await this.#run.race(this.#service.weigh(this.#files()));
+      if (weights.backup !== 0) this.#weighed = { weights, at: clock.now() };
+      return weights;
+    } catch (error) {
+      this.#run.throwIfAborted();
+      if (!(error instanceof CodedError)) throw error;
+      return UNWEIGHED;
+    }
+  }
+
+  /** An owner that has answered stays `alive` while the next question is open. */
+  async #askOwner(to: Addressee): Promise<NonNullable<BackupFacts["owner"]> | Failure> {
+    const { clock } = this.#run.context.platform;
+    if (clock.now() - this.#answeredAt < OWNER_SILENT_MS) return "alive";
+    try {
+      const reply = await this.#run.race(this.#service.askOwner(to, this.#askedId !== to.clusterId));
+      this.#askedId = to.clusterId;
+      if (reply.answeredBy !== undefined) this.#answeredAt = clock.now();
+      if (reply.silentMs >= OWNER_SILENT_MS) return "silent";
+      return this.#answeredAt === -Infinity ? "open" : "alive";
+    } catch (error) {
+      this.#run.throwIfAborted();
+      if (!(error instanceof CodedError)) throw error;
+      return { code: String(error.code), detail: error.detail };
+    }
+  }
+
+  #files(): StoredMember {
     const { options } = this.#run.context;
     const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
     const { uncheckedAfter } = this.#notes.content;
-    const files = { walDir, memberDir, uncheckedAfter, clusterId: memberIdText(this.#member.clusterId) };
-    const { last } = this.#member.log;
+    const { clusterId, log } = this.#member;
+    return { walDir, memberDir, uncheckedAfter, clusterId: memberIdText(clusterId), last: log.last };
+  }
+
+  async #compare(final: LogPoint): Promise<BackupFacts> {
+    const files = this.#files();
+    const { last } = files;
     try {
-      let compared = await this.#service.compare({ ...files, last });
+      let compared = await this.#service.compare(files);
       // The end of the log may be that of a deposed leader.
       if (compared.relation === "forked" && final.index < last.index)
         compared = await this.#service.compare({ ...files, last: final });

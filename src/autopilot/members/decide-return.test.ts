@@ -33,6 +33,8 @@ const backup = (relation: Relation, more: Partial<BackupFacts> = {}) => ({
   backup: { url: "s3://b", relation, end: END, replaced: [], ...more },
 });
 const unreadable = (code: string) => backup("behind", { failure: { code, detail: "no" } });
+const weighed = (own: number, other: number, owner?: BackupFacts["owner"]) =>
+  backup("forked", { weights: { own, backup: other, taker: "elsewhere" }, owner });
 const restoredAlone = (index: number): Answer => returning(1, index, { clusterId: "5" });
 const gone = [silent(1), silent(2)];
 const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
@@ -101,6 +103,30 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["the same, and another member has them", [leaderless(1, 20)], "start", unreadable("BACKUP_WRONG_KEY")],
   ["it is cut off, and the backup grows", gone, "start", { ...backup("behind"), caughtUpTo: 10 }],
   ["an order, and the backup grows", gone, "skip-force", { ...order, ...backup("behind"), caughtUpTo: 10 }],
+  ["an order, and the owner may answer", gone, "wait asking-owner", { ...order, ...backup("same", { owner: "open" }) }],
+  [
+    "an order, and a leader answers through the store",
+    gone,
+    "skip-force",
+    { ...order, ...backup("same", { owner: "alive" }) },
+  ],
+  [
+    "the flag, and a leader answers through the store",
+    gone,
+    "skip-force",
+    { ...flag, ...backup("ahead", { owner: "alive" }) },
+  ],
+  ["an order, and no leader answers", gone, "force", { ...order, ...backup("same", { owner: "silent" }) }],
+  ["a clone without writes has the backup, and is gone", gone, "start", weighed(20, 0, "silent")],
+  ["a clone without writes has the backup, and runs", gone, "wait forked! continue set-aside", weighed(20, 0, "alive")],
+  ["the backup has fewer writes", gone, "wait forked! continue set-aside", weighed(20, 19)],
+  ["the backup has more writes", gone, "wait forked! set-aside continue", weighed(19, 20)],
+  [
+    "the writes cannot be counted, and its revision is higher",
+    gone,
+    "wait forked! continue set-aside",
+    { own: historyOf(3, 10, { revision: 9 }), ...backup("forked", { end: { ...END, revision: 8 } }) },
+  ],
   ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],
   ["the store stays down", gone, "start", backup("unknown")],
   ["an order, and the store stays down", gone, "wait backup-unread! continue", { ...order, ...backup("unknown") }],

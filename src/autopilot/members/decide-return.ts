@@ -7,7 +7,7 @@ import { relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
-import { forceEffect, offer, setAsideEffect } from "../orders/choices.js";
+import { byLoss, forceEffect, offer, setAsideEffect } from "../orders/choices.js";
 import type { Orders } from "../orders/orders.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
@@ -183,9 +183,21 @@ function byBackup(facts: ReturnFacts): Return | undefined {
   const { backup } = facts;
   if (backup === undefined) return { kind: "look" };
   if (backup === "none") return undefined;
+  if (backup.owner === "open")
+    return waitFor(
+      "asking-owner",
+      `this member asks through the backup at ${backup.url} whether its cluster still runs`,
+    );
+  // Also the history of a backup with the relation `forked` or `replaced` then has no write that this member lacks.
+  if (backup.owner === "silent") return undefined;
   switch (backup.relation) {
     case "same":
     case "ahead":
+      if (backup.owner !== "alive" || facts.force === undefined) return undefined;
+      return {
+        kind: "skip-force",
+        reason: `the cluster has answered through the backup at ${backup.url}, so only this member is cut off`,
+      };
     case "unrelated": // the member serves without a backup, and says so
       return undefined;
     case "unknown":
@@ -239,7 +251,12 @@ function whenBehind(facts: ReturnFacts, backup: BackupFacts): Return | undefined
   return backupWait(facts, backup, "behind-backup", `has newer entries, which this member cannot take (${why})`);
 }
 
-function backupWait(facts: ReturnFacts, { url, end, failure }: BackupFacts, cause: string, clause: string): Wait {
+function backupWait(
+  facts: ReturnFacts,
+  { url, end, failure, weights }: BackupFacts,
+  cause: string,
+  clause: string,
+): Wait {
   const { own, members, answers, waitedMs, timing } = facts;
   const finding = `the backup at ${url} ${clause}`;
   if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
@@ -251,14 +268,25 @@ function backupWait(facts: ReturnFacts, { url, end, failure }: BackupFacts, caus
     backupSide(end!),
     "If a volume or a member with the backup's data still exists, start that one",
   ];
-  return offer(facts, cause, situation.join(". "), {
-    "set-aside": mayRestore
-      ? setAsideEffect("joins the others, or restores the backup once all members are empty")
-      : undefined,
-    continue:
-      "serves this member's data, and continues the backup from that data. Writes that only the backup has are no longer served, and the revision " +
-      "may go back, so restart the clients. First stop any members that have the backup's data",
-  });
+  const choices = [
+    {
+      kind: "set-aside",
+      effect: mayRestore
+        ? setAsideEffect("joins the others, or restores the backup once all members are empty")
+        : undefined,
+      lostWrites: weights?.own,
+    },
+    {
+      kind: "continue",
+      effect:
+        "serves this member's data, and continues the backup from that data. Writes that only the backup has are no longer served, and the revision " +
+        "may go back, so restart the clients. First stop any members that have the backup's data",
+      lostWrites: weights?.backup,
+    },
+  ] as const;
+  // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
+  const isLonger = cause === "forked" && end!.clusterId === own.clusterId && own.revision > (end!.revision ?? Infinity);
+  return offer(facts, cause, situation.join(". "), byLoss(isLonger ? choices.toReversed() : choices));
 }
 
 function goOn(facts: ReturnFacts): Return {

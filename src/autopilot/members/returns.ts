@@ -13,6 +13,8 @@ import { withUnlisted } from "../survey.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 export class Returns {
+  /** See `SourceStatus`. */
+  isCopy = false;
   /** See `ReturnFacts`. */
   #caughtUpTo: number | undefined;
 
@@ -32,18 +34,19 @@ export class Returns {
       const answers = await run.ask(withUnlisted(list.places, members), () => ({ id: member.memberId }));
       const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
       const verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
+      const wouldForce = orders.force !== undefined && !isOnlyVoter;
       switch (verdict.kind) {
         case "removed":
           throw new MemberError("MEMBER_REMOVED", verdict.reason);
         case "outdated":
           throw new AutopilotError("AUTOPILOT_OUTDATED", verdict.reason);
         case "look":
-          seen = await check!.look(final);
+          seen = await check!.inquire(await check!.look(final), wouldForce);
           break;
         case "catch-up": {
           const result = await check!.catchUp(seen!, final);
           if (typeof result !== "number") {
-            seen = result;
+            seen = await check!.inquire(result, wouldForce);
             break;
           }
           journal.onAction(
@@ -54,6 +57,7 @@ export class Returns {
                 ? ". This disk was an old copy. Any later writes are lost and their revisions are used again, so restart the clients"
                 : ""),
           );
+          this.isCopy = isOnlyVoter;
           this.#caughtUpTo = Math.max(result, seen!.end!.index);
           await orders.onCaughtUp(own, result, seen!.end!.at);
           return run.startAgain();

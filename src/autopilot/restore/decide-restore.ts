@@ -5,7 +5,7 @@
 import { majorityOf } from "../../base/majority.js";
 import { formatDuration } from "../../base/go-duration.js";
 import { utcText } from "../../base/utc-time.js";
-import { OWNER_POLL_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
+import { OWNER_SILENT_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { Place } from "../survey.js";
 
@@ -38,8 +38,6 @@ export interface RestoreFacts {
 const STILL_MIN = [5, 30];
 /** So many moves show a running owner, even one of a release that does not answer questions. */
 export const MOVES_OF_LIVING_OWNER = STILL_MIN.length;
-/** The owner has three attempts, and time for the requests of the last one. */
-const SILENT_MS_MIN = 4 * OWNER_POLL_MS;
 
 export type RestoreDecision = { readonly kind: "no-backup" } | { readonly kind: "restore" } | Wait;
 
@@ -59,7 +57,7 @@ export function decideRestore(facts: RestoreFacts): RestoreDecision {
   const barred = maybeBarred(facts, view);
   if (barred !== undefined) return barred;
   const isStill = view.stillMs >= (STILL_MIN[view.moves] ?? Infinity) * electionMs;
-  if (view.owner === "unknown" && isStill && view.silentMs >= SILENT_MS_MIN) return { kind: "restore" };
+  if (view.owner === "unknown" && isStill && view.silentMs >= OWNER_SILENT_MS) return { kind: "restore" };
   return waitFor("restore", "all listed members are empty; the backup is restored unless its cluster still runs");
 }
 

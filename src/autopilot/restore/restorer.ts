@@ -35,8 +35,8 @@ export class Restorer {
   readonly #note: OwnerNote;
   /** The list of the last decision. */
   #places: readonly Place[] = [];
-  /** The open question to the backup's owner, and since when the store has shown it without a failure. */
-  #question: { readonly id: string; readonly since: number } | undefined;
+  /** Whether a question to the backup's owner is open. */
+  #isAsking = false;
   #view: BackupView | undefined;
   #lookedAt = -Infinity;
   #needsPerson = false;
@@ -63,14 +63,14 @@ export class Restorer {
     if (!areAllEmpty) {
       [this.#view, this.#lookedAt] = [undefined, -Infinity];
       this.#still &&= { ...this.#still, since: Infinity, moves: Math.min(this.#still.moves, 1) };
-      this.#question = undefined; // a listed member whose data has come back may answer it
+      this.#isAsking = false; // a listed member whose data has come back may answer it
       return;
     }
     // The members were empty both before and after the sign of life, so it came from another cluster.
     if (this.#view?.kind === "backup" && this.#view.owner === "alive") {
       await this.#note.write();
       this.#view = { ...this.#view, owner: "noted" };
-      [this.#still, this.#question] = [undefined, undefined];
+      [this.#still, this.#isAsking] = [undefined, false];
       await this.#discardFiles();
     }
     const isDue = clock.now() - this.#lookedAt >= (this.#needsPerson ? LOOK_SELDOM : LOOK) * options.electionMs;
@@ -151,12 +151,12 @@ export class Restorer {
       if (await this.#note.exists()) return { ...unasked, owner: "noted" };
       const facts = { url: this.#backup.url, name: this.#run.context.options.name, places: this.#places };
       if (maybeBarred(facts, found) === undefined) return await this.#watchOwner(found, began);
-      [this.#still, this.#question] = [undefined, undefined];
+      [this.#still, this.#isAsking] = [undefined, false];
       return { ...unasked, owner: "unknown" };
     } catch (error) {
       this.#run.throwIfAborted();
       if (!(error instanceof CodedError)) throw error;
-      this.#question &&= { ...this.#question, since: Infinity }; // the store may fail for the owner, too
+      this.#isAsking = false; // the store may fail for the owner, too
       return { kind: "failed", code: String(error.code), detail: error.detail };
     }
   }
@@ -164,7 +164,7 @@ export class Restorer {
   /** @param began when the look began, on the monotonic clock */
   async #watchOwner(found: Found, began: number): Promise<FoundView> {
     const { clock } = this.#run.context.platform;
-    const [last, asked] = [this.#still, this.#question];
+    const last = this.#still;
     const isOwnMove = this.#prepared?.isClaimed === true;
     // A move from a time when not all members were empty may be their own, so it is no sign of another cluster.
     const moves = last === undefined ? 0 : isOwnMove ? last.moves : last.since === Infinity ? 1 : last.moves + 1;
@@ -172,14 +172,15 @@ export class Restorer {
       ? { ...last!, since: Math.min(last!.since, clock.now()) }
       : { end: found.end, since: clock.now(), moves };
     this.#still = still;
-    const { questionId: id, isAnswered } = await this.#run.race(this.#backup.askOwner(found.clusterId, asked?.id));
-    this.#question = { id, since: Math.min(asked?.id === id ? asked.since : Infinity, clock.now()) };
+    const to = { clusterId: found.clusterId, needsLeader: false };
+    const { answeredBy, silentMs } = await this.#run.race(this.#backup.askOwner(to, !this.#isAsking));
+    this.#isAsking = true;
     return {
       ...found,
       stillMs: Math.max(0, began - still.since),
       moves: still.moves,
-      silentMs: Math.max(0, began - this.#question.since),
-      owner: isAnswered || still.moves >= MOVES_OF_LIVING_OWNER ? "alive" : "unknown",
+      silentMs,
+      owner: answeredBy !== undefined || still.moves >= MOVES_OF_LIVING_OWNER ? "alive" : "unknown",
     };
   }
 

@@ -5,6 +5,7 @@ import type { Entry } from "../../base/proto/raft.js";
 import { hexOfBytes, hexText } from "../../base/text.js";
 import {
   BackupError,
+  type Addressee,
   type BackupComparison,
   type BackupEnd,
   type BackupFinding,
@@ -14,19 +15,20 @@ import {
   type OwnerReply,
   type RestoreOrder,
   type StoredMember,
+  type Weights,
 } from "../service/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { keyIdsOf } from "./codec.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
 import { handOver } from "./hand-over.js";
-import { askOwner, OwnerResponder } from "./owner-check.js";
+import { OwnerInquiry, OwnerResponder } from "./owner-check.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
 import { Catalog } from "./reading/catalog.js";
 import { rejectParentOfBackup } from "./reading/parent-url.js";
 import { restoreBackup } from "./restore.js";
 import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
-import { compareMember, entriesAfter } from "./writing/attach/compare.js";
+import { compareMember, entriesAfter, weighMember } from "./writing/attach/compare.js";
 import { CheckedStore } from "./writing/checked-store.js";
 import type { BackupOptions } from "./writing/options.js";
 import { Scratch } from "./writing/scratch.js";
@@ -58,6 +60,7 @@ export class Backup implements BackupService {
   readonly #scratch: Scratch;
   readonly #work: Work;
   readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
+  readonly #inquiry: OwnerInquiry;
   readonly #responder: OwnerResponder;
   /** The cluster of a member that has data and does not serve yet. */
   #waitingClusterId: string | undefined;
@@ -73,7 +76,11 @@ export class Backup implements BackupService {
     this.#tasks = new Tasks(d, options.uploadMs);
     this.#scratch = new Scratch(d.disk, options.scratch);
     this.#work = new Work(d.clock, Infinity);
-    this.#responder = new OwnerResponder(d, () => this.#waitingClusterId ?? this.#writer?.maybeOwnerId());
+    this.#inquiry = new OwnerInquiry(this.#d);
+    this.#responder = new OwnerResponder(d, this.#inquiry, () => {
+      const clusterId = this.#waitingClusterId;
+      return clusterId === undefined ? this.#writer?.maybeOwner() : { clusterId, isLeader: false };
+    });
     if (!d.codec.encrypts) {
       d.log.warn(
         "the backup is not encrypted, so whoever can read the store can read all keys and values: add --backup-identity-file or --backup-recipient",
@@ -120,6 +127,7 @@ export class Backup implements BackupService {
       ...this.#d,
       ...parts,
       source,
+      inquiry: this.#inquiry,
       isConditional: () => this.#store.isConditional === true,
     });
   }
@@ -142,12 +150,16 @@ export class Backup implements BackupService {
     return { kind: "backup", end: catalog.end, clusterId, index, at, voters };
   }
 
-  askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply> {
-    return askOwner(this.#d, clusterId, questionId);
+  askOwner(to: Addressee, isNew: boolean): Promise<OwnerReply> {
+    return this.#inquiry.ask(to, isNew);
   }
 
   compare(member: StoredMember): Promise<BackupComparison> {
     return compareMember(this.#d, member);
+  }
+
+  weigh(member: StoredMember): Promise<Weights> {
+    return weighMember(this.#d, member);
   }
 
   entriesAfter(clusterId: string, index: number): Promise<Entry[]> {
@@ -155,7 +167,7 @@ export class Backup implements BackupService {
   }
 
   async handOver(clusterId: string): Promise<void> {
-    await handOver(this.#d, clusterId);
+    await handOver(this.#d, clusterId, true);
   }
 
   async prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }> {

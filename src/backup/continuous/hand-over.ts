@@ -13,18 +13,20 @@ const ATTEMPTS_MAX = 20;
  * Ends the newest timeline. Its cluster stops writing, and the leader of the other one begins the next.
  *
  * @param clusterId in hexadecimal, without leading zeros
+ * @param isForTwin see `FrameHeader`
  * @returns the timeline that has ended, and its cluster
  * @throws BackupError
  */
 export async function handOver(
   given: BackupDependencies,
   clusterId: string,
+  isForTwin = false,
 ): Promise<{ readonly timeline: number; readonly clusterId: string }> {
   const d = { ...given, store: new CheckedStore(given) };
   await mustHaveTimeline(d);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const newest = await maybeNewest(d);
-    if (newest !== undefined && (await seal(d, newest, { clusterId, cause: "hand-over" })))
+    if (newest !== undefined && (await seal(d, newest, { clusterId, cause: "hand-over" }, isForTwin)))
       return { timeline: newest.timeline.number, clusterId: newest.timeline.record.clusterId };
   }
   throw new BackupError("BACKUP_OTHER_CLUSTER", `a cluster keeps writing to ${d.store.url}: stop it, and try again`);

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberIdText } from "../../storage/membership/member.js";
-import { askOwner } from "./owner-check.js";
+import { OWNER_SILENT_MS } from "../service/index.js";
+import { ANSWER_KEY, QUESTION_KEY } from "./format/keys.js";
+import { OwnerInquiry } from "./owner-check.js";
 import { BackupFixture, dependenciesOf } from "./testing/fixture.js";
 import { MemoryStore } from "./testing/memory-store.js";
 
@@ -9,24 +11,44 @@ test("an idle owner answers all who ask, and an old answer does not count once i
   const f = await BackupFixture.start();
   const d = dependenciesOf(f.running, new MemoryStore(f.store.objects));
   const own = memberIdText(f.running.member.clusterId);
-  const answers = async (clusterId: string): Promise<boolean[]> => {
-    let replies = [await askOwner(d, clusterId, undefined), await askOwner(d, clusterId, undefined)];
-    for (const seconds of [0, 2]) {
-      await f.pass(seconds);
-      replies = await Promise.all(replies.map(({ questionId }) => askOwner(d, clusterId, questionId)));
-    }
-    return replies.map(({ isAnswered }) => isAnswered);
+  const askers = [new OwnerInquiry(d), new OwnerInquiry(d)];
+  const answers = async (clusterId: string, needsLeader = false): Promise<(string | undefined)[]> => {
+    const to = { clusterId, needsLeader };
+    for (const isNew of [true, false]) for (const asker of askers) await asker.ask(to, isNew);
+    await f.pass(2);
+    return Promise.all(askers.map(async (asker) => (await asker.ask(to, false)).answeredBy));
   };
-  assert.deepEqual(await answers(own), [true, true]);
-  assert.deepEqual(await answers("ab"), [false, false], "it does not answer for another cluster");
+  const none = [undefined, undefined];
+  assert.deepEqual(await answers(own), ["leader", "leader"]);
+  assert.deepEqual(await answers(own, true), ["leader", "leader"]);
+  assert.deepEqual(await answers("ab"), none, "it does not answer for another cluster");
   f.store.fault = () => "fail";
   await f.pass(30);
   f.store.fault = () => undefined;
-  assert.deepEqual(await answers(own), [true, true], "right after an outage");
+  assert.deepEqual(await answers(own), ["leader", "leader"], "right after an outage");
   await f.until(f.backup.unfollow());
-  assert.deepEqual(await answers(own), [false, false]);
+  assert.deepEqual(await answers(own), none);
   f.backup.answerFor(own);
-  assert.deepEqual(await answers(own), [true, true], "while it waits for a quorum");
+  assert.deepEqual(await answers(own), ["member", "member"], "while it waits for a quorum");
+  assert.deepEqual(await answers(own, true), none, "a lone member is no majority");
   await f.stop();
-  assert.deepEqual(await answers(own), [false, false]);
+  assert.deepEqual(await answers(own), none);
+});
+
+test("an owner of an earlier release is heard, and a failure of the store does not count as silence", async () => {
+  const f = await BackupFixture.start();
+  await f.stop();
+  const store = new MemoryStore(f.store.objects);
+  const inquiry = new OwnerInquiry(dependenciesOf(f.running, store));
+  const to = { clusterId: "ab", needsLeader: true };
+  await inquiry.ask(to, true);
+  await f.pass(OWNER_SILENT_MS / 1000);
+  assert.deepEqual(await inquiry.ask(to, false), { answeredBy: undefined, silentMs: OWNER_SILENT_MS });
+  store.fault = () => "fail";
+  await assert.rejects(inquiry.ask(to, false), { code: "BACKUP_UNREACHABLE" });
+  store.fault = () => undefined;
+  assert.equal((await inquiry.ask(to, false)).silentMs, 0);
+  store.objects.set(ANSWER_KEY, store.objects.get(QUESTION_KEY)!);
+  store.objects.delete(QUESTION_KEY);
+  assert.equal((await inquiry.ask(to, false)).answeredBy, "unknown");
 });

@@ -1,12 +1,14 @@
 /**
- * Finds out through the store whether the cluster that owns a backup still runs. An empty member writes a question with a random ID, and the
- * owner copies it. An answer therefore proves that the owner ran after the question was written, whatever the clocks say. An idle owner only
- * reads, which costs far less than writing a heartbeat.
+ * Finds out through the store whether the cluster that owns a backup still runs. Whoever would take the backup writes a question with a random
+ * ID, and the owner copies it. An answer therefore proves that the owner ran after the question was written, whatever the clocks say. An idle
+ * owner only reads, which costs far less than writing a heartbeat.
+ *
+ * A clone or a forced member has the owner's cluster ID, and so have its fellow members. It asks for a leader, since its own side has no other.
  */
 import { describeError } from "../../base/errors.js";
 import type { Timer } from "../../base/platform/index.js";
 import { hexOfBytes } from "../../base/text.js";
-import { OWNER_POLL_MS, type OwnerReply } from "../service/index.js";
+import { OWNER_POLL_MS, OWNER_SILENT_MS, type Addressee, type OwnerReply } from "../service/index.js";
 import type { BackupDependencies } from "./dependencies.js";
 import { ANSWER_KEY, QUESTION_KEY } from "./format/keys.js";
 import { decodeOwnerQuestion, UNKNOWN_CLUSTER, type OwnerQuestion } from "./format/records.js";
@@ -15,35 +17,80 @@ import { maybeRecord, undefinedIfUnreadable, writeRecord } from "./reading/objec
 
 const ID_BYTES = 16;
 
-/** See `BackupService.askOwner`. @throws BackupError */
-export async function askOwner(
-  { store, random }: BackupDependencies,
-  clusterId: string,
-  questionId: string | undefined,
-): Promise<OwnerReply> {
-  if (questionId !== undefined) {
-    // In this order, because the owner removes the question after it has answered.
-    const [open, answer] = [await maybeQuestion(store, QUESTION_KEY), await maybeQuestion(store, ANSWER_KEY)];
-    if (answer?.id === questionId) return { questionId, isAnswered: true };
-    // Another member may have replaced the question. Its question is a later one, so an answer to it proves as much.
-    if (open?.clusterId === clusterId) return { questionId: open.id, isAnswered: answer?.id === open.id };
+/** The question of one process. */
+export class OwnerInquiry {
+  readonly #d: BackupDependencies;
+  /** `since`: from when the store has shown it without a failure, on the monotonic clock. */
+  #open: { readonly id: string; readonly since: number; isSilent?: boolean } | undefined;
+
+  constructor(d: BackupDependencies) {
+    this.#d = d;
   }
-  const question: OwnerQuestion = { id: hexOfBytes(random.bytes(ID_BYTES)), clusterId };
-  await writeRecord(store, QUESTION_KEY, question);
-  return { questionId: question.id, isAnswered: false };
+
+  get questionId(): string | undefined {
+    return this.#open?.id;
+  }
+
+  /** See `BackupService.askOwner`. @throws BackupError */
+  async ask(to: Addressee, isNew: boolean): Promise<OwnerReply> {
+    const { store, clock, random } = this.#d;
+    const began = clock.now();
+    // A member that has asked before its start need not wait again, with its clients' writes at stake, before it uploads.
+    const asked = isNew && !(to.needsLeader && this.#open?.isSilent === true) ? undefined : this.#open;
+    try {
+      if (asked !== undefined) {
+        // In this order, because the owner removes the question after it has answered.
+        const [open, answer] = [await maybeQuestion(store, QUESTION_KEY), await maybeQuestion(store, ANSWER_KEY)];
+        // Another member may have replaced the question. Its question is a later one, so an answer to it proves as much.
+        const isUsable = open?.clusterId === to.clusterId && (to.needsLeader || open.needsLeader !== true);
+        const isAnswered = answer !== undefined && (answer.id === asked.id || (isUsable && answer.id === open.id));
+        if (isAnswered && !isNew && (!to.needsLeader || answer.by !== "member")) {
+          this.forget();
+          return { answeredBy: answer.by ?? "unknown", silentMs: 0 };
+        }
+        if (isUsable && !isAnswered && (!isNew || open.id === asked.id)) {
+          const since = Math.min(open.id === asked.id ? asked.since : Infinity, clock.now());
+          const silentMs = Math.max(0, began - since);
+          this.#open = { id: open.id, since, isSilent: silentMs >= OWNER_SILENT_MS };
+          return { answeredBy: undefined, silentMs };
+        }
+      }
+      const id = hexOfBytes(random.bytes(ID_BYTES));
+      this.#open = { id, since: Infinity };
+      await writeRecord(store, QUESTION_KEY, { id, ...to } satisfies OwnerQuestion);
+      this.#open = { id, since: clock.now() };
+      return { answeredBy: undefined, silentMs: 0 };
+    } catch (error) {
+      this.#open &&= { id: this.#open.id, since: Infinity }; // the store may fail for the owner, too
+      throw error;
+    }
+  }
+
+  /** The next call of `ask` writes a new question. */
+  forget(): void {
+    this.#open = undefined;
+  }
+}
+
+/** For whom a member answers. */
+export interface Owner {
+  readonly clusterId: string;
+  readonly isLeader: boolean;
 }
 
 /** Answers the questions to a member's cluster, until `stop`. */
 export class OwnerResponder {
   readonly #d: BackupDependencies;
-  readonly #maybeClusterId: () => string | undefined;
+  readonly #inquiry: OwnerInquiry;
+  readonly #maybeOwner: () => Owner | undefined;
   readonly #timer: Timer;
   #answeredId: string | undefined;
 
-  /** @param maybeClusterId returns undefined while this member does not speak for the backup's owner */
-  constructor(d: BackupDependencies, maybeClusterId: () => string | undefined) {
+  /** @param inquiry that of the same process @param maybeOwner returns undefined while this member does not speak for the backup's owner */
+  constructor(d: BackupDependencies, inquiry: OwnerInquiry, maybeOwner: () => Owner | undefined) {
     this.#d = d;
-    this.#maybeClusterId = maybeClusterId;
+    this.#inquiry = inquiry;
+    this.#maybeOwner = maybeOwner;
     // Silence gives the backup away, so neither a failure nor a request that hangs delays the next poll. The writer reports a failing store.
     this.#timer = d.clock.every(OWNER_POLL_MS, () => {
       this.#poll().catch((error: unknown) =>
@@ -58,17 +105,24 @@ export class OwnerResponder {
 
   async #poll(): Promise<void> {
     const { store, log } = this.#d;
-    const clusterId = this.#maybeClusterId();
-    if (clusterId === undefined) return;
+    if (this.#maybeOwner() === undefined) return;
     const question = await maybeQuestion(store, QUESTION_KEY);
-    if (question === undefined || question.id === this.#answeredId) return;
-    if (question.clusterId !== clusterId && question.clusterId !== UNKNOWN_CLUSTER) return;
-    await writeRecord(store, ANSWER_KEY, question);
+    // Only a state from after the read is later than the question.
+    const owner = this.#maybeOwner();
+    if (owner === undefined || question === undefined || question.id === this.#answeredId) return;
+    if (question.clusterId !== owner.clusterId && question.clusterId !== UNKNOWN_CLUSTER) return;
+    const isOwn = question.id === this.#inquiry.questionId;
+    if (question.needsLeader === true && (isOwn || !owner.isLeader)) return;
+    if (isOwn) this.#inquiry.forget();
+    await writeRecord(store, ANSWER_KEY, { ...question, by: owner.isLeader ? "leader" : "member" });
     this.#answeredId = question.id;
-    log.warn(
-      "an empty member wanted to restore this cluster's backup, and was told that the cluster still runs: check who else has this backup URL",
-      { url: store.url },
-    );
+    // A question for a leader may have been left by a member of this cluster.
+    if (question.needsLeader !== true) {
+      log.warn(
+        "an empty or restored member wanted this cluster's backup, and was told that the cluster still runs: check who else has this backup URL",
+        { url: store.url },
+      );
+    }
     await store.remove([QUESTION_KEY]);
   }
 }

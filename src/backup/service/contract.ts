@@ -4,7 +4,7 @@
  */
 import type { Entry } from "../../base/proto/raft.js";
 import type { LogPoint } from "../../storage/membership/forks.js";
-import type { Relation } from "./histories.js";
+import type { Relation, Weights } from "./histories.js";
 
 /**
  * Committed entries are the same on all members, so any of them can upload.
@@ -36,6 +36,12 @@ export interface SourceStatus {
   /** The IDs of all members, in hexadecimal, and the revision of the keys. */
   readonly memberIds?: readonly string[] | undefined;
   readonly revision?: number | undefined;
+  /** This member's peer URLs, as its cluster has stored them. */
+  readonly peerUrls?: readonly string[] | undefined;
+  /** Set if it runs at none of those: the URLs that it advertises. */
+  readonly movedTo?: readonly string[] | undefined;
+  /** Whether the only voter was behind the backup at its start, so that its directory is a copy, whose original may run. */
+  readonly isCopy?: boolean | undefined;
   /** Set if the member went on alone after this entry while the store did not answer. Later entries in the backup are then not its own. */
   readonly uncheckedAfter?: number | undefined;
   /** Size of `db`. */
@@ -134,10 +140,22 @@ export type BackupFinding =
 /** How often the members on duty look for a question to the backup's owner. Those who ask rely on it, so it is not a setting. */
 export const OWNER_POLL_MS = 2000;
 
-/** The question that is now open, and whether the backup's owner has answered it. */
+/** An owner that is silent for this long counts as gone. It has had three attempts, and time for the requests of the last one. */
+export const OWNER_SILENT_MS = 4 * OWNER_POLL_MS;
+
+/** Who is asked. */
+export interface Addressee {
+  /** In hexadecimal. */
+  readonly clusterId: string;
+  /** Whether only a leader with a quorum counts. Who has the same cluster ID must say so, or a fellow member would answer. */
+  readonly needsLeader: boolean;
+}
+
 export interface OwnerReply {
-  readonly questionId: string;
-  readonly isAnswered: boolean;
+  /** Undefined without an answer. `member` has no leader. `unknown` is an earlier release, which answers with or without one. */
+  readonly answeredBy: "leader" | "member" | "unknown" | undefined;
+  /** For how long the store has shown the question without an answer. */
+  readonly silentMs: number;
 }
 
 /** The files of a member that does not run yet. */
@@ -189,14 +207,18 @@ export interface BackupService {
   unfollow(): Promise<void>;
   find(): Promise<BackupFinding>;
   /**
-   * Asks through the store whether a cluster still runs. It does not wait: call it again with the ID of the last reply. If a reply has another
-   * ID, the owner's time to answer begins again.
+   * Asks through the store whether a cluster still runs. It does not wait: call it again until it is answered, or has been silent for
+   * `OWNER_SILENT_MS`.
+   *
+   * @param isNew whether an answer to the last question no longer counts
    */
-  askOwner(clusterId: string, questionId: string | undefined): Promise<OwnerReply>;
+  askOwner(to: Addressee, isNew: boolean): Promise<OwnerReply>;
   compare(member: StoredMember): Promise<BackupComparison>;
+  /** For a member whose history the backup does not continue. It may read many megabytes. */
+  weigh(member: StoredMember): Promise<Weights>;
   /** Some megabytes of this cluster's newest timeline, after `index` or from where that timeline begins. None at its end. */
   entriesAfter(clusterId: string, index: number): Promise<Entry[]>;
-  /** As `walnut archive hand-over`. */
+  /** As `walnut archive hand-over`, for a member whose log does not continue the backup. */
   handOver(clusterId: string): Promise<void>;
   /** Makes the files, and uploads their `db`. The backup still belongs to the old cluster. */
   prepareRestore(order: RestoreOrder): Promise<{ readonly index: number; readonly revision: number }>;

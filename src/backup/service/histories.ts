@@ -44,6 +44,33 @@ export function relate(own: History, other: History | undefined, entriesDiffer =
 /** Whether nothing is lost when the history is given up for the other one. */
 export const isContained = (relation: Relation): boolean => relation === "same" || relation === "behind";
 
+/** The clients' writes since the fork, in a member's log and in the backup. A count is undefined if the entries cannot be read. */
+export interface Weights {
+  readonly own: number | undefined;
+  readonly backup: number | undefined;
+  /**
+   * Set if the backup was this cluster's until the fork, and no person has handed it over. Who has it now:
+   *
+   * - `elsewhere`: a forced member, or a copy or a restored cluster at other addresses;
+   * - `twin`: a copy at the same addresses, so either side may be the original;
+   * - `in-place`: a restored cluster at the same addresses, whose raised revision this cluster's clients may have seen.
+   */
+  readonly taker: "elsewhere" | "twin" | "in-place" | undefined;
+}
+
+export const UNWEIGHED: Weights = { own: undefined, backup: undefined, taker: undefined };
+
+/** `when-silent`: as soon as the other side does not answer. `unless-answered`: only if it does not answer the first time. */
+export type TakeBack = "now" | "when-silent" | "unless-answered" | "no";
+
+/** Whether a cluster that serves takes its backup back. A history without writes never wins over one with some. */
+export function decideTakeBack({ own, backup, taker }: Weights): TakeBack {
+  if (backup !== 0 || own === undefined || taker === undefined) return "no";
+  if (taker === "twin") return "unless-answered";
+  if (own > 0) return "now";
+  return taker === "elsewhere" ? "when-silent" : "no";
+}
+
 /** The first forced start of `history` that `other` has not gone through. */
 export function maybeForkFrom(history: History, { forks }: History): Fork | undefined {
   return forks && history.forks?.find((fork) => !forks.some((each) => isSameFork(each, fork)));

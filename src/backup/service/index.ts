@@ -2,8 +2,17 @@
 export type * from "./contract.js";
 export { isClientWrite } from "./client-writes.js";
 export { BackupError, isUnreadable, type BackupErrorCode } from "./errors.js";
-export { isContained, relate, type History, type Relation } from "./histories.js";
+export {
+  decideTakeBack,
+  UNWEIGHED,
+  type TakeBack,
+  type Weights,
+  isContained,
+  relate,
+  type History,
+  type Relation,
+} from "./histories.js";
 export { sourceOfMember } from "./member-source.js";
 export { BACKUP_METRICS, backupSamples, lagMsOf } from "./metrics.js";
 export { restoreCommand } from "./restore-command.js";
-export { OWNER_POLL_MS } from "./contract.js";
+export { OWNER_POLL_MS, OWNER_SILENT_MS } from "./contract.js";

@@ -3,18 +3,25 @@ import { mebibytes } from "../../base/units.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { Member, MemberOptions } from "../../server/member/index.js";
-import type { BackupSource, Duty, LogEnd } from "./contract.js";
+import type { BackupSource, Duty, LogEnd, SourceStatus } from "./contract.js";
 
 /** Heartbeats without a message from the leader, after which a follower stands in. An election takes too long for a loss of 2 s at most. */
 const SILENT_TICKS_MAX = 2;
 /** Those of some seconds, at the rate at which the status is asked for. */
 const LOG_ENDS_MAX = 32;
 
-/** `status` also works after the member has stopped, and then has the duty that it had last. */
+/** What autopilot knows of the member's start. */
+export type StartFacts = Pick<SourceStatus, "uncheckedAfter" | "isCopy">;
+
+/**
+ * `status` also works after the member has stopped, and then has the duty that it had last.
+ *
+ * @param startFacts returns undefined unless autopilot manages the members
+ */
 export function sourceOfMember(
   member: Member,
-  options: Pick<MemberOptions, "dataDir" | "walDir">,
-  uncheckedAfter?: () => number | undefined,
+  options: Pick<MemberOptions, "dataDir" | "walDir"> & Partial<Pick<MemberOptions, "initialAdvertisePeerUrls">>,
+  startFacts?: () => StartFacts | undefined,
 ): BackupSource {
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   let logEnds: readonly LogEnd[] = [];
@@ -25,16 +32,23 @@ export function sourceOfMember(
       const { appliedIndex, appliedTerm, revision } = member.observe();
       const end = member.files.logEnd();
       if (end !== undefined && end.offset !== logEnds.at(-1)?.offset) logEnds = [...logEnds, end].slice(-LOG_ENDS_MAX);
+      const [members, facts] = [member.steering.members(), startFacts?.()];
+      const voters = members.flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : [peerUrls]));
+      const peerUrls = members.find(({ id }) => id === member.memberId)?.peerUrls;
+      // Without autopilot the flag may be out of date, and several members that have found each other are where the cluster says.
+      const advertised = facts !== undefined || voters.length === 1 ? options.initialAdvertisePeerUrls : undefined;
       return Promise.resolve({
         logEnds,
         clusterId: memberIdText(member.clusterId),
         duty: dutyOf(member),
         appliedIndex,
         term: appliedTerm,
-        voters: member.steering.members().flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : [peerUrls])),
-        memberIds: member.steering.members().map(({ id }) => memberIdText(id)),
+        voters,
+        peerUrls,
+        movedTo: advertised?.some((url) => peerUrls?.includes(url) ?? true) === false ? advertised : undefined,
+        memberIds: members.map(({ id }) => memberIdText(id)),
         revision,
-        uncheckedAfter: uncheckedAfter?.(),
+        ...facts,
         databaseBytes: member.maintenance.status().dbSize,
       });
     },

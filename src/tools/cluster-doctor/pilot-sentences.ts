@@ -44,6 +44,7 @@ const ACTIONS: Predicates = {
 const WAITS: Predicates = {
   admission: "waits to be added to the cluster",
   agreement: "waits for the other members to agree on a new cluster",
+  "asking-owner": "asks whether the cluster that has the backup still runs",
   "backup-rejected": "cannot write to the backup",
   "backup-unreachable": "cannot reach the backup",
   "backup-unread": "cannot read the backup",

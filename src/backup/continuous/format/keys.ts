@@ -12,7 +12,7 @@ export const TIMELINES_FOLDER = "timelines/";
 export const PROBE_KEY = "conditional-write-check";
 /** The ages that retention has counted. */
 export const RETENTION_KEY = "retention.json";
-/** An empty member asks whether the backup's cluster still runs, and that cluster answers. */
+/** Whoever would take the backup asks whether its cluster still runs, and that cluster answers. */
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
 

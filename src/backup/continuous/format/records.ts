@@ -29,6 +29,8 @@ export interface Position {
   /** The IDs of all members and the revision, at that entry or shortly after it, if the writer knew them. */
   readonly memberIds?: readonly string[] | undefined;
   readonly revision?: number | undefined;
+  /** See `SourceStatus`. */
+  readonly movedTo?: readonly string[] | undefined;
   /** Size of all entries since the timeline began. */
   readonly logBytes: number;
   /** The last entry of the last frame in which the clock was set back. Readers do not rely on the order of the times up to it. */
@@ -52,6 +54,8 @@ export interface TimelineRecord {
   readonly start: Position;
   /** Set if autopilot has restored this cluster from the backup. */
   readonly restore?: AutomaticRestore | undefined;
+  /** After a restore by a command: the clients' writes that the cluster has had before its first snapshot, if its log showed them. */
+  readonly earlyWrites?: number | undefined;
 }
 
 /** The entries after the previous range up to `last` were applied by `at`, and at most `withinMs` earlier. */
@@ -71,6 +75,8 @@ export interface FrameHeader {
   readonly successor?: string | undefined;
   /** Set in a seal: why the next timeline begins. */
   readonly cause?: TimelineRecord["cause"] | undefined;
+  /** Set in a seal for another history with this timeline's cluster ID. A member whose log continues the timeline is not meant. */
+  readonly isForTwin?: boolean | undefined;
 }
 
 export interface Manifest {
@@ -126,6 +132,7 @@ const isPosition = objectOf({
   voters: listOf(listOf(matching(/^\P{Cc}{0,2000}$/u))),
   memberIds: optional(listOf(isId)),
   revision: optional(isCount),
+  movedTo: optional(listOf(isText)),
   logBytes: isCount,
   clockSetBackIndex: optional(isCount),
   recipients: optional(objectOf({ id: optional(isText), sinceIndex: isCount })),
@@ -166,6 +173,7 @@ const TIMELINE_FIELDS = {
   ancestors: optional(listOf(isId)),
   start: isPosition,
   restore: optional(objectOf({ at: isTime, stateAt: isTime, index: isCount })),
+  earlyWrites: optional(isCount),
 };
 
 export const decodeTimelineRecord = decoder<TimelineRecord>("the record of a timeline", TIMELINE_FIELDS);
@@ -180,6 +188,7 @@ export const decodeFrameHeader = decoder<FrameHeader>("the header of a frame", {
   plainBytes: isCount,
   successor: optional(isId),
   cause: optional(oneOf(CAUSES)),
+  isForTwin: optional(isBoolean),
 });
 
 export const decodeManifest = decoder<Manifest>("the manifest of a snapshot", {
@@ -215,11 +224,17 @@ export interface OwnerQuestion {
   readonly id: string;
   /** `UNKNOWN_CLUSTER` asks any cluster that uses the backup. */
   readonly clusterId: string;
+  /** See `Addressee`. Earlier releases ignore it. */
+  readonly needsLeader?: boolean | undefined;
+  /** Set in an answer, except by earlier releases. */
+  readonly by?: "leader" | "member" | undefined;
 }
 
 export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the backup's owner", {
   id: isTimelineId,
   clusterId: (value) => value === UNKNOWN_CLUSTER || isId(value),
+  needsLeader: optional(isBoolean),
+  by: optional(oneOf(["leader", "member"])),
 });
 
 /** The note that a restore leaves in a data directory: this cluster may continue the backup, if it still ends there. */
@@ -231,6 +246,8 @@ export interface Succession {
 
 /** In the folder `member`. */
 export const SUCCESSION_FILE = "restored-from.json";
+/** Beside it, with the same fields: the end of a backup whose owner has answered this member, and that owner. */
+export const REFUSAL_FILE = "backup-in-use.json";
 
 export const decodeSuccession = decoder<Succession>("the note of a restore", {
   timelineId: isTimelineId,

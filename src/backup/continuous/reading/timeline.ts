@@ -33,6 +33,7 @@ export interface Head {
   /** Set if the timeline is sealed. */
   readonly successor: string | undefined;
   readonly cause?: TimelineRecord["cause"] | undefined;
+  readonly isForTwin?: boolean | undefined;
 }
 
 /** Where reading begins: no frame before `sequence` has an entry after `index`. A `SnapshotName` is one. */
@@ -152,8 +153,8 @@ export class Timeline {
   /** @throws BackupError */
   async head({ sequence }: Pick<BackupEnd, "sequence">): Promise<Head> {
     if (sequence === 0) return { sequence, position: this.record.start, successor: undefined };
-    const { position, successor, cause } = (await this.frame(sequence)).header;
-    return { sequence, position, successor, cause };
+    const { position, successor, cause, isForTwin } = (await this.frame(sequence)).header;
+    return { sequence, position, successor, cause, isForTwin };
   }
 
   /** A frame that was not merged and removed yet. @throws BackupError */

@@ -70,6 +70,15 @@ export async function skipEarly(
   return found;
 }
 
+/** The frames with entries after `index`, or from where the timeline begins if that is later. @throws BackupError */
+export async function* framesAfter(timeline: Timeline, index: number, end: BackupEnd): AsyncGenerator<StoredFrame> {
+  const snapshots = await timeline.snapshots();
+  const snapshot = snapshots.findLast((each) => each.index <= index) ?? snapshots[0];
+  if (snapshot === undefined) return;
+  const from = await skipEarly(timeline, snapshot, ({ first }) => first <= index + 1);
+  yield* timeline.frames({ sequence: from.sequence, index: Math.max(from.index, index) }, end);
+}
+
 async function maybeFirstHeader(frames: AsyncIterable<StoredFrame>): Promise<FrameHeader | undefined> {
   try {
     for await (const { header } of frames) return header;

@@ -70,7 +70,7 @@ export class BackupFixture {
   async followAgain(uncheckedAfter?: number): Promise<void> {
     await this.until(this.backup.unfollow());
     this.backup.follow(
-      sourceOfMember(this.running.member, { dataDir: DATA_DIR, walDir: undefined }, () => uncheckedAfter),
+      sourceOfMember(this.running.member, { dataDir: DATA_DIR, walDir: undefined }, () => ({ uncheckedAfter })),
     );
   }
 

@@ -22,6 +22,7 @@ export interface BackupCalls extends Pick<
   | "askOwner"
   | "answerFor"
   | "compare"
+  | "weigh"
   | "entriesAfter"
   | "handOver"
   | "prepareRestore"

@@ -4,7 +4,14 @@ import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
 import { NodeRandom } from "../../../base/platform/node/random.js";
-import type { BackupFinding, BackupSetup, BackupSource, RestoreOrder, StoredMember } from "../../service/index.js";
+import type {
+  Addressee,
+  BackupFinding,
+  BackupSetup,
+  BackupSource,
+  RestoreOrder,
+  StoredMember,
+} from "../../service/index.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { Backup } from "../backup.js";
 import { keyIdsOf } from "../codec.js";
@@ -77,12 +84,16 @@ class Service implements BackupCalls {
     return this.#backup.find();
   }
 
-  askOwner(clusterId: string, questionId: string | undefined): ReturnType<Backup["askOwner"]> {
-    return this.#backup.askOwner(clusterId, questionId);
+  askOwner(to: Addressee, isNew: boolean): ReturnType<Backup["askOwner"]> {
+    return this.#backup.askOwner(to, isNew);
   }
 
   compare(member: StoredMember): ReturnType<Backup["compare"]> {
     return this.#backup.compare(member);
+  }
+
+  weigh(member: StoredMember): ReturnType<Backup["weigh"]> {
+    return this.#backup.weigh(member);
   }
 
   entriesAfter(clusterId: string, index: number): ReturnType<Backup["entriesAfter"]> {

@@ -8,6 +8,7 @@ import { formatDuration } from "../../../base/go-duration.js";
 import type { Platform, Timer } from "../../../base/platform/index.js";
 import { BackupError } from "../../service/errors.js";
 import type {
+  Addressee,
   BackupFinding,
   BackupService,
   BackupSetup,
@@ -107,12 +108,16 @@ export class ThreadBackup implements BackupService {
     return this.#running().link.call("find");
   }
 
-  async askOwner(clusterId: string, questionId: string | undefined): ReturnType<BackupService["askOwner"]> {
-    return this.#running().link.call("askOwner", clusterId, questionId);
+  async askOwner(to: Addressee, isNew: boolean): ReturnType<BackupService["askOwner"]> {
+    return this.#running().link.call("askOwner", to, isNew);
   }
 
   async compare(member: StoredMember): ReturnType<BackupService["compare"]> {
     return this.#running().link.call("compare", member);
+  }
+
+  async weigh(member: StoredMember): ReturnType<BackupService["weigh"]> {
+    return this.#running().link.call("weigh", member);
   }
 
   async entriesAfter(clusterId: string, index: number): ReturnType<BackupService["entriesAfter"]> {

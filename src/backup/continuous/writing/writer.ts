@@ -7,6 +7,7 @@ import { describeError } from "../../../base/errors.js";
 import { BackupError, type BackupSource, type BackupState, type Duty, type SourceStatus } from "../../service/index.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
+import type { Owner, OwnerInquiry } from "../owner-check.js";
 import { Arrivals } from "./log/arrivals.js";
 import { Attacher, type Attached } from "./attach/attacher.js";
 import type { Chain } from "./log/chain.js";
@@ -34,6 +35,7 @@ export interface Totals {
 export interface WriterDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
+  readonly inquiry: OwnerInquiry;
   readonly tasks: Tasks;
   readonly scratch: Scratch;
   readonly totals: Totals;
@@ -57,9 +59,10 @@ export class Writer implements ChainHolder {
   #isStopping = false;
   /** What `stop` reports if it ends now; undefined once nothing is left to upload. */
   #stopProblem: string | undefined = "the store has not answered in time";
-  /** On the monotonic clock: the last new entry, the beginning of the last upload, and since when the log has not shown an applied entry. */
+  /** On the monotonic clock: the last new entry, the beginning of the last upload, the next look for the owner's answer, and since when the log has not shown an applied entry. */
   #appliedAt = -Infinity;
   #sentAt = -Infinity;
+  #askAgainAt = -Infinity;
   #unreadableSince: number | undefined;
   /** What the store was last seen to have, and since when this member is on duty, in milliseconds since 1970. */
   #durable = { timeline: 0, index: 0, at: 0 };
@@ -133,9 +136,10 @@ export class Writer implements ChainHolder {
   }
 
   /** The cluster for which this member answers questions to the backup's owner. Followers leave that to their leader. */
-  maybeOwnerId(): string | undefined {
-    const isRejected = this.#d.tasks.problems.some(({ code }) => code === "BACKUP_OTHER_CLUSTER");
-    return isRejected || this.#status?.duty === "none" ? undefined : this.#status?.clusterId;
+  maybeOwner(): Owner | undefined {
+    const status = this.#status;
+    if (status === undefined || status.duty === "none" || this.#attacher.isOutsider) return undefined;
+    return { clusterId: status.clusterId, isLeader: status.duty === "leader" };
   }
 
   async #finish(patience: Work): Promise<void> {
@@ -164,9 +168,10 @@ export class Writer implements ChainHolder {
         if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
         // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
         const needsSnapshot = chain === undefined && duty === "leader";
-        this.#stopProblem = needsSnapshot
-          ? "the backup needs a new snapshot before it can take more log entries"
-          : undefined;
+        const problem = this.#attacher.isOutsider
+          ? "the member has not yet found out whether the backup's owner still runs"
+          : "the backup needs a new snapshot before it can take more log entries";
+        this.#stopProblem = needsSnapshot ? problem : undefined;
         return;
       } catch (error) {
         if (!(error instanceof BackupError && error.code === "BACKUP_UNREACHABLE")) throw error;
@@ -202,6 +207,8 @@ export class Writer implements ChainHolder {
   #onDuty({ duty }: SourceStatus, at: number): void {
     this.#waits.succeeded();
     this.#d.tasks.forget("log");
+    this.#attacher.claim.dropQuestion();
+    if (duty === "none") this.#attacher.isOutsider = false; // it follows a leader, which decides that
     this.#mustAttach = true; // another member may have written meanwhile
     if (duty !== "leader") this.#endKeeper();
     if (duty === "none") [this.#durable, this.#dutySince] = [{ timeline: 0, index: 0, at: 0 }, 0];
@@ -217,7 +224,8 @@ export class Writer implements ChainHolder {
       return;
     }
     if (chain === undefined || this.#mustAttach) {
-      if (this.#waits.isDue(clock.now())) tasks.begin("log", () => this.#upload(() => this.#look()));
+      if (this.#waits.isDue(clock.now()) && clock.now() >= this.#askAgainAt)
+        tasks.begin("log", () => this.#upload(() => this.#look()));
       return;
     }
     const isDue = clock.now() - this.#sentAt >= (1 - TICK / 2) * options.uploadMs || status.duty === "stand-in";
@@ -253,8 +261,9 @@ export class Writer implements ChainHolder {
       }
       throw error;
     });
-    if (attached === undefined) this.#waits.failed(clock.now());
-    else this.#onAttached(attached);
+    if (attached !== undefined) this.#onAttached(attached);
+    else if (this.#attacher.claim.isAsking) this.#askAgainAt = clock.now() + this.#d.options.uploadMs;
+    else this.#waits.failed(clock.now());
     return attached?.chain;
   }
 

@@ -137,8 +137,9 @@ async function readAll(log: CommittedLog, applied: Applied, first: number): Prom
 export async function maybeSuccession(
   { disk, log }: BackupDependencies,
   { memberDir }: Pick<BackupSource, "memberDir">,
+  name = SUCCESSION_FILE,
 ): Promise<Succession | undefined> {
-  const path = joinPath(memberDir, SUCCESSION_FILE);
+  const path = joinPath(memberDir, name);
   const found = await disk.stat(path);
   if (found === undefined) return undefined;
   const file = await disk.open(path, "read");
@@ -147,7 +148,7 @@ export async function maybeSuccession(
     return decodeSuccession(bytes.subarray(0, await file.read(bytes, 0)));
   } catch (error) {
     if (!isUnreadable(error)) throw error;
-    log.warn("ignoring a file that is not the note of a restore", { path });
+    log.warn("ignoring a file that is not a note about the backup", { path });
     return undefined;
   } finally {
     await file.close();

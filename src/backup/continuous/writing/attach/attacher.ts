@@ -1,6 +1,5 @@
-/** Finds or begins the timeline that a member writes: carries out `decideAttach`. */
-import { BackupError, type BackupSource, type SourceStatus } from "../../../service/index.js";
-import type { BackupDependencies } from "../../dependencies.js";
+/** Finds or begins the timeline that a member writes: carries out `decideAttach`, with the leave of `Claim`. */
+import { BackupError, type SourceStatus } from "../../../service/index.js";
 import { disputeKey } from "../../format/keys.js";
 import { encodeRecord, type TimelineRecord } from "../../format/records.js";
 import { Timeline } from "../../reading/timeline.js";
@@ -15,7 +14,9 @@ import {
 } from "./attach-facts.js";
 import { Chain } from "../log/chain.js";
 import { CommittedLog } from "../log/committed-log.js";
-import { decideAttach } from "./decide-attach.js";
+import { Claim, type ClaimDependencies } from "./claim.js";
+import { decideAttach, ownedReason, type Attachment } from "./decide-attach.js";
+import { countOwn } from "./weigh.js";
 import type { BackupOptions } from "../options.js";
 import type { Scratch } from "../scratch.js";
 import {
@@ -32,9 +33,8 @@ import type { Work } from "../work.js";
 /** Intervals between uploads after which a leader has applied all that others could upload. */
 const BEHIND_INTERVALS_MAX = 5;
 
-export interface AttacherDependencies extends BackupDependencies {
+export interface AttacherDependencies extends ClaimDependencies {
   readonly options: BackupOptions;
-  readonly source: BackupSource;
   readonly scratch: Scratch;
   readonly work: Work;
 }
@@ -51,7 +51,13 @@ interface FirstUpload extends UploadedSnapshot {
   hasManifest: boolean;
 }
 
+/** Returns false while the owner has time to answer. @throws BackupError `BACKUP_OTHER_CLUSTER` if it has answered */
+type Leave = () => Promise<boolean>;
+
 export class Attacher {
+  /** Whether the last attempt has found that the backup is another's, or may be. */
+  isOutsider = false;
+  readonly claim: Claim;
   readonly #d: AttacherDependencies;
   /** The timeline that this member has marked as disputed. */
   #disputedId: string | undefined;
@@ -64,6 +70,7 @@ export class Attacher {
 
   constructor(d: AttacherDependencies) {
     this.#d = d;
+    this.claim = new Claim(d);
   }
 
   get hasCopy(): boolean {
@@ -90,13 +97,18 @@ export class Attacher {
       succession,
       isLongBehind: this.#isLongBehind(status, newest, compared),
     });
-    if (decision.kind !== "continue") await compared?.log?.close();
-    if (decision.kind === "begin") return this.#begin(status, newest, decision.cause);
-    await this.dropCopy();
-    if (decision.kind === "reject" && decision.isTwin) await this.#dispute(newest!);
-    if (decision.kind === "reject") throw new BackupError("BACKUP_OTHER_CLUSTER", decision.reason);
-    if (decision.kind === "wait") return undefined;
-    return { chain: new Chain(d, d.options, newest!.timeline, newest!.head!, compared!.log!, began) };
+    let chain: Chain | undefined;
+    try {
+      if (decision.kind === "reject") return await this.#takeBack(status, newest!, decision);
+      const leave = await this.#leaveFor(status, newest, decision);
+      if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, leave);
+      await this.dropCopy();
+      if (decision.kind === "wait" || !(await leave())) return undefined;
+      chain = new Chain(d, d.options, newest!.timeline, newest!.head!, compared!.log!, began);
+      return this.#onAttached({ chain });
+    } finally {
+      if (chain === undefined) await compared?.log?.close();
+    }
   }
 
   async dropCopy(): Promise<void> {
@@ -104,6 +116,57 @@ export class Attacher {
     this.#copy = undefined;
     this.#upload = undefined;
     if (copy !== undefined) await this.#d.scratch.remove(copy.path);
+  }
+
+  #onAttached(attached: Attached): Attached {
+    this.claim.onAttached(attached.chain.timeline.record.id);
+    this.isOutsider = false;
+    return attached;
+  }
+
+  /** An ordinary restart or election needs no leave, and neither does a cluster that the timeline was sealed for. */
+  async #leaveFor(status: SourceStatus, newest: Newest | undefined, { kind }: Attachment): Promise<Leave> {
+    if (newest === undefined || newest.head?.successor === status.clusterId) return () => Promise.resolve(true);
+    const mustAsk = this.claim.mustAsk(status, newest);
+    this.isOutsider = mustAsk;
+    if (kind !== "wait" && (await this.claim.wasRefused(newest, mustAsk))) this.#refuse(status);
+    return mustAsk ? () => this.#ask(status, newest, true) : () => Promise.resolve(true);
+  }
+
+  async #ask(status: SourceStatus, newest: Newest, isFinal: boolean): Promise<boolean> {
+    if (status.duty !== "leader") return false;
+    const permission = await this.claim.ask(status, newest, isFinal);
+    if (permission === "owned") this.#refuse(status);
+    return permission === "free";
+  }
+
+  #refuse(status: SourceStatus): never {
+    this.isOutsider = true;
+    throw new BackupError("BACKUP_OTHER_CLUSTER", ownedReason({ url: this.#d.store.url, status }));
+  }
+
+  async #takeBack(
+    status: SourceStatus,
+    newest: Newest,
+    { reason, isTwin }: Attachment & { readonly kind: "reject" },
+  ): Promise<Attached | undefined> {
+    this.isOutsider = true;
+    const way = status.duty === "leader" ? await this.claim.takeBack(status, newest) : "no";
+    const isFinal = way === "unless-answered";
+    if (way !== "now" && isTwin) await this.#dispute(newest);
+    if (way === "no" || (isFinal && (await this.claim.wasRefused(newest, true)))) {
+      await this.dropCopy();
+      throw new BackupError("BACKUP_OTHER_CLUSTER", reason);
+    }
+    const leave = async (): Promise<boolean> => way === "now" || this.#ask(status, newest, isFinal);
+    const attached = await this.#begin(status, newest, "hand-over", leave, true);
+    if (attached !== undefined) {
+      this.#d.log.warn(
+        "took the backup back from another cluster, which had put no client's write into it: check who else has this backup URL",
+        { url: this.#d.store.url, "other-voters": newest.head!.position.voters.join(" ") },
+      );
+    }
+    return attached;
   }
 
   /** The difference cannot be seen once the log has lost the entry, and then no member may take it for a gap. */
@@ -141,9 +204,13 @@ export class Attacher {
       voters: now.voters,
       memberIds: now.memberIds,
       revision: now.revision,
+      movedTo: now.movedTo,
       logBytes: 0,
     };
-    const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start });
+    const { walDir, memberDir } = d.source;
+    const earlyWrites =
+      cause === "restore" ? await countOwn(d, { ...now, walDir, memberDir, appliedIndex: index }, 0) : undefined;
+    const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start, earlyWrites });
     const uploaded = await uploadSnapshot(d, record, copy, FIRST_PLACE, d.work.pace);
     return (this.#upload = { ...uploaded, previousId, hasManifest: false });
   }
@@ -152,22 +219,26 @@ export class Attacher {
     status: SourceStatus,
     previous: Newest | undefined,
     cause: TimelineRecord["cause"],
+    leave: Leave,
+    isForTwin?: boolean,
   ): Promise<Attached | undefined> {
     const d = this.#d;
+    if (!(await leave())) return undefined;
     const uploaded = await this.#uploadFirst(status, previous, cause);
+    if (!(await leave())) return undefined; // the owner may have answered during the upload
     const { timeline: record, index } = uploaded.manifest;
     if (!uploaded.hasManifest) await commitSnapshot(d, uploaded);
     uploaded.hasManifest = true;
     const began = d.clock.now();
-    const isCommitted = await commitTimeline(d, previous, record);
+    const isCommitted = await commitTimeline(d, previous, record, isForTwin);
     await this.dropCopy();
     if (!isCommitted) return undefined;
     const head = { sequence: 0, position: record.start, successor: undefined };
     const log = new CommittedLog(d.disk, d.source.walDir, index + 1);
-    return {
+    return this.#onAttached({
       chain: new Chain(d, d.options, new Timeline(d, record), head, log, began),
       began: { cause, snapshotBytes: uploaded.manifest.bytes },
-    };
+    });
   }
 
   /** The log must still continue it. It is then also later than the end of a timeline that the log no longer continues. */

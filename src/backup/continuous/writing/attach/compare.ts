@@ -1,12 +1,13 @@
 /** Compares the files of a member with the backup before the member starts. It only reads. */
 import type { Entry } from "../../../../base/proto/raft.js";
 import { mebibytes } from "../../../../base/units.js";
-import type { BackupComparison, StoredMember } from "../../../service/index.js";
+import { UNWEIGHED, type BackupComparison, type StoredMember, type Weights } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
 import { mustHaveTimeline, Timeline } from "../../reading/timeline.js";
-import { skipEarly } from "../../reading/walk.js";
+import { framesAfter } from "../../reading/walk.js";
 import { compareWithNewest, knownPosition, maybeNewest, maybeSuccession } from "./attach-facts.js";
 import { relationToBackup } from "./decide-attach.js";
+import { weigh } from "./weigh.js";
 
 const BATCH_BYTES = mebibytes(8);
 
@@ -31,6 +32,13 @@ export async function compareMember(d: BackupDependencies, member: StoredMember)
   return { relation, replaced, end: { clusterId: record.clusterId, index, at, revision, voters, memberIds } };
 }
 
+/** @throws BackupError, DiskError */
+export async function weighMember(d: BackupDependencies, member: StoredMember): Promise<Weights> {
+  const newest = await maybeNewest(d);
+  const { index: appliedIndex, term } = member.last;
+  return newest === undefined ? UNWEIGHED : weigh(d, { ...member, appliedIndex, term }, newest);
+}
+
 /** Records of 0.1.0 do not name the earlier clusters, so the timelines that are still there are read, too. */
 async function ancestorsOf(d: BackupDependencies, { record }: Timeline): Promise<string[]> {
   const ancestors = new Set(record.ancestors);
@@ -45,14 +53,10 @@ async function ancestorsOf(d: BackupDependencies, { record }: Timeline): Promise
 /** See `BackupService.entriesAfter`. @throws BackupError */
 export async function entriesAfter(d: BackupDependencies, clusterId: string, index: number): Promise<Entry[]> {
   const timeline = await mustHaveTimeline(d);
-  const snapshots = await timeline.snapshots();
-  const snapshot = snapshots.findLast((each) => each.index <= index) ?? snapshots[0];
-  if (snapshot === undefined || timeline.record.clusterId !== clusterId) return [];
-  const from = await skipEarly(timeline, snapshot, ({ first }) => first <= index + 1);
-  const cursor = { sequence: from.sequence, index: Math.max(from.index, index) };
+  if (timeline.record.clusterId !== clusterId) return [];
   const batches: Entry[][] = [];
   let bytes = 0;
-  for await (const frame of timeline.frames(cursor, await timeline.end())) {
+  for await (const frame of framesAfter(timeline, index, await timeline.end())) {
     batches.push(await timeline.entries(frame));
     if ((bytes += frame.header.plainBytes) >= BATCH_BYTES) break;
   }

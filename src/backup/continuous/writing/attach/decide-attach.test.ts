@@ -47,6 +47,11 @@ const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegE
     { ...timeline("a", { successor: "a", cause: "hand-over" }), comparison: "differs" },
     "begin hand-over",
   ],
+  [
+    "handed over from it to another history of its ID",
+    { ...timeline("a", { successor: "a", cause: "hand-over", isForTwin: true }), comparison: "continues" },
+    /was handed over to a cluster with the same ID/,
+  ],
   ["it has sealed for a gap", { ...sealedForGap, comparison: "missing" }, "begin gap"],
   ["an earlier leader has sealed for a gap", { ...sealedForGap, comparison: "continues" }, "begin gap"],
   ["a cluster with its ID has sealed for a gap", { ...sealedForGap, comparison: "differs" }, /their logs differ/],

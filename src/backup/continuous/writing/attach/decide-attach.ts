@@ -1,6 +1,6 @@
 /**
  * Decides whether a member may write to a backup. Two clusters never write one timeline, and a cluster takes a backup over only from one that
- * it was restored from, or when a person has said so.
+ * it was restored from, or when a person has said so. `claim.ts` then asks whether the owner still runs.
  */
 import { shellWord } from "../../../../base/shell-word.js";
 import { relate, restoreCommand, type BackupEnd, type Relation, type SourceStatus } from "../../../service/index.js";
@@ -63,7 +63,7 @@ export function relationToBackup(facts: HistoryFacts): Relation {
     clusterId: status.clusterId,
     index: comparison === "behind" ? index - 1 : Math.max(index, status.appliedIndex),
   };
-  const entriesDiffer = comparison === "differs" || comparison === "disputed" || isHeir(facts);
+  const entriesDiffer = comparison === "differs" || comparison === "disputed" || isHeir(facts) || isPassedOver(facts);
   return relate(own, clusterId === UNKNOWN_CLUSTER ? undefined : backup, entriesDiffer);
 }
 
@@ -72,9 +72,15 @@ function isHeir({ status, newest, succession }: HistoryFacts): boolean {
   return succession?.clusterId === status.clusterId && succession.timelineId === newest?.end.timelineId;
 }
 
+/** Whether the timeline is this member's, and was handed over to another history with the same cluster ID. */
+function isPassedOver({ newest, comparison }: HistoryFacts): boolean {
+  return newest?.head?.isForTwin === true && comparison === "continues";
+}
+
 /** Set if the cluster may begin the next timeline, whatever its log has. */
 function maybeGrant(facts: HistoryFacts): "hand-over" | "restore" | undefined {
   const { end, head } = facts.newest!;
+  if (isPassedOver(facts)) return undefined;
   // After a gap the cluster seals its timeline for itself, which must not let in another one with its ID.
   const sealedFor = head?.successor === facts.status.clusterId ? (head.cause ?? "hand-over") : undefined;
   if (sealedFor === "hand-over" || sealedFor === "restore") return sealedFor;
@@ -106,6 +112,7 @@ function explainRejection(facts: AttachFacts): Attachment {
     return reject(facts, `belongs to cluster ${record.clusterId}${since}`);
   }
   const twin = "a cluster with the same ID and another history";
+  if (isPassedOver(facts)) return { ...reject(facts, `was handed over to ${twin}`), isTwin: true };
   const where = head?.position.mark === undefined ? "" : ` at entry ${head.position.mark.index}`;
   const clause =
     comparison === "disputed"
@@ -114,7 +121,15 @@ function explainRejection(facts: AttachFacts): Attachment {
   return { ...reject(facts, clause), isTwin: true };
 }
 
-function reject({ url, status }: AttachFacts, clause: string): Attachment & { readonly kind: "reject" } {
+/** For a cluster that would have taken the backup if its owner had been silent. */
+export function ownedReason(facts: Pick<AttachFacts, "url" | "status">): string {
+  return reject(facts, "belongs to another cluster, which was running when this one asked").reason;
+}
+
+function reject(
+  { url, status }: Pick<AttachFacts, "url" | "status">,
+  clause: string,
+): Attachment & { readonly kind: "reject" } {
   const word = shellWord(url);
   return {
     kind: "reject",

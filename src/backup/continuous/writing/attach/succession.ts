@@ -23,7 +23,7 @@ const ANCESTORS_MAX = 100;
 export function nextRecord(
   { random }: Pick<BackupDependencies, "random">,
   previous: Newest | undefined,
-  content: Pick<TimelineRecord, "clusterId" | "cause" | "start" | "restore">,
+  content: Pick<TimelineRecord, "clusterId" | "cause" | "start" | "restore" | "earlyWrites">,
 ): TimelineRecord {
   const before = previous?.timeline.record;
   const { ancestors = [], clusterId = UNKNOWN_CLUSTER } = before ?? {};
@@ -42,19 +42,26 @@ export async function commitTimeline(
   d: BackupDependencies,
   previous: Newest | undefined,
   record: TimelineRecord,
+  isForTwin?: boolean,
 ): Promise<boolean> {
-  if (previous !== undefined && !(await seal(d, previous, record))) return false;
+  if (previous !== undefined && !(await seal(d, previous, record, isForTwin))) return false;
   if (await d.store.create(timelineKey(record.number), encodeRecord(record))) return true;
   return (await Timeline.open(d, record.number)).record.id === record.id;
 }
 
-/** Ends a timeline, so that only this cluster may begin the next one. It can be repeated. Returns false if the timeline has grown. */
+/**
+ * Ends a timeline, so that only this cluster may begin the next one. It can be repeated. Returns false if the timeline has grown.
+ *
+ * @param isForTwin see `FrameHeader`; undefined accepts an existing seal of either kind
+ */
 export async function seal(
   d: BackupDependencies,
   { timeline, end, head }: Newest,
   { clusterId: successor, cause }: Pick<TimelineRecord, "clusterId" | "cause">,
+  isForTwin?: boolean,
 ): Promise<boolean> {
-  const isSeal = (found: Head): boolean => found.successor === successor && found.cause === cause;
+  const isSeal = (found: Head): boolean =>
+    found.successor === successor && found.cause === cause && !(isForTwin === false && found.isForTwin === true);
   // A frame that was merged and removed could be written again, so its absence proves nothing.
   const { sequence: last } = await timeline.end();
   const sequence = end.sequence + 1;
@@ -62,7 +69,11 @@ export async function seal(
   if (last > sequence) return false;
   const position = head?.position ?? timeline.record.start;
   const header = { timelineId: end.timelineId, sequence, first: position.index + 1, position, successor, cause };
-  const frame = encodeFrame({ ...header, arrivals: [], isEncrypted: false, plainBytes: 0 }, EMPTY_BYTES, d.sha256());
+  const frame = encodeFrame(
+    { ...header, ...(isForTwin === true && { isForTwin }), arrivals: [], isEncrypted: false, plainBytes: 0 },
+    EMPTY_BYTES,
+    d.sha256(),
+  );
   if (last < sequence && (await d.store.create(logKey(timeline.number, sequence), frame)))
     return (await timeline.end()).sequence === sequence; // the request may have taken so long that the number had become free again
   const found = await headOrFault(timeline, { ...end, sequence });

@@ -103,7 +103,7 @@ export class Chain {
 
   async #frameOf(
     entries: readonly Entry[],
-    { voters, memberIds, revision }: SourceStatus,
+    { voters, memberIds, revision, movedTo }: SourceStatus,
     times: Arrivals,
   ): Promise<{ bytes: Uint8Array; position: Position }> {
     const { codec, sha256 } = this.#d;
@@ -125,6 +125,7 @@ export class Chain {
       voters,
       memberIds,
       revision,
+      movedTo,
       logBytes: before.logBytes + plain.length,
       clockSetBackIndex,
       recipients,

@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SimDisk } from "../../../../../sim/index.js";
+import { DATA_DIR, machineOf, timePassesUntil } from "../../../../server/member/testing/fixture.js";
+import { layoutOf } from "../../../../storage/data-directory/index.js";
+import { memberIdText } from "../../../../storage/membership/member.js";
+import type { Weights } from "../../../service/index.js";
+import { QUESTION_KEY } from "../../format/keys.js";
+import { Catalog } from "../../reading/catalog.js";
+import { restoreBackup } from "../../restore.js";
+import { BackupFixture, dependenciesOf } from "../../testing/fixture.js";
+import { MemoryStore } from "../../testing/memory-store.js";
+
+const ELSEWHERE = { initialAdvertisePeerUrls: ["http://10.0.0.9:2380"] };
+const REJECTED = ["BACKUP_OTHER_CLUSTER"];
+
+async function pass(seconds: number, ...all: BackupFixture[]): Promise<void> {
+  for (let step = 0; step < 2 * seconds; step++) for (const each of all) await each.pass(0.5);
+}
+
+async function production(): Promise<BackupFixture> {
+  const f = await BackupFixture.start();
+  await f.write(3);
+  await f.pass(1);
+  return f;
+}
+
+function cloneOf({ running, store }: BackupFixture, member: object = ELSEWHERE): Promise<BackupFixture> {
+  const machine = machineOf(running.disk.copy(), 2);
+  machine.clock.jumpWall(60_000);
+  return BackupFixture.start({ machine, objects: store.objects, member });
+}
+
+async function drillOf(f: BackupFixture): Promise<BackupFixture> {
+  const machine = machineOf(new SimDisk(), 2);
+  machine.clock.jumpWall(60_000);
+  const d = dependenciesOf(machine, new MemoryStore(f.store.objects));
+  const restoring = restoreBackup(d, await Catalog.open(d), {
+    ...ELSEWHERE,
+    name: "default",
+    initialCluster: `default=${ELSEWHERE.initialAdvertisePeerUrls[0]}`,
+    initialClusterToken: "drill",
+    dataDir: DATA_DIR,
+    walDir: undefined,
+    segmentBytes: 4096,
+  });
+  await timePassesUntil(machine, restoring);
+  return BackupFixture.start({ machine, objects: f.store.objects, member: ELSEWHERE });
+}
+
+function weightsOf(f: BackupFixture): Promise<Weights> {
+  const { clusterId, log } = f.running.member;
+  return f.until(f.backup.weigh({ ...layoutOf(DATA_DIR), clusterId: memberIdText(clusterId), last: log.last }));
+}
+
+for (const [title, copyOf] of [
+  ["a restored cluster", drillOf],
+  ["a clone at another address", cloneOf],
+] as const) {
+  test(`${title} leaves the backup to an idle owner, also when that is down later`, async () => {
+    const owner = await production();
+    const copy = await copyOf(owner);
+    await copy.put(5);
+    await pass(12, owner, copy);
+    assert.deepEqual([copy.problems(), owner.problems()], [REJECTED, []]);
+    await copy.followAgain();
+    await copy.pass(60);
+    assert.deepEqual(copy.problems(), REJECTED);
+    await owner.write(2);
+    await owner.assertComplete();
+    await Promise.all([owner.stop(), copy.stop()]);
+  });
+
+  test(`${title} takes the backup of a silent owner, which takes it back with its first write`, async () => {
+    const owner = await production();
+    const copy = await copyOf(owner);
+    await copy.pass(14);
+    await copy.assertComplete();
+    await owner.put(2);
+    await pass(4, owner, copy);
+    await owner.assertComplete();
+    assert.deepEqual(owner.problems(), []);
+    await copy.put(5);
+    await pass(20, owner, copy);
+    assert.deepEqual(copy.problems(), REJECTED, "the copy's later writes do not undo that");
+    await owner.assertComplete();
+    await Promise.all([owner.stop(), copy.stop()]);
+  });
+
+  test(`${title} with writes keeps what it has taken, and the writes of both sides are counted`, async () => {
+    const owner = await production();
+    const copy = await copyOf(owner);
+    await copy.put(2);
+    await copy.pass(14);
+    await copy.write(1);
+    await owner.put(20);
+    await pass(14, owner, copy);
+    assert.deepEqual([owner.problems(), copy.problems()], [REJECTED, []]);
+    assert.deepEqual(await weightsOf(owner), { own: 20, backup: 3, taker: "elsewhere" });
+    await copy.assertComplete();
+    await Promise.all([owner.stop(), copy.stop()]);
+  });
+}
+
+test("an ordinary restart uploads without waiting for an answer", async () => {
+  const first = await production();
+  await first.stop();
+  const f = await BackupFixture.start({
+    machine: first.running,
+    objects: first.store.objects,
+    prepareStore: (store) => void (store.fault = (_operation, key) => (key === QUESTION_KEY ? "fail" : undefined)),
+  });
+  await f.write(1);
+  await f.pass(0.5);
+  await f.assertComplete();
+  await f.stop();
+});

@@ -1,0 +1,98 @@
+/**
+ * Stands between a writer and a backup that may be another's. A cluster that was restored, forced, copied or moved asks the owner first, and a
+ * cluster that has lost its backup to a history without writes takes it back.
+ */
+import { joinPath, publishFile } from "../../../../base/platform/index.js";
+import {
+  decideTakeBack,
+  OWNER_SILENT_MS,
+  type BackupSource,
+  type SourceStatus,
+  type TakeBack,
+} from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { encodeRecord, REFUSAL_FILE, type Succession } from "../../format/records.js";
+import type { OwnerInquiry } from "../../owner-check.js";
+import { maybeSuccession, type Newest } from "./attach-facts.js";
+import { isStranger } from "./seats.js";
+import { weigh } from "./weigh.js";
+
+export interface ClaimDependencies extends BackupDependencies {
+  readonly source: BackupSource;
+  readonly inquiry: OwnerInquiry;
+}
+
+/** `open`: the owner still has time to answer. `owned`: it runs, or has done so when this member asked earlier. */
+export type Permission = "free" | "open" | "owned";
+
+export class Claim {
+  /** Whether the owner has yet to answer the last question. */
+  isAsking = false;
+  readonly #d: ClaimDependencies;
+  /** The timeline that this writer has last written, and one that it can never take back. */
+  #heldId: string | undefined;
+  #lostId: string | undefined;
+  /** The timeline about which the open question is. */
+  #askedId: string | undefined;
+
+  constructor(d: ClaimDependencies) {
+    this.#d = d;
+  }
+
+  /** For a timeline that this member may continue or follow, as far as the logs show. */
+  mustAsk(status: SourceStatus, { timeline, head }: Newest): boolean {
+    const { id, clusterId, start } = timeline.record;
+    if (id === this.#heldId) return false;
+    const isCopy = status.isCopy === true && this.#heldId === undefined;
+    return clusterId !== status.clusterId || isCopy || isStranger(status, head?.position ?? start);
+  }
+
+  /** For a member whose log the newest timeline does not continue. @throws BackupError, DiskError */
+  async takeBack(status: SourceStatus, newest: Newest): Promise<TakeBack> {
+    const { walDir, memberDir } = this.#d.source;
+    const { timelineId } = newest.end;
+    if (this.#lostId === timelineId) return "no";
+    const weights = await weigh(this.#d, { ...status, walDir, memberDir, seat: status, writesMax: 1 }, newest);
+    if (weights.backup !== 0) this.#lostId = timelineId;
+    // This process has seen the other one come, although both have the same addresses.
+    const isWitness = weights.taker === "twin" && this.#heldId === timelineId;
+    return decideTakeBack(isWitness ? { ...weights, taker: "elsewhere" } : weights);
+  }
+
+  /** Whether the owner has answered this member before. A later frame that this member's log continues is that of a fellow member. */
+  async wasRefused({ end }: Newest, mustAsk: boolean): Promise<boolean> {
+    const note = await maybeSuccession(this.#d, this.#d.source, REFUSAL_FILE);
+    return note?.timelineId === end.timelineId && (mustAsk || note.sequence === end.sequence);
+  }
+
+  /** @param isFinal whether an answer also holds when the owner is down later @throws BackupError, DiskError */
+  async ask(status: SourceStatus, { timeline, end }: Newest, isFinal: boolean): Promise<Permission> {
+    const { clusterId } = timeline.record;
+    const needsLeader = clusterId === status.clusterId;
+    const isNew = this.#askedId !== end.timelineId;
+    const { answeredBy, silentMs } = await this.#d.inquiry.ask({ clusterId, needsLeader }, isNew);
+    this.#askedId = answeredBy === undefined ? end.timelineId : undefined;
+    this.isAsking = answeredBy === undefined && silentMs < OWNER_SILENT_MS;
+    if (answeredBy === undefined) return this.isAsking ? "open" : "free";
+    // A lone member may be what a disaster has left, and an answer of an earlier release may come from a fellow member.
+    if (isFinal && (answeredBy === "leader" || (answeredBy === "unknown" && !needsLeader)))
+      await this.#noteRefusal({ ...end, clusterId });
+    return "owned";
+  }
+
+  /** An answer to an earlier question no longer counts: it may come from a fellow member that has led meanwhile. */
+  dropQuestion(): void {
+    this.#askedId = undefined;
+    this.isAsking = false;
+  }
+
+  onAttached(timelineId: string): void {
+    this.#heldId = timelineId;
+    this.dropQuestion();
+  }
+
+  #noteRefusal(note: Succession): Promise<void> {
+    const path = joinPath(this.#d.source.memberDir, REFUSAL_FILE);
+    return publishFile(this.#d.disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
+  }
+}

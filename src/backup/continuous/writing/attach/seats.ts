@@ -1,0 +1,25 @@
+/** Tells from the members and their addresses whether a cluster is the one that has written a position of the backup. */
+import { majorityOf } from "../../../../base/majority.js";
+import type { SourceStatus } from "../../../service/index.js";
+
+export type Seat = Pick<SourceStatus, "voters" | "memberIds" | "movedTo" | "peerUrls">;
+
+/** Whether a majority of the voters of `before` is at the same URLs `now`. */
+export function isAtSameUrls(now: Seat, before: Seat): boolean {
+  return before.voters.length === 0 || votersKept(now, before) >= majorityOf(before.voters.length);
+}
+
+/** True after a forced start, and for a member or a copy at another address. Elections and single changes of the members do not make it true. */
+export function isStranger(now: Seat, before: Seat): boolean {
+  if (before.voters.length === 0) return false;
+  const ids = now.memberIds && before.memberIds?.filter((id) => now.memberIds!.includes(id));
+  if (!isAtSameUrls(now, before) || (ids?.length ?? Infinity) < majorityOf(before.voters.length)) return true;
+  if (now.movedTo !== undefined) return now.movedTo.join() !== before.movedTo?.join();
+  const isKnown = now.peerUrls?.some((url) => before.voters.flat().includes(url)) ?? true;
+  return !isKnown && votersKept(now, before) < before.voters.length;
+}
+
+function votersKept(now: Seat, before: Seat): number {
+  const present = now.voters.flat();
+  return before.voters.filter((urls) => urls.some((url) => present.includes(url))).length;
+}

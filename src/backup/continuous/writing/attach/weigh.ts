@@ -1,0 +1,163 @@
+/** Counts the clients' writes that a member's log and the backup have had since their fork. It only reads. */
+import { equalBytes } from "../../../../base/bytes.js";
+import type { Entry } from "../../../../base/proto/raft.js";
+import { mebibytes } from "../../../../base/units.js";
+import { isClientWrite, UNWEIGHED, type BackupSource, type Weights } from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import { maybeMarkOf } from "../../format/entries.js";
+import type { Position } from "../../format/records.js";
+import { undefinedIfUnreadable } from "../../reading/objects.js";
+import { Timeline } from "../../reading/timeline.js";
+import { framesAfter } from "../../reading/walk.js";
+import { CommittedLog, type Applied } from "../log/committed-log.js";
+import { compareLog, maybeSuccession, type Newest } from "./attach-facts.js";
+import { isAtSameUrls, isStranger, type Seat } from "./seats.js";
+
+const BATCH_BYTES = mebibytes(1);
+/** Beyond this much of the backup, the revisions stand in for the rest of the count. */
+const BYTES_MAX = mebibytes(32);
+const FRAMES_MAX = 1000;
+/** The fork is first looked for among this many entries, and then among four times as many each time. */
+const WINDOW_MIN = 16;
+
+/** A member's log up to `appliedIndex`. `seat` is set for a member that runs. */
+export interface OwnLog extends Applied, Pick<BackupSource, "walDir" | "memberDir"> {
+  readonly clusterId: string;
+  readonly seat?: Seat;
+  /** Counting may end at this number of writes. */
+  readonly writesMax?: number;
+}
+
+/** @throws BackupError, but not for damage or a missing key; DiskError */
+export async function weigh(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Weights> {
+  const { timeline, head } = newest;
+  if (head === undefined) return UNWEIGHED;
+  const weighed =
+    timeline.record.clusterId === own.clusterId ? weighFork(d, own, newest) : weighRestore(d, own, newest);
+  const weights = (await weighed.catch(undefinedIfUnreadable)) ?? UNWEIGHED;
+  return head.successor === undefined ? weights : { ...weights, taker: undefined };
+}
+
+/** The writes in a member's log after an entry; undefined if the log does not reach back to it. @throws BackupError, DiskError */
+export async function countOwn(d: BackupDependencies, own: OwnLog, index: number): Promise<number | undefined> {
+  let count = 0;
+  for await (const entry of ownEntries(d, own, index)) {
+    if (entry === "missing") return undefined;
+    if (isClientWrite(entry) && ++count >= (own.writesMax ?? Infinity)) break;
+  }
+  return count;
+}
+
+async function weighFork(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Weights | undefined> {
+  const { position } = newest.head!;
+  const oldest = (await newest.timeline.snapshots())[0]?.index ?? Infinity;
+  const top = Math.min(own.appliedIndex, position.index);
+  for (let window = WINDOW_MIN; oldest <= top; window *= 4) {
+    const from = Math.max(oldest, top - window);
+    const fork = await findFork(d, own, newest, from);
+    if (fork === "earlier" && from > oldest) continue;
+    if (typeof fork === "string") break;
+    const isRightful = own.seat === undefined || !isStranger(own.seat, fork.before);
+    return {
+      own: await countOwn(d, own, fork.index),
+      backup: await countBackup(newest, fork.index),
+      taker: !isRightful ? undefined : isStranger(position, fork.before) ? "elsewhere" : "twin",
+    };
+  }
+  return undefined;
+}
+
+/** The last common entry after `from`, and the last position before the fork. Only a common request shows that the entries up to it are common. */
+async function findFork(
+  d: BackupDependencies,
+  own: OwnLog,
+  { timeline, end }: Newest,
+  from: number,
+): Promise<{ readonly index: number; readonly before: Position } | "earlier" | "unknown"> {
+  const { start } = timeline.record;
+  let before = from === start.index ? start : undefined;
+  let isCommon = before !== undefined && (await hasMark(d, own, before));
+  const entries = ownEntries(d, own, from);
+  try {
+    for await (const frame of framesAfter(timeline, from, end)) {
+      for (const entry of (await timeline.entries(frame)).filter(({ index }) => index > from)) {
+        const { value } = await entries.next();
+        if (value === "missing") return "unknown";
+        if (value?.term !== entry.term || !equalBytes(value.data, entry.data))
+          return isCommon && before !== undefined ? { index: entry.index - 1, before } : "earlier";
+        isCommon ||= maybeMarkOf([entry]) !== undefined;
+      }
+      before = frame.header.position;
+    }
+    return "unknown";
+  } finally {
+    await entries.return(undefined);
+  }
+}
+
+async function hasMark(d: BackupDependencies, own: OwnLog, { mark }: Position): Promise<boolean> {
+  if (mark === undefined) return false;
+  for await (const entry of ownEntries(d, own, mark.index - 1))
+    return entry !== "missing" && maybeMarkOf([entry])?.request === mark.request;
+  return false;
+}
+
+/** One of the two clusters was restored from the other's timeline. What a restore to an earlier point has left out was given up on purpose. */
+async function weighRestore(d: BackupDependencies, own: OwnLog, newest: Newest): Promise<Weights | undefined> {
+  const { record } = newest.timeline;
+  const succession = await maybeSuccession(d, own);
+  if (succession?.clusterId === own.clusterId && succession.timelineId === record.id) {
+    const { position } = await newest.timeline.head(succession);
+    return { own: await countOwn(d, own, 0), backup: await countBackup(newest, position.index), taker: undefined };
+  }
+  if (record.cause !== "restore" || !(await Timeline.numbers(d)).includes(record.number - 1)) return undefined;
+  const former = await Timeline.open(d, record.number - 1);
+  if (former.record.clusterId !== own.clusterId) return undefined;
+  const { position } = await former.head(await former.end());
+  const { comparison, log } = await compareLog(d.disk, own.walDir, own, position);
+  await log?.close();
+  if (comparison !== "continues") return undefined;
+  // Autopilot uploads the first snapshot before the cluster serves.
+  const early = record.restore === undefined ? record.earlyWrites : 0;
+  const later = await countBackup(newest, record.start.index);
+  return {
+    own: await countOwn(d, own, position.index),
+    backup: early === undefined || later === undefined ? undefined : early + later,
+    taker: isAtSameUrls(position, record.start) ? "in-place" : "elsewhere",
+  };
+}
+
+async function countBackup({ timeline, end, head }: Newest, index: number): Promise<number | undefined> {
+  let [count, bytes, frames, reached] = [0, 0, 0, index];
+  for await (const frame of framesAfter(timeline, index, end)) {
+    const { first, plainBytes, position } = frame.header;
+    if (first > reached + 1) return undefined;
+    count += (await timeline.entries(frame)).filter((entry) => entry.index > index && isClientWrite(entry)).length;
+    reached = position.index;
+    if ((bytes += plainBytes) < BYTES_MAX && ++frames < FRAMES_MAX) continue;
+    return count + Math.max(0, (head!.position.revision ?? 0) - (position.revision ?? Infinity)) || undefined;
+  }
+  return reached >= head!.position.index ? count : undefined;
+}
+
+async function* ownEntries(
+  { disk }: BackupDependencies,
+  own: OwnLog,
+  index: number,
+): AsyncGenerator<Entry | "missing", undefined> {
+  const log = new CommittedLog(disk, own.walDir, index + 1);
+  try {
+    for (let next = index + 1; next <= own.appliedIndex;) {
+      const entries = await log.read(own, BATCH_BYTES);
+      if (entries === "missing" || entries.length === 0) {
+        yield "missing";
+        break;
+      }
+      yield* entries;
+      next += entries.length;
+    }
+  } finally {
+    await log.close();
+  }
+  return undefined;
+}

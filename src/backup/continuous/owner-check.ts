@@ -16,19 +16,22 @@ import type { ObjectStore } from "./object-store.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "./reading/objects.js";
 
 const ID_BYTES = 16;
+/** The owner has two attempts. */
+const ROUTINE_LOOKS = 5;
 
 /** The question of one process. */
 export class OwnerInquiry {
   readonly #d: BackupDependencies;
   /** `since`: from when the store has shown it without a failure, on the monotonic clock. */
   #open: { readonly id: string; readonly since: number; isSilent?: boolean } | undefined;
+  #routineId: string | undefined;
 
   constructor(d: BackupDependencies) {
     this.#d = d;
   }
 
-  get questionId(): string | undefined {
-    return this.#open?.id;
+  isOwn({ id }: OwnerQuestion): boolean {
+    return id === this.#open?.id || id === this.#routineId;
   }
 
   /** See `BackupService.askOwner`. @throws BackupError */
@@ -42,7 +45,8 @@ export class OwnerInquiry {
         // In this order, because the owner removes the question after it has answered.
         const [open, answer] = [await maybeQuestion(store, QUESTION_KEY), await maybeQuestion(store, ANSWER_KEY)];
         // Another member may have replaced the question. Its question is a later one, so an answer to it proves as much.
-        const isUsable = open?.clusterId === to.clusterId && (to.needsLeader || open.needsLeader !== true);
+        const isUsable =
+          open?.clusterId === to.clusterId && open.isRoutine !== true && (to.needsLeader || open.needsLeader !== true);
         const isAnswered = answer !== undefined && (answer.id === asked.id || (isUsable && answer.id === open.id));
         if (isAnswered && !isNew && (!to.needsLeader || answer.by !== "member")) {
           this.forget();
@@ -63,6 +67,32 @@ export class OwnerInquiry {
     } catch (error) {
       this.#open &&= { id: this.#open.id, since: Infinity }; // the store may fail for the owner, too
       throw error;
+    }
+  }
+
+  /**
+   * Asks once whether the cluster has a second leader. Silence allows nothing, so the question may be replaced.
+   *
+   * @param pause resolves with false if the answer is no longer wanted
+   * @throws BackupError
+   */
+  async askRoutinely(clusterId: string, pause: (ms: number) => Promise<boolean>): Promise<OwnerReply["answeredBy"]> {
+    const { store, random } = this.#d;
+    const id = (this.#routineId = hexOfBytes(random.bytes(ID_BYTES)));
+    try {
+      await writeRecord(store, QUESTION_KEY, {
+        id,
+        clusterId,
+        needsLeader: true,
+        isRoutine: true,
+      } satisfies OwnerQuestion);
+      for (let look = 0; look < ROUTINE_LOOKS && (await pause(OWNER_POLL_MS / 2)); look++) {
+        const answer = await maybeQuestion(store, ANSWER_KEY);
+        if (answer?.id === id) return answer.by ?? "unknown";
+      }
+      return undefined;
+    } finally {
+      if (this.#routineId === id) this.#routineId = undefined;
     }
   }
 
@@ -111,7 +141,7 @@ export class OwnerResponder {
     const owner = this.#maybeOwner();
     if (owner === undefined || question === undefined || question.id === this.#answeredId) return;
     if (question.clusterId !== owner.clusterId && question.clusterId !== UNKNOWN_CLUSTER) return;
-    const isOwn = question.id === this.#inquiry.questionId;
+    const isOwn = this.#inquiry.isOwn(question);
     if (question.needsLeader === true && (isOwn || !owner.isLeader)) return;
     if (isOwn) this.#inquiry.forget();
     await writeRecord(store, ANSWER_KEY, { ...question, by: owner.isLeader ? "leader" : "member" });

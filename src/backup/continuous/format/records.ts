@@ -226,6 +226,8 @@ export interface OwnerQuestion {
   readonly clusterId: string;
   /** See `Addressee`. Earlier releases ignore it. */
   readonly needsLeader?: boolean | undefined;
+  /** Set by a leader that goes on uploading. It does not answer this question, so silence proves nothing to others. */
+  readonly isRoutine?: boolean | undefined;
   /** Set in an answer, except by earlier releases. */
   readonly by?: "leader" | "member" | undefined;
 }
@@ -234,6 +236,7 @@ export const decodeOwnerQuestion = decoder<OwnerQuestion>("a question to the bac
   id: isTimelineId,
   clusterId: (value) => value === UNKNOWN_CLUSTER || isId(value),
   needsLeader: optional(isBoolean),
+  isRoutine: optional(isBoolean),
   by: optional(oneOf(["leader", "member"])),
 });
 

@@ -56,6 +56,8 @@ export class Writer implements ChainHolder {
   #status: SourceStatus | undefined;
   #restore: BackupState["restore"];
   #mustAttach = false;
+  /** Whether the member has neither followed a leader nor written to the backup since its start. */
+  #isFresh = true;
   #isStopping = false;
   /** What `stop` reports if it ends now; undefined once nothing is left to upload. */
   #stopProblem: string | undefined = "the store has not answered in time";
@@ -211,6 +213,7 @@ export class Writer implements ChainHolder {
     if (duty === "none") this.#attacher.isOutsider = false; // it follows a leader, which decides that
     this.#mustAttach = true; // another member may have written meanwhile
     if (duty !== "leader") this.#endKeeper();
+    if (duty === "none") this.#isFresh = false;
     if (duty === "none") [this.#durable, this.#dutySince] = [{ timeline: 0, index: 0, at: 0 }, 0];
     else this.#dutySince ||= at;
   }
@@ -286,6 +289,26 @@ export class Writer implements ChainHolder {
     this.#restore = chain.timeline.record.restore;
     this.#durable = { timeline, index, at };
     this.#waits.succeeded();
+    if (this.#isFresh && began === undefined && !this.#isStopping) void this.#lookForOriginal(chain);
+    this.#isFresh = false;
+  }
+
+  /** A copy of the disks at the same addresses looks like a restart, which must not wait. So this member asks while it uploads. */
+  async #lookForOriginal({ timeline }: Chain): Promise<void> {
+    const since = this.#dutySince;
+    const leads = (): boolean => !this.#isStopping && this.#status?.duty === "leader" && this.#dutySince === since;
+    if (!leads()) return;
+    try {
+      const by = await this.#d.inquiry.askRoutinely(timeline.record.clusterId, (ms) =>
+        this.#work.pause(ms).then(leads),
+      );
+      // A fellow member of an earlier release answers, too.
+      if (!leads() || (by !== "leader" && (by !== "unknown" || this.#status!.voters.length > 1))) return;
+      this.#attacher.claim.onTwin();
+      this.attachAgain();
+    } catch (error) {
+      this.#d.log.debug("cannot ask whether the backup has another owner", { error: describeError(error) });
+    }
   }
 
   #onUploaded({ timeline, head }: Chain, bytes: number): void {

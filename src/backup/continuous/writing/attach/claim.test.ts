@@ -115,3 +115,16 @@ test("an ordinary restart uploads without waiting for an answer", async () => {
   await f.assertComplete();
   await f.stop();
 });
+
+test("a clone at the same address gives way to an idle owner, although the clone has the first write", async () => {
+  const owner = await production();
+  const copy = await cloneOf(owner, {});
+  await pass(10, owner, copy);
+  await copy.put(5);
+  await pass(3, owner, copy);
+  assert.deepEqual(copy.problems(), REJECTED);
+  await owner.put(1);
+  await pass(4, owner, copy);
+  await owner.assertComplete();
+  await Promise.all([owner.stop(), copy.stop()]);
+});

@@ -34,6 +34,7 @@ export class Claim {
   #lostId: string | undefined;
   /** The timeline about which the open question is. */
   #askedId: string | undefined;
+  #hasSeenTwin = false;
 
   constructor(d: ClaimDependencies) {
     this.#d = d;
@@ -43,6 +44,7 @@ export class Claim {
   mustAsk(status: SourceStatus, { timeline, head }: Newest): boolean {
     const { id, clusterId, start } = timeline.record;
     if (id === this.#heldId) return false;
+    if (this.#hasSeenTwin) return true;
     const isCopy = status.isCopy === true && this.#heldId === undefined;
     return clusterId !== status.clusterId || isCopy || isStranger(status, head?.position ?? start);
   }
@@ -86,8 +88,16 @@ export class Claim {
     this.isAsking = false;
   }
 
+  /** Another leader of this cluster ID has answered, so this member may be a copy, and must ask before it goes on. */
+  onTwin(): void {
+    this.#heldId = undefined;
+    this.#hasSeenTwin = true;
+  }
+
   onAttached(timelineId: string): void {
     this.#heldId = timelineId;
+    this.#hasSeenTwin = false;
+    this.#d.inquiry.forget(); // others may wait for an answer to the same question, which this member now gives
     this.dropQuestion();
   }
 

@@ -13,6 +13,7 @@ import { sourceOfMember, type BackupService } from "../backup/service/index.js";
 import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../server/member/index.js";
 import { asideCauseOf } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
+import { maybeGivenUp } from "./history/given-up.js";
 import { Notes } from "./history/notes.js";
 import { historyOfMember } from "./history/own-history.js";
 import type { Journal } from "./journal.js";
@@ -222,6 +223,7 @@ export class Autopilot {
       await installRestored(platform.disk, layoutOf(options.dataDir, options.walDir));
     await completeSetAside(platform.disk, layoutOf(options.dataDir, options.walDir));
     await this.#repairs?.completeInterrupted();
+    run.responder.givenUp = await maybeGivenUp(platform.disk, layoutOf(options.dataDir, options.walDir));
     run.throwIfAborted();
     let isNew = false;
     const identify = async (): ReturnType<typeof arrive> => {

@@ -111,6 +111,9 @@ export interface BackupReport {
   readonly keyIds: readonly string[];
 }
 
+/** The files that a person has set aside. */
+export type GivenUp = Pick<MemberHistory, "clusterId" | "memberId">;
+
 export interface Report {
   /** Random, and new at each start. An empty member joins with it as its ID. */
   readonly process: bigint;
@@ -127,6 +130,8 @@ export interface Report {
   readonly listedUrls?: readonly string[] | undefined;
   /** Set by a member without data, unless it is of an earlier release. */
   readonly backup?: BackupReport | undefined;
+  /** Set if the files that it has last moved aside were moved by a person's command. */
+  readonly givenUp?: GivenUp | undefined;
 }
 
 export function encode(message: Question | Report): string {
@@ -184,6 +189,8 @@ const standing: Reader<Standing> = (value, where) => {
     : { kind: "starting" };
 };
 
+export const givenUp = object<GivenUp>({ clusterId: text, memberId: text });
+
 const report = object<Report>({
   process: id,
   name: text,
@@ -204,6 +211,7 @@ const report = object<Report>({
   ),
   listedUrls: optional(list(text)),
   backup: optional(object<BackupReport>({ url: text, keyIds: list(text) })),
+  givenUp: optional(givenUp),
   repair: optional(
     object<RepairReport>({
       files: optional(text),

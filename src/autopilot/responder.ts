@@ -23,6 +23,7 @@ export class Responder {
   repair: ((question: Question, read?: () => Promise<Uint8Array>) => Promise<RepairReport | undefined>) | undefined;
   /** Set once the member has read its files. */
   files: (() => Pick<Report, "history" | "listedUrls">) | undefined;
+  givenUp: Report["givenUp"];
   readonly #context: PilotContext;
   #process: bigint;
   #expectedAt = Number.NEGATIVE_INFINITY;
@@ -86,6 +87,7 @@ export class Responder {
       leaderPriority,
       list: lists.list.text,
       standing,
+      givenUp: this.givenUp,
       ...this.files?.(),
       backup: state.kind === "empty" ? backupReportOf(this.#context.backup) : undefined,
       repair: await this.repair?.(question, readAttachment),

@@ -1,6 +1,7 @@
 /** Asks the others until a member may give up its files: carries out `decideSetAside`. */
 import { layoutOf } from "../storage/data-directory/index.js";
 import { decideSetAside, rivalsAmong } from "./decide-set-aside.js";
+import { noteGivenUp, yieldBackup } from "./history/given-up.js";
 import { historyOfFiles } from "./history/own-history.js";
 import { GIVEN_UP, type Unusable } from "./next-start.js";
 import type { Run } from "./run.js";
@@ -16,10 +17,13 @@ export async function setAsideWhenSafe(run: Run, unusable: Unusable): Promise<vo
   await orders.withdraw();
   if (decided === undefined) return;
   const layout = layoutOf(options.dataDir, options.walDir);
+  const own = decided.cause === "kept" ? await historyOfFiles(platform, options) : undefined;
+  if (own !== undefined) await yieldBackup(run, own);
   const suffix = nextSuffix(decided.cause, clock.wallNow(), await foldersAside(disk, layout));
   journal.onAction(part, "set-aside", `${decided.finding}; its files are moved to ${layout.memberDir}${suffix}`);
   orders.force = undefined;
   await setAside(disk, layout, suffix);
+  if (own !== undefined) await noteGivenUp(disk, layout, suffix, own);
 }
 
 /** Undefined if the member keeps its files. */

@@ -34,7 +34,12 @@ const backup = (relation: Relation, more: Partial<BackupFacts> = {}) => ({
 });
 const unreadable = (code: string) => backup("behind", { failure: { code, detail: "no" } });
 const weighed = (own: number, other: number, owner?: BackupFacts["owner"]) =>
-  backup("forked", { weights: { own, backup: other, taker: "elsewhere" }, owner });
+  backup("forked", {
+    end: { ...END, voters: [["m1"]], memberIds: ["1"] },
+    weights: { own, backup: other, taker: "elsewhere" },
+    owner,
+  });
+const gaveUp = (n: number): Answer => empty(n, 0n, { givenUp: { clusterId: "4d", memberId: String(n) } });
 const restoredAlone = (index: number): Answer => returning(1, index, { clusterId: "5" });
 const gone = [silent(1), silent(2)];
 const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
@@ -126,6 +131,18 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     gone,
     "wait forked! continue set-aside",
     { own: historyOf(3, 10, { revision: 9 }), ...backup("forked", { end: { ...END, revision: 8 } }) },
+  ],
+  [
+    "the backup has more writes, and its side was set aside",
+    [gaveUp(1), silent(2)],
+    "wait forked! continue set-aside",
+    weighed(1, 20),
+  ],
+  [
+    "it has more writes, and a fellow member was set aside",
+    [silent(1), gaveUp(2)],
+    "wait forked! set-aside continue",
+    weighed(20, 1),
   ],
   ["the store has just failed", gone, "wait backup-unreachable", { ...backup("unknown"), waitedMs: 1_000 }],
   ["the store stays down", gone, "start", backup("unknown")],

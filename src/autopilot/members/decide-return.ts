@@ -2,12 +2,14 @@
  * Decides whether a member with data may talk to the others. Its directory may be an old copy, which has forgotten entries that it acknowledged,
  * or its history may have been replaced since. Only another member or the backup can tell it from a directory that was merely switched off.
  */
-import { parseMemberId } from "../../storage/membership/member.js";
+import { majorityOf } from "../../base/majority.js";
+import { memberIdText, parseMemberId } from "../../storage/membership/member.js";
 import { relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { byLoss, forceEffect, offer, setAsideEffect } from "../orders/choices.js";
+import type { OrderKind } from "../orders/order.js";
 import type { Orders } from "../orders/orders.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
@@ -262,11 +264,12 @@ function backupWait(
   if (!answers.every(isEmpty) && waitedMs < timing.givenUpMs / 2)
     return waitFor(cause, `${finding}. This member is asking the other members for their state`);
   const mayRestore = failure?.code !== "BACKUP_WRONG_KEY";
+  const decided = maybeDecided(facts, end!, cause);
   const situation = [
     `${finding}. This member does not serve its old data, and changes nothing`,
     ownSide(own, members),
     backupSide(end!),
-    "If a volume or a member with the backup's data still exists, start that one",
+    decided?.sentence ?? "If a volume or a member with the backup's data still exists, start that one",
   ];
   const choices = [
     {
@@ -286,7 +289,31 @@ function backupWait(
   ] as const;
   // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
   const isLonger = cause === "forked" && end!.clusterId === own.clusterId && own.revision > (end!.revision ?? Infinity);
-  return offer(facts, cause, situation.join(". "), byLoss(isLonger ? choices.toReversed() : choices));
+  const effects = byLoss(isLonger ? choices.toReversed() : choices);
+  return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
+}
+
+/** The choice that agrees with what a person has already given up on other members. It comes first, whatever it loses. */
+function maybeDecided(
+  { own, members, answers }: ReturnFacts,
+  { clusterId, voters, memberIds = [] }: NonNullable<BackupFacts["end"]>,
+  cause: string,
+): { readonly kind: OrderKind; readonly sentence: string } | undefined {
+  if (cause === "behind-backup" && memberIds.includes(own.memberId)) return undefined; // there is only one history
+  const gaveUp = (cluster: string, ids: readonly string[]): Answer[] =>
+    answers.filter(({ report }) => report?.givenUp?.clusterId === cluster && ids.includes(report.givenUp.memberId));
+  const theirs = gaveUp(clusterId, memberIds);
+  const ours = gaveUp(
+    own.clusterId,
+    members.map(({ id }) => memberIdText(id)),
+  ).filter((each) => !theirs.includes(each));
+  if (theirs.length >= majorityOf(voters.length) && ours.length === 0)
+    return {
+      kind: "continue",
+      sentence: `An operator has already set the backup's history aside on ${namesOf(theirs)}`,
+    };
+  if (ours.length === 0 || theirs.length > 0) return undefined;
+  return { kind: "set-aside", sentence: `An operator has already set this member's history aside on ${namesOf(ours)}` };
 }
 
 function goOn(facts: ReturnFacts): Return {

@@ -2,6 +2,8 @@
 import type { Disk, Platform } from "../../base/platform/index.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import { AutopilotError } from "../errors.js";
+import { noteGivenUp } from "../history/given-up.js";
+import type { GivenUp } from "../report.js";
 import { historyOfFiles, UNKNOWN_ID } from "../history/own-history.js";
 import { ownSide } from "../history/sides.js";
 import { NO_QUORUM } from "../members/decide-quorum.js";
@@ -48,7 +50,7 @@ export async function planOrder(
   const situation = `The member does not run. ${ownSide(own)}${offered === undefined ? "" : `. It last waited because ${offered.reason}`}`;
   if (kind === "set-aside") {
     const effect = `This command ${setAsideEffect("joins the others at its next start, or restores the backup once all members are empty")}`;
-    return { situation, effect, carryOut: () => moveAside(d, layout) };
+    return { situation, effect, carryOut: () => moveAside(d, layout, own) };
   }
   if (own.memberId === UNKNOWN_ID)
     refuse(
@@ -95,10 +97,11 @@ async function handIn({ disk, clock }: Dependencies, dataDir: string, choice: Ch
   return LEFT;
 }
 
-async function moveAside({ disk, clock }: Dependencies, layout: Layout): Promise<string> {
+async function moveAside({ disk, clock }: Dependencies, layout: Layout, own: GivenUp): Promise<string> {
   await mustBeStopped(disk, layout, "set-aside");
   const suffix = nextSuffix("kept", clock.wallNow(), await foldersAside(disk, layout));
   await writeOffer(disk, layout.dataDir, undefined);
   await setAside(disk, layout, suffix);
+  await noteGivenUp(disk, layout, suffix, own);
   return `The files are now in ${layout.memberDir}${suffix}. Start the member as always, with --autopilot`;
 }

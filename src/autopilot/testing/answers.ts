@@ -29,6 +29,7 @@ function reportOf(n: number, standing: Report["standing"], fields: Partial<Repor
     history: undefined,
     listedUrls: undefined,
     backup: undefined,
+    givenUp: undefined,
     ...fields,
   };
 }

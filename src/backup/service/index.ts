@@ -8,6 +8,7 @@ export {
   type TakeBack,
   type Weights,
   isContained,
+  maybeForkFrom,
   relate,
   type History,
   type Relation,

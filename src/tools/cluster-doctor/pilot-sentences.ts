@@ -32,6 +32,7 @@ const ACTIONS: Predicates = {
   rebuild: "rebuilt its database",
   remove: "removed a member",
   restart: "restarted",
+  "hand-over": "handed the backup over to the other history",
   restore: "restored the data of the cluster",
   send: "sent its database to another member",
   "set-aside": "moved its files aside",

@@ -1,0 +1,66 @@
+/**
+ * Carries a person's `set-aside` to the rest of the conflict. The member tells the others whose files were given up, so that none of them advises
+ * to drop the side that was chosen, and it hands its backup to the side that it will join.
+ */
+import { CodedError } from "../../base/errors.js";
+import { joinPath, type Disk } from "../../base/platform/index.js";
+import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
+import { maybeForkFrom, relate } from "../../backup/service/index.js";
+import { hasLeader } from "../members/waits.js";
+import { givenUp, type GivenUp, type MemberHistory } from "../report.js";
+import type { Run } from "../run.js";
+import { foldersAside } from "../set-aside.js";
+import { maybeReadJson, writeJson } from "../setting-files.js";
+import { maybeHistoryOf } from "../survey.js";
+import { STORE_TIMEOUT_MS } from "./backup-check.js";
+
+const pathOf = ({ memberDir }: Layout, suffix: string): string => joinPath(memberDir + suffix, "given-up.json");
+
+/** Call it after the move. The note only orders choices, so a failure to write or read it is ignored. */
+export async function noteGivenUp(disk: Disk, layout: Layout, suffix: string, own: GivenUp): Promise<void> {
+  await writeJson(disk, pathOf(layout, suffix), { clusterId: own.clusterId, memberId: own.memberId }).catch(
+    ignoreFailure,
+  );
+}
+
+/** See `Report.givenUp`. */
+export async function maybeGivenUp(disk: Disk, layout: Layout): Promise<GivenUp | undefined> {
+  const newest = (await foldersAside(disk, layout).catch(ignoreFailure))?.findLast(({ cause }) => cause !== "unused");
+  if (newest?.cause !== "kept") return undefined;
+  return maybeReadJson(disk, pathOf(layout, newest.suffix), givenUp).catch(ignoreFailure);
+}
+
+/**
+ * If all listed members with a leader have another history of this cluster, and the backup has this member's, they get the backup. After a
+ * failure they go on reporting that they are not backed up, with the command for that.
+ *
+ * @throws the cause of the run's end
+ */
+export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
+  const { backup, lists, options, journal } = run.context;
+  if (backup === undefined) return;
+  const others = lists.list.places.filter(({ name }) => name !== options.name);
+  const led = (await run.ask(others, () => ({ id: run.self.process }))).filter(hasLeader).map(maybeHistoryOf);
+  const [other] = led;
+  if (other === undefined || led.some((each) => relate(own, each) !== "forked")) return;
+  const fork = maybeForkFrom(own, other) ?? maybeForkFrom(other, own);
+  const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
+  const handOver = async (): Promise<boolean> => {
+    const { relation, end } = await backup.compare({ walDir, memberDir, clusterId: own.clusterId, last: own.last });
+    const isOwn = (relation === "same" || relation === "ahead") && end?.clusterId === own.clusterId;
+    if (!isOwn || end.index <= (fork?.index ?? Infinity) || end.index > own.last.index) return false;
+    await backup.handOver(own.clusterId);
+    return true;
+  };
+  if ((await run.within(STORE_TIMEOUT_MS, handOver().catch(ignoreFailure))) === true)
+    journal.onAction(
+      "members",
+      "hand-over",
+      `the side that an operator has chosen continues the backup at ${backup.url}`,
+    );
+}
+
+function ignoreFailure(error: unknown): undefined {
+  if (!(error instanceof CodedError)) throw error;
+  return undefined;
+}

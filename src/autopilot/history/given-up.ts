@@ -5,7 +5,7 @@
 import { CodedError } from "../../base/errors.js";
 import { joinPath, type Disk } from "../../base/platform/index.js";
 import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
-import { maybeForkFrom, relate } from "../../backup/service/index.js";
+import { maybeForkFrom, relate, type BackupComparison } from "../../backup/service/index.js";
 import { hasLeader } from "../members/waits.js";
 import { givenUp, type GivenUp, type MemberHistory } from "../report.js";
 import type { Run } from "../run.js";
@@ -31,8 +31,24 @@ export async function maybeGivenUp(disk: Disk, layout: Layout): Promise<GivenUp 
 }
 
 /**
- * If all listed members with a leader have another history of this cluster, and the backup has this member's, they get the backup. After a
- * failure they go on reporting that they are not backed up, with the command for that.
+ * Whether all members with a leader have another history of this cluster, and the backup has this member's beyond the fork.
+ *
+ * @param led the histories of those members
+ */
+export function mustYield(
+  own: MemberHistory,
+  led: readonly (MemberHistory | undefined)[],
+  { relation, end }: BackupComparison,
+): boolean {
+  const [other] = led;
+  if (other === undefined || led.some((each) => relate(own, each) !== "forked")) return false;
+  const fork = maybeForkFrom(own, other) ?? maybeForkFrom(other, own);
+  const isOwn = (relation === "same" || relation === "ahead") && end?.clusterId === own.clusterId;
+  return isOwn && end.index > (fork?.index ?? Infinity) && end.index <= own.last.index;
+}
+
+/**
+ * Carries out `mustYield`. After a failure the others go on reporting that they are not backed up, with the command for that.
  *
  * @throws the cause of the run's end
  */
@@ -41,14 +57,11 @@ export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
   if (backup === undefined) return;
   const others = lists.list.places.filter(({ name }) => name !== options.name);
   const led = (await run.ask(others, () => ({ id: run.self.process }))).filter(hasLeader).map(maybeHistoryOf);
-  const [other] = led;
-  if (other === undefined || led.some((each) => relate(own, each) !== "forked")) return;
-  const fork = maybeForkFrom(own, other) ?? maybeForkFrom(other, own);
+  if (led.length === 0) return;
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);
   const handOver = async (): Promise<boolean> => {
-    const { relation, end } = await backup.compare({ walDir, memberDir, clusterId: own.clusterId, last: own.last });
-    const isOwn = (relation === "same" || relation === "ahead") && end?.clusterId === own.clusterId;
-    if (!isOwn || end.index <= (fork?.index ?? Infinity) || end.index > own.last.index) return false;
+    const compared = await backup.compare({ walDir, memberDir, clusterId: own.clusterId, last: own.last });
+    if (!mustYield(own, led, compared)) return false;
     await backup.handOver(own.clusterId);
     return true;
   };

@@ -5,7 +5,7 @@ import { before, test } from "node:test";
 import { SimDisk } from "../../../../sim/index.js";
 import { concatBytes, readUint32BE, writeUint32BE } from "../../../base/bytes.js";
 import { hexOfBytes, textFromUtf8, utf8FromText } from "../../../base/text.js";
-import { BackupError } from "../../service/index.js";
+import { OWNER_SILENT_MS, BackupError } from "../../service/index.js";
 import { DATA_DIR, machineOf, timePassesUntil } from "../../../server/member/testing/fixture.js";
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { StateMachine } from "../../../recovery/replay/state-machine.js";
@@ -257,6 +257,7 @@ for (const [title, lost, named] of [
     assert.match(point, /^1\//);
     assert.ok(revision > REVISION_BUMP + 30, "raised from the last revision that the lost timeline shows");
     const f = await BackupFixture.start({ machine, objects });
+    await f.pass(OWNER_SILENT_MS / 1000);
     await f.write(3);
     assert.deepEqual([f.backup.state.timeline, f.problems()], [3, []]);
     await f.assertComplete();

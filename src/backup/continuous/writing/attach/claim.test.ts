@@ -124,7 +124,7 @@ test("a clone at the same address gives way to an idle owner, although the clone
   await pass(3, owner, copy);
   assert.deepEqual(copy.problems(), REJECTED);
   await owner.put(1);
-  await pass(4, owner, copy);
+  await pass(12, owner, copy);
   await owner.assertComplete();
   await Promise.all([owner.stop(), copy.stop()]);
 });

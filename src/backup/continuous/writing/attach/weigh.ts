@@ -52,11 +52,12 @@ async function weighFork(d: BackupDependencies, own: OwnLog, newest: Newest): Pr
   const { position } = newest.head!;
   const oldest = (await newest.timeline.snapshots())[0]?.index ?? Infinity;
   const top = Math.min(own.appliedIndex, position.index);
-  for (let window = WINDOW_MIN; oldest <= top; window *= 4) {
+  if (oldest > top) return undefined;
+  for (let window = WINDOW_MIN; ; window *= 4) {
     const from = Math.max(oldest, top - window);
     const fork = await findFork(d, own, newest, from);
     if (fork === "earlier" && from > oldest) continue;
-    if (typeof fork === "string") break;
+    if (typeof fork === "string") return undefined;
     const isRightful = own.seat === undefined || !isStranger(own.seat, fork.before);
     return {
       own: await countOwn(d, own, fork.index),
@@ -64,7 +65,6 @@ async function weighFork(d: BackupDependencies, own: OwnLog, newest: Newest): Pr
       taker: !isRightful ? undefined : isStranger(position, fork.before) ? "elsewhere" : "twin",
     };
   }
-  return undefined;
 }
 
 /** The last common entry after `from`, and the last position before the fork. Only a common request shows that the entries up to it are common. */

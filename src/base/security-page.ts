@@ -11,6 +11,19 @@ export interface SecurityPage {
   readonly plainClientUrls: readonly string[];
   readonly client: PortSecurity;
   readonly peer: PortSecurity;
+  /** Set for a member with `--cluster-dir`, unless it is of an earlier release. */
+  readonly folder?: readonly FolderFile[] | undefined;
+}
+
+/** A file of a cluster directory as it is now. A file that a member does without is left out. */
+export interface FolderFile {
+  readonly name: string;
+  /** Of what matters in the file; null if it is missing or invalid. */
+  readonly fingerprint: string | null;
+  /** Another file whose secret is part of the fingerprint. Fingerprints can be compared only where that file is the same. */
+  readonly keyedWith?: string | undefined;
+  /** Whether it has a change that applies only at the member's next start. */
+  readonly awaitsRestart?: boolean | undefined;
 }
 
 export interface PortSecurity extends PortCertificates {
@@ -21,7 +34,7 @@ export interface PortSecurity extends PortCertificates {
 export interface PortCertificates {
   /** The trusted authorities whose keys the member has, the newest last. Empty if it issues no certificates. */
   readonly authorities: readonly (CertificateSummary & { readonly id: string; readonly isSigner: boolean })[];
-  /** The certificates of the other side of open connections, and the last one of each subject within a day. */
+  /** The certificates of the other side of open connections, and those of clients within a day. */
   readonly inUse: readonly UsedCertificate[];
 }
 
@@ -38,7 +51,10 @@ export interface UsedCertificate extends CertificateSummary {
   readonly authorityId: string | null;
   /** Where it was last used from; empty for a unix socket. */
   readonly address: string;
-  /** When its last connection began. */
+  /** The users that have logged in with a password and sent their tokens with it. Earlier releases tell neither this nor the next field. */
+  readonly tokenUsers?: readonly string[] | undefined;
+  /** When its first and its last connection began. */
+  readonly firstConnectedAt?: string | undefined;
   readonly connectedAt: string;
   /** 0 if its connections have ended, or were rejected because it has expired. */
   readonly connections: number;

@@ -357,12 +357,13 @@ async function settingsOf(
 
 const PLAIN = "scheme is http or unix";
 
-function portTls({ server }: Tls, log: Log): PortTls {
+function portTls({ server, connections }: Tls, log: Log): PortTls {
   return {
     options: () => server.options(),
     refresh: (listening) => server.refresh(listening),
     rejectionReason: (socket) => server.rejectionReason(socket),
     commonName: (socket) => server.commonName(socket),
+    tokenUsers: (socket) => connections.tokenUsersOf(socket),
     refused: (socket, why) => logRejectedConnection(log, "rejected connection on client endpoint", socket, why),
   };
 }

@@ -93,7 +93,7 @@ async function startOnce(options: ServerOptions, { platform, control, backup }: 
       },
     });
     backup?.showIn(surroundings.metrics);
-    const ports = surroundings.serve(member, undefined, backup?.endpoints(member));
+    const ports = surroundings.serve(member, undefined, backup?.endpoints(member), control.describeFolder);
     backup?.follow(member, surroundings.memberOptions());
     control.onMember?.(member);
     return {

@@ -13,12 +13,15 @@ import { WAITING_ELECTIONS, type StartControl } from "../server/member/member.js
 import type { HostedBackup } from "./backup.js";
 import { JournalPage } from "./journal-page.js";
 import { GRACE_MS, stopServing } from "./stop-serving.js";
+import type { FolderFile } from "../base/security-page.js";
 import type { Surroundings } from "./surroundings.js";
 
 /** For a caller that follows the member through its starts. */
 export interface PilotControl extends StartControl {
   /** Called when a member has read its data, before it changes anything in the cluster. An error ends the start. */
   readonly checkMember?: ((member: Member) => void) | undefined;
+  /** The present state of the cluster directory, which root may read. */
+  readonly describeFolder?: (() => readonly FolderFile[]) | undefined;
   /** Called when a member begins to serve, and with undefined when it stops. */
   readonly onMember?: (member: Member | undefined) => void;
   /** Called at intervals while autopilot keeps the member from serving. */
@@ -115,7 +118,7 @@ export class PilotedServer {
       startMember: (options, hooks) => this.#startMember(options, hooks),
       serve: (member) => {
         const pages = new Map([...this.#page.endpoints(member), ...(backup?.endpoints(member) ?? [])]);
-        served = surroundings.serve(member, undefined, pages);
+        served = surroundings.serve(member, undefined, pages, this.#d.control.describeFolder);
         void this.#endStandIn();
         onMember?.(member);
       },

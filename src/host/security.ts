@@ -3,6 +3,7 @@ import type { Log } from "../base/platform/index.js";
 import {
   isOnNetwork,
   SECURITY_PATH,
+  type FolderFile,
   type PortCertificates,
   type SecurityPage,
   type UsedCertificate,
@@ -40,12 +41,14 @@ export function warnIfOpen(kind: "client" | "peer", port: ListeningPort, log: Lo
 export function securityEndpoint(
   { access }: MemberServices,
   ports: () => Readonly<Record<"client" | "peer", ListeningPort>>,
+  describeFolder?: () => readonly FolderFile[],
 ): [path: string, PageHandler] {
   const certificates = ({ tls }: ListeningPort): PortCertificates => tls?.connections.report() ?? NO_CERTIFICATES;
-  // `walnut certificate` puts the user into the subject.
-  const isWithdrawn = ({ subject, authorityId }: UsedCertificate): boolean => {
+  // `walnut certificate` puts the user into the subject. But a client with a password may be another user than its certificate names.
+  const isWithdrawn = ({ subject, authorityId, tokenUsers = [] }: UsedCertificate): boolean => {
     const user = /^(?:CN|O)=([\w.@-]+)$/.exec(subject)?.[1];
-    return access.isEnabled && authorityId !== null && user !== undefined && access.hasUser?.(user) === false;
+    if (!access.isEnabled || authorityId === null || user === undefined) return false;
+    return [user, ...tokenUsers].every((name) => access.hasUser?.(name) === false);
   };
   const handler = onlyGet(async (request, isStranger: boolean) => {
     const refusal = await refusalUnlessRoot(access, request, isStranger);
@@ -61,6 +64,7 @@ export function securityEndpoint(
         openUrls: access.isEnabled ? [] : openUrls(client),
       },
       peer: { ...certificates(peer), openUrls: openUrls(peer) },
+      folder: describeFolder?.(),
     };
     return { status: 200, headers: { "content-type": "application/json" }, body: JSON.stringify(page) };
   });

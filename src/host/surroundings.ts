@@ -31,6 +31,7 @@ import {
   type Metrics,
   type PeerTransport,
 } from "../server/member/index.js";
+import type { FolderFile } from "../base/security-page.js";
 import { BoundClientPorts, checkClientPorts } from "./client-ports.js";
 import type { ServerOptions } from "./options.js";
 import { checkPeerPort, openPeerPort, type OpenPeerPort } from "./peer-port.js";
@@ -234,6 +235,7 @@ export class Surroundings {
     member: MemberServices,
     wrap?: (handlers: HandlerTable) => HandlerTable,
     monitoringEndpoints?: ReadonlyMap<string, PageHandler>,
+    describeFolder?: () => readonly FolderFile[],
   ): SharedPort[] {
     const platform = this.#platform;
     const metrics = this.#metrics;
@@ -249,7 +251,7 @@ export class Surroundings {
       showTraffic: metrics.show.bind(metrics),
       serving: new ServingState(platform.log, this.#options.stopServiceOnDefragmentation ?? false),
       moreEndpoints: new Map([
-        securityEndpoint(member, () => this.#listening()),
+        securityEndpoint(member, () => this.#listening(), describeFolder),
         ...(this.#options.enablePprof === true ? profileEndpoints() : []),
       ]),
       monitoringEndpoints,

@@ -39,6 +39,8 @@ import { Work } from "./writing/work.js";
 import { Writer, type Totals } from "./writing/writer.js";
 
 const PROGRESS_MS = 5000;
+/** Time between two looks at the identity file. */
+const RELOAD_MS = 1000;
 
 const OFF_DUTY = {
   duty: "none",
@@ -93,6 +95,7 @@ export class Backup implements BackupService {
       );
     }
     void this.#checkStore();
+    if (d.codec.canDecrypt && d.codec.reload !== undefined) void this.#followKeys();
   }
 
   get keyIds(): readonly string[] {
@@ -103,12 +106,14 @@ export class Backup implements BackupService {
     const { problems, failures } = this.#tasks;
     const { uploadedBytes, gaps } = this.#totals;
     const { isConditional } = this.#store;
+    const fault = this.#d.codec.keyFault?.error;
+    const ofKeys = fault === undefined ? [] : [{ task: "store" as const, code: fault.code, reason: fault.detail }];
     return {
       ...(this.#writer?.state ?? OFF_DUTY),
       isConditional,
       isEncrypted: this.#d.codec.encrypts,
       recipientsId: this.#d.codec.recipientsId,
-      problems: [...problems, ...(this.#writer?.flaws ?? [])],
+      problems: [...problems, ...ofKeys, ...(this.#writer?.flaws ?? [])],
       failures: { ...failures },
       uploadedBytes: { ...uploadedBytes },
       gaps,
@@ -225,6 +230,19 @@ export class Backup implements BackupService {
       this.#tasks.begin("store", async () => void (await this.#store.check()));
       await this.#tasks.ended("store");
       if (this.#store.isConditional !== undefined) return this.#tasks.forget("store");
+    }
+  }
+
+  /** A key that exists only in memory restores nothing after a disaster. */
+  async #followKeys(): Promise<void> {
+    const { codec, log } = this.#d;
+    for (; !this.#work.isCanceled; await this.#work.pause(RELOAD_MS)) {
+      const [keys, before] = [this.keyIds.join(), codec.keyFault?.error.detail];
+      await codec.reload!(this.#writer !== undefined);
+      const reason = codec.keyFault?.error.detail;
+      if (this.keyIds.join() !== keys) log.info("the backup's keys have changed", { keys: this.keyIds.join() });
+      if (reason !== undefined && reason !== before)
+        log.error("the backup's identity file needs attention", { reason });
     }
   }
 

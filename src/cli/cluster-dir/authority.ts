@@ -1,5 +1,6 @@
 /**
- * `walnut authority add|switch|remove`: the three steps that replace the authorities of a cluster directory.
+ * `walnut authority add|switch|remove`: the three steps that replace the authorities of a cluster directory. `secrets.ts` has
+ * what the first two do for the backup's key and root's password.
  *
  * | after  | certificates | keys     |
  * | ------ | ------------ | -------- |
@@ -10,55 +11,87 @@
  * Invariant: each file of a step fits the other file of the step before, so a crash or a half-finished copy leaves a valid folder.
  */
 import { X509Certificate } from "node:crypto";
+import { rm } from "node:fs/promises";
+import { recipientsIdOf } from "../../backup/continuous/node/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { shellPath } from "../../base/shell-word.js";
 import { type Authority, cleanPem, createAuthority, type OwnAuthorities, pemBlocks } from "../../net/tls/index.js";
 import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
-import { whyStepIsUnsafe } from "../../tools/cluster-doctor/index.js";
+import { whyOldKeyIsNeeded, whyStepIsUnsafe } from "../../tools/cluster-doctor/index.js";
+import { openClient } from "../commands/global-flags.js";
 import { cleanEnvironment } from "../environment.js";
 import { globalsOf } from "../offline/client-flags.js";
 import { print } from "../offline/print.js";
 import { ClusterDir } from "./cluster-dir.js";
-import { FILES, mustClusterDir, type Port, PORTS, refuse } from "./layout.js";
+import { FILES, mustClusterDir, type Port, PORTS, refuse, type Secret, SECRETS } from "./layout.js";
+import { changeRootPassword, isAdded, SECRET_FILES, secretFilesAfter } from "./secrets.js";
 import { type Files, writeFiles } from "./write-files.js";
 
 type Step = "add" | "switch" | "remove";
 
 export interface AuthorityFlags {
   readonly clusterDir?: string;
-  readonly only?: Port;
+  readonly only?: Port | Secret;
+  readonly all?: true;
   readonly force?: true;
 }
 
-/** @throws ClusterDirError, TlsError, or an error of the client; no file is changed then */
+/** What one step replaces. */
+interface Parts {
+  readonly ports: readonly Port[];
+  readonly secrets: readonly Secret[];
+}
+
+/** @throws ClusterDirError, TlsError, BackupError, or an error of the client; no file is changed then */
 export async function runAuthority(step: Step, flags: AuthorityFlags): Promise<void> {
   const dir = mustClusterDir(flags.clusterDir, cleanEnvironment());
   const folder = new ClusterDir(dir);
-  const own = { peer: folder.authorities("peer"), client: folder.authorities("client") };
-  const chosen = flags.only === undefined ? PORTS : [flags.only];
-  const ports = chosen.filter((port) => nextStep(own[port]) === step);
-  if (ports.length === 0) {
-    const next = chosen.map((port) => nextStep(own[port])).find((each) => each !== "add") ?? "add";
-    refuse(`the steps are add, switch and remove, and the next one for ${dir} is \`walnut authority ${next}\``);
-  }
+  const { ports, secrets } = partsOf(step, flags, folder, dir);
   if (step !== "add" && flags.force === undefined) {
-    const facts = await gatherFacts((await globalsOf({ ...flags })).client, [
-      "hashes",
-      "certificates",
-      "peer-certificates",
-    ]);
-    for (const port of ports) {
-      const authorities = own[port].all.map((each) => ({
-        id: each.certificate.x509.fingerprint256,
-        isSigner: each === own[port].signer,
-      }));
-      const why = whyStepIsUnsafe(facts, port, authorities);
-      if (why !== undefined) refuse(`this step is not safe yet. ${why}. --force takes the step anyway`);
-    }
+    const why = await whyUnsafe({ ports, secrets }, folder, flags);
+    if (why !== undefined) refuse(`this step is not safe yet. ${why}. --force takes the step anyway`);
   }
-  const files = ports.flatMap((port) => Object.entries(filesAfter(step, port, own[port], folder)));
-  await writeFiles(folder.path, Object.fromEntries(files));
-  print(...stepsAfter(step, ports, shellPath(dir)));
+  const files = [
+    ...(await Promise.all(secrets.map((secret) => secretFilesAfter(step === "add" ? step : "switch", secret, folder)))),
+    ...ports.map((port) => filesAfter(step, port, folder.authorities(port), folder)),
+  ];
+  await writeFiles(folder.path, Object.fromEntries(files.flatMap((each) => Object.entries(each))), async () => {
+    if (step !== "switch" || !secrets.includes("root-password")) return;
+    const client = openClient(await globalsOf({ ...flags }));
+    await changeRootPassword(client, folder).finally(() => client.close());
+  });
+  if (step === "switch") for (const secret of secrets) await rm(folder.pathOf(SECRET_FILES[secret].next));
+  print(...stepsAfter(step, { ports, secrets }, shellPath(dir)));
+}
+
+/** @throws ClusterDirError if this is the next step of none */
+function partsOf(step: Step, { only, all }: AuthorityFlags, folder: ClusterDir, dir: string): Parts {
+  const next = new Map<Port | Secret, Step>([
+    ...PORTS.map((port) => [port, nextStep(folder.authorities(port))] as const),
+    ...SECRETS.map((secret) => [secret, isAdded(secret, folder) ? "switch" : "add"] as const),
+  ]);
+  const chosen = only === undefined ? [...PORTS, ...(step === "add" && all === undefined ? [] : SECRETS)] : [only];
+  const isDue = (part: Port | Secret): boolean => chosen.includes(part) && next.get(part) === step;
+  if (chosen.some(isDue)) return { ports: PORTS.filter(isDue), secrets: SECRETS.filter(isDue) };
+  const due = chosen.map((part) => next.get(part)).find((each) => each !== "add") ?? "add";
+  return refuse(`the steps are add, switch and remove, and the next one for ${dir} is \`walnut authority ${due}\``);
+}
+
+async function whyUnsafe(
+  { ports, secrets }: Parts,
+  folder: ClusterDir,
+  flags: AuthorityFlags,
+): Promise<string | undefined> {
+  const { client } = await globalsOf({ ...flags });
+  const facts = await gatherFacts(client, ["hashes", "certificates", "peer-certificates"]);
+  for (const port of ports) {
+    const { all, signer } = folder.authorities(port);
+    const authorities = all.map((each) => ({ id: each.certificate.x509.fingerprint256, isSigner: each === signer }));
+    const why = whyStepIsUnsafe(facts, port, authorities);
+    if (why !== undefined) return why;
+  }
+  if (!secrets.includes("backup-key")) return undefined;
+  return whyOldKeyIsNeeded(facts, await recipientsIdOf(folder.pathOf(FILES.backupKey)));
 }
 
 function nextStep({ all, signer }: OwnAuthorities): Step {
@@ -82,13 +115,28 @@ function filesAfter(step: Step, port: Port, { all, signer }: OwnAuthorities, fol
   return { [certificates]: kept.map(cleanPem).join(""), [keys]: keyOf(signer) };
 }
 
-function stepsAfter(step: Step, ports: readonly Port[], dir: string): string[] {
-  const which = ports.length === 1 ? `${ports[0]} authority` : "peer and client authorities";
+function stepsAfter(step: Step, { ports, secrets }: Parts, dir: string): string[] {
+  const names = [
+    ...(ports.length === 0 ? [] : [ports.length === 1 ? `${ports[0]} authority` : "peer and client authorities"]),
+    ...secrets.map((secret) => secret.replace("-", " ")),
+  ];
+  const which = [names.slice(0, -1).join(", "), names.at(-1)].filter(Boolean).join(" and ");
   const done = {
     add: `Added the new ${which}`,
     switch: `Switched to the new ${which}`,
     remove: `Removed the old ${which}`,
   };
+  const ofSecrets = {
+    "backup-key":
+      step === "add"
+        ? []
+        : [`Keep ${FILES.oldBackupKeys}. As --backup-identity-file, it opens the earlier moments of the backup.`],
+    "root-password":
+      step === "add"
+        ? []
+        : [`Root now has the password in ${FILES.rootPassword}. Give it to the clients that log in as root.`],
+  };
+  const isLast = step === "remove" || (step === "switch" && ports.length === 0);
   const renewal = `\`walnut certificate NAME --cluster-dir ${dir} --force\``;
   const ofClients = {
     add: [`Give each client new files with ${renewal}, and restart it. Add --gateway where it had that.`],
@@ -105,7 +153,8 @@ function stepsAfter(step: Step, ports: readonly Port[], dir: string): string[] {
       ? ["Delete each older copy. Members that start from one, also after a restore, trust the old certificates again."]
       : []),
     ...(ports.includes("client") ? ofClients[step] : []),
-    step === "remove" ? `Check the result with ${check}.` : `Run ${next}. ${check} says when that is safe.`,
+    ...secrets.flatMap((secret) => ofSecrets[secret]),
+    isLast ? `Check the result with ${check}.` : `Run ${next}. It first asks the members whether that is safe.`,
   ];
   return [`${done[step]} in ${dir}.`, "", ...steps.map((text, i) => `${i + 1}. ${text}`)];
 }

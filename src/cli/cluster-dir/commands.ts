@@ -6,7 +6,7 @@ import { addCommand, type RegisterCommands } from "../offline/offline-command.js
 import { rejectUrl } from "../offline/path-flags.js";
 import type { AuthorityFlags } from "./authority.js";
 import type { CertificateFlags } from "./certificate.js";
-import { PORTS } from "./layout.js";
+import { PORTS, SECRETS } from "./layout.js";
 
 const EXIT_FAILED = 1;
 const ENDPOINTS = [
@@ -56,12 +56,13 @@ export const registerClusterDir: RegisterCommands = (program, { exit }) => {
   for (const step of ["add", "switch", "remove"] as const) {
     const command = addCommand(authority, step);
     if (step === "add")
-      command.addOption(
-        new Option(
-          "--only <port>",
-          "replace only the certificate authority of the client port or of the peer port",
-        ).choices(PORTS),
-      );
+      command
+        .option("--all", "also replace the backup's key and root's password, as after a leak of the folder")
+        .addOption(
+          new Option("--only <what>", "replace only the authority of one port, the backup's key or root's password")
+            .choices([...PORTS, ...SECRETS])
+            .conflicts("all"),
+        );
     else command.option("--force", "do not ask the members whether the step is safe");
     addClientFlags(command.option(...ENDPOINTS)).action((flags: AuthorityFlags) =>
       connecting(async () => (await import("./authority.js")).runAuthority(step, flags)),

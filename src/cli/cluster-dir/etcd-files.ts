@@ -9,7 +9,7 @@ import { flagDescription, type FlagName, variableOf } from "../server/flags.js";
 import type { ClusterDir } from "./cluster-dir.js";
 import { FILES, type Port, refuse } from "./layout.js";
 import { impliedFlags } from "./member-flags.js";
-import { readConfiguration } from "./server.js";
+import { readConfiguration } from "./configuration.js";
 import type { Files } from "./write-files.js";
 
 const VARIABLES_FILE = "etcd.env";

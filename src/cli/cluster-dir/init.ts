@@ -11,6 +11,7 @@ import { createAuthority } from "../../net/tls/index.js";
 import { emulatedVersion } from "../emulated-version.js";
 import { print } from "../offline/print.js";
 import { FILES, refuse } from "./layout.js";
+import { newPasswordFile } from "./secrets.js";
 import { namesIn, writeFiles } from "./write-files.js";
 
 interface InitFlags {
@@ -34,7 +35,7 @@ export async function runInit(dir: string, words: readonly string[], flags: Init
     [FILES.peer.keys]: peer.key,
     [FILES.client.certificates]: client.cert,
     [FILES.client.keys]: client.key,
-    [FILES.rootPassword]: `${randomBytes(20).toString("hex")}\n`,
+    [FILES.rootPassword]: newPasswordFile(),
     [FILES.backupKey]: await newIdentityFile(),
     [FILES.members]: `${MEMBERS_HEADING}${lines.join("\n")}\n`,
     // Last, because no member starts without it.

@@ -5,11 +5,18 @@ import type { Environment } from "../environment.js";
 export const PORTS = ["peer", "client"] as const;
 export type Port = (typeof PORTS)[number];
 
+export const SECRETS = ["backup-key", "root-password"] as const;
+export type Secret = (typeof SECRETS)[number];
+
 export const FILES = {
   configuration: "walnut.yml",
   members: "members",
   rootPassword: "root-password",
   backupKey: "backup-key.txt",
+  /** Written by `walnut authority`, and read by no member. */
+  newRootPassword: "root-password.new",
+  newBackupKey: "backup-key.new.txt",
+  oldBackupKeys: "backup-key.old.txt",
   peer: { certificates: "peer-ca.pem", keys: "peer-ca-key.pem" },
   client: { certificates: "client-ca.pem", keys: "client-ca-key.pem" },
 } as const;

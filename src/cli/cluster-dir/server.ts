@@ -1,41 +1,15 @@
 /** `--cluster-dir` for a server: its settings lie below those of the variables and the command line. */
 import { statSync } from "node:fs";
-import { resolve } from "node:path";
+import type { FolderFile } from "../../base/security-page.js";
 import type { Member } from "../../server/member/index.js";
-import type { GivenFlags, Warning } from "../server/arguments.js";
-import { parseConfigFile } from "../server/config-file.js";
-import { decodeConfigText } from "../server/config-text.js";
+import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";
 import { ClusterDir } from "./cluster-dir.js";
+import { readConfiguration, type Settings } from "./configuration.js";
+import { fingerprintsOf, maybeFingerprint } from "./fingerprints.js";
 import { ClusterDirError, FILES } from "./layout.js";
 import { impliedFlags } from "./member-flags.js";
 import { ownAddresses } from "./own-addresses.js";
-
-interface Settings {
-  readonly given: GivenFlags;
-  readonly warnings: readonly Warning[];
-}
-
-/** The settings of `walnut.yml`. Relative paths of files begin in the cluster directory. @throws ClusterDirError, ArgumentError */
-export function readConfiguration(folder: ClusterDir): Settings {
-  const path = folder.pathOf(FILES.configuration);
-  const { given, warnings } = parseConfigFile(decodeConfigText(folder.read(FILES.configuration), path), path);
-  // With a mistyped backup-url, members that have lost their disks would begin an empty cluster.
-  const unknown = warnings.find(({ fields }) => "key" in fields)?.fields;
-  if (unknown !== undefined) {
-    const advice = unknown["advice"] ?? "correct or remove it";
-    throw new ClusterDirError("CLUSTER_DIR_INVALID", `${path} has the unknown key ${unknown["key"]}: ${advice}`);
-  }
-  if (!given.has("initial-cluster-token"))
-    throw new ClusterDirError(
-      "CLUSTER_DIR_INVALID",
-      `${path} has no initial-cluster-token, so it is incomplete: copy the file again`,
-    );
-  const placed = [...given].map(
-    ([name, value]) => [name, name.endsWith("-file") ? resolve(folder.path, value) : value] as const,
-  );
-  return { given: new Map(placed), warnings };
-}
 
 /** @param overrides the flags and variables, among them `--cluster-dir` @throws ClusterDirError, ArgumentError */
 export function withClusterDir(overrides: GivenFlags): Settings {
@@ -56,6 +30,24 @@ export function withClusterDir(overrides: GivenFlags): Settings {
     warnings.push({ message, fields: { path: folder.path } });
   }
   return { given: new Map([...own, ...overrides]), warnings };
+}
+
+/** Call it at a member's start. The result tells how its cluster directory is now, and which changes the member has not taken. */
+export function followFolder(given: GivenFlags): () => FolderFile[] {
+  const folder = new ClusterDir(given.get("cluster-dir")!);
+  const ownLine = (): string | null =>
+    maybeFingerprint(() => JSON.stringify(folder.members().filter(({ name }) => name === given.get("name"))));
+  const atStart = new Map(fingerprintsOf(folder).map(({ name, fingerprint }) => [name, fingerprint]));
+  const lineAtStart = ownLine();
+  // The other files apply at once, or never.
+  const awaitsRestart = ({ name, fingerprint }: FolderFile): boolean =>
+    name === FILES.members
+      ? ownLine() !== lineAtStart
+      : name === FILES.configuration && fingerprint !== atStart.get(name);
+  return () =>
+    fingerprintsOf(folder)
+      .filter(({ name, fingerprint }) => (fingerprint ?? atStart.get(name)) !== null)
+      .map((file) => ({ ...file, awaitsRestart: file.fingerprint !== null && awaitsRestart(file) }));
 }
 
 /** Flags with which a file of the directory is not used. */

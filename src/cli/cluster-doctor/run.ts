@@ -1,6 +1,7 @@
 /** `walnut doctor --endpoints`: checks a running cluster, and prints what to do (docs/operate/doctor-endpoints.md). */
 import { gatherFacts } from "../../tools/cluster-doctor/gather/index.js";
-import { type ClusterVerdict, judgeCluster } from "../../tools/cluster-doctor/index.js";
+import { type ClusterFacts, type ClusterVerdict, judgeCluster } from "../../tools/cluster-doctor/index.js";
+import { maybeClusterDir } from "../cluster-dir/layout.js";
 import { cleanEnvironment } from "../environment.js";
 import { globalsOf, withClientErrors } from "../offline/client-flags.js";
 import { print } from "../offline/print.js";
@@ -24,12 +25,23 @@ export function doctorOfCluster(flags: ClusterFlags): Promise<number> {
   return withClientErrors(EXIT_FAILED, async () => {
     const endpoints = parseEndpoints(flags.endpoints ?? "");
     const { client } = await globalsOf({ ...flags, endpoints: undefined });
-    const facts = await gatherFacts({ ...client, endpoints }, flags.skip);
+    const facts = {
+      ...(await gatherFacts({ ...client, endpoints }, flags.skip)),
+      folder: await maybeOwnFolder({ ...flags }),
+    };
     const report = judgeCluster(facts, connectionOf({ ...flags }));
     if (flags.json) print(JSON.stringify(reportJson(facts, report)));
     else print(...reportText(facts, report, textOptions({ ...flags })));
     return EXIT_CODES[report.verdict];
   });
+}
+
+async function maybeOwnFolder(given: Flags): Promise<ClusterFacts["folder"]> {
+  const path = maybeClusterDir(given["clusterDir"], cleanEnvironment());
+  if (path === undefined) return undefined;
+  const { ClusterDir } = await import("../cluster-dir/cluster-dir.js");
+  const { fingerprintsOf } = await import("../cluster-dir/fingerprints.js");
+  return fingerprintsOf(new ClusterDir(path));
 }
 
 /** How to print a report on this terminal, for this command line. */

@@ -37,7 +37,7 @@ const DESCRIPTIONS: Readonly<Record<string, readonly [summary: string, ...exampl
   "auth enable": ["Enable authentication", "walnut user add root && walnut auth enable"],
   "auth disable": ["Disable authentication", "walnut auth disable --user=root"],
   "auth status": ["Show whether authentication is enabled", "walnut auth status"],
-  authority: ["Replace the certificate authorities of a cluster directory, in three steps"],
+  authority: ["Replace the authorities of a cluster directory, or all its secrets, in three steps"],
   "authority add": ["Step 1: add new authorities beside the old ones", "walnut authority add --cluster-dir prod"],
   "authority switch": [
     "Step 2: let the new authorities sign the members' certificates",

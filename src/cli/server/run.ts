@@ -62,6 +62,8 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   const smallPool = fitThreadPool();
   const environment = rawEnvironment();
   const { given, warnings } = await gatherFlags(commandLine.given, environment);
+  const clusterDir = given.has("cluster-dir") ? await import("../cluster-dir/server.js") : undefined;
+  const describeFolder = clusterDir?.followFolder(given);
   const meant = settingsOf(given);
   const memoryLimit = memoryLimitOf(given);
   tuneBeforeStart();
@@ -114,7 +116,6 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
   try {
     const { peerTls, ...found } = await withDiscoveredCluster(settings, given, log);
     const { dataDir, advertiseClientUrls, ...member } = found.member;
-    const clusterDir = given.has("cluster-dir") ? await import("../cluster-dir/server.js") : undefined;
     const starting: Promise<MemberServer> = MemberServer.start(
       {
         dataDir,
@@ -152,6 +153,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
           clusterDir?.rejectHttpCluster(booted, given, dataDir);
           memory?.onBooted();
         },
+        describeFolder,
         initialRootPassword,
         settingWarnings,
       },

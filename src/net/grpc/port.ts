@@ -54,6 +54,8 @@ export interface PortTls {
   whyRefused?(socket: tls.TLSSocket): string | undefined | Promise<string | undefined>;
   /** The common name of the client's verified certificate. */
   commonName?(socket: tls.TLSSocket): string | undefined;
+  /** `ClientSecurity.tokenUsers`. */
+  tokenUsers?(socket: tls.TLSSocket): Set<string> | undefined;
   /** Called for each rejected client, with the error of the handshake or the result of `rejectionReason`. */
   refused?(socket: tls.TLSSocket, why: Error | string): void;
 }
@@ -277,7 +279,10 @@ export class SharedPort {
       this.#refuse(socket, secure, why);
       return;
     }
-    const security: ClientSecurity = { commonName: secure.commonName?.(socket) };
+    const security: ClientSecurity = {
+      commonName: secure.commonName?.(socket),
+      tokenUsers: secure.tokenUsers?.(socket),
+    };
     if (socket.alpnProtocol === "h2" && !HTTP2_CIPHERS.test(socket.getCipher().standardName)) {
       this.#refuse(socket, secure, "tls: this cipher suite is not allowed for HTTP/2");
     } else if (socket.alpnProtocol === "h2") this.#serve(socket, "http2", security);

@@ -5,6 +5,8 @@ import type { ResponseStream } from "./response-stream.js";
 export interface ClientSecurity {
   /** Common name of the verified client certificate; undefined if none was requested. */
   readonly commonName: string | undefined;
+  /** Collects the users whose tokens were sent with this certificate. */
+  readonly tokenUsers?: Set<string> | undefined;
 }
 
 /** A request without its body. */

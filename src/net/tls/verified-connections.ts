@@ -8,7 +8,7 @@ import type { TLSSocket } from "node:tls";
 import { remoteHost } from "../../base/addresses.js";
 import type { Log } from "../../base/platform/index.js";
 import { clearInterval, setInterval, wallNow } from "../../base/platform/node/real-time.js";
-import type { PortCertificates } from "../../base/security-page.js";
+import { COMMAND_ORGANIZATION, type PortCertificates } from "../../base/security-page.js";
 import { DAY_MS } from "./authority.js";
 import type { CertificateFiles } from "./certificate-files.js";
 import { summaryOf } from "./certificate-summary.js";
@@ -17,7 +17,7 @@ import { isTrustedAt } from "./x509/connection.js";
 import type { TrustedCertificates } from "./x509/trusted.js";
 
 const CHECK_INTERVAL_MS = 2_000;
-const SUBJECTS_MAX = 1_000;
+const RECENT_MAX = 1_000;
 
 /** A certificate that the other side has presented. */
 interface Use {
@@ -27,7 +27,9 @@ interface Use {
   /** The authorities with which it was last verified, and a time at which it was valid. */
   trusted: TrustedCertificates;
   readonly validAt: number;
+  tokenUsers: Set<string>;
   address: string;
+  firstConnectedAt: number;
   connectedAt: number;
   seenAt: number;
 }
@@ -37,7 +39,8 @@ export class VerifiedConnections {
   readonly #log: Log;
   /** By purpose and fingerprints. */
   readonly #open = new Map<string, Use>();
-  /** The last certificate of each client by its subject, the oldest first: many clients connect for each request. */
+  readonly #bySocket = new WeakMap<TLSSocket, Use>();
+  /** The certificates of clients by their fingerprints, the oldest first: many clients connect for each request. */
   readonly #recent = new Map<string, Use>();
   /** Runs while a connection is open. */
   #timer: NodeJS.Timeout | undefined;
@@ -55,6 +58,7 @@ export class VerifiedConnections {
     const use = this.#open.get(id) ?? newUse(sent, purpose, trusted);
     this.#open.set(id, use);
     use.sockets.add(socket);
+    this.#bySocket.set(socket, use);
     this.#remember(use, socket);
     this.#timer ??= setInterval(() => this.closeUntrusted(), CHECK_INTERVAL_MS).unref();
     socket.once("close", () => {
@@ -65,6 +69,11 @@ export class VerifiedConnections {
       clearInterval(this.#timer);
       this.#timer = undefined;
     });
+  }
+
+  /** `ClientSecurity.tokenUsers`; undefined for a connection that was not verified. */
+  tokenUsersOf(socket: TLSSocket): Set<string> | undefined {
+    return this.#bySocket.get(socket)?.tokenUsers;
   }
 
   /** Remembers a rejected client if its certificate was trusted until it expired. */
@@ -102,12 +111,14 @@ export class VerifiedConnections {
         isSigner: each === own?.signer.certificate.x509,
       })),
       inUse: [...new Set([...this.#open.values(), ...recent])].map(
-        ({ sent: [leaf], address, connectedAt, sockets }) => ({
+        ({ sent: [leaf], address, firstConnectedAt, connectedAt, sockets, tokenUsers }) => ({
           ...summaryOf(leaf!),
           authorityId: authorities.find((each) => leaf!.checkIssued(each))?.fingerprint256 ?? null,
           address,
           connectedAt: new Date(connectedAt).toISOString(),
+          firstConnectedAt: new Date(firstConnectedAt).toISOString(),
           connections: sockets.size,
+          tokenUsers: [...tokenUsers],
         }),
       ),
     };
@@ -117,10 +128,15 @@ export class VerifiedConnections {
     use.address = remoteHost(socket) ?? "";
     use.connectedAt = wallNow();
     if (use.purpose === "server") return;
-    const { subject, ca: canSign } = use.sent[0]!;
-    const isNew = !this.#recent.delete(subject);
-    this.#recent.set(subject, use);
-    if (this.#recent.size > SUBJECTS_MAX) this.#recent.delete(this.#recent.keys().next().value!);
+    const { subject, ca: canSign, fingerprint256 } = use.sent[0]!;
+    // Each run of a command has a new certificate. They would push out those of the clients.
+    const key = subject.includes(`O=${COMMAND_ORGANIZATION}`) ? subject : fingerprint256;
+    const before = this.#recent.get(key);
+    const isNew = !this.#recent.delete(key);
+    if (before?.sent[0]!.fingerprint256 === fingerprint256)
+      [use.firstConnectedAt, use.tokenUsers] = [before.firstConnectedAt, before.tokenUsers];
+    this.#recent.set(key, use);
+    if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value!);
     if (isNew && canSign) {
       const message = "a client's certificate can sign other certificates; replace it with one that has CA:FALSE";
       this.#log.warn(message, { subject, "remote-addr": use.address });
@@ -130,5 +146,6 @@ export class VerifiedConnections {
 
 function newUse(sent: readonly X509Certificate[], purpose: Purpose, trusted: TrustedCertificates): Use {
   const now = wallNow();
-  return { sent, purpose, trusted, sockets: new Set(), validAt: now, connectedAt: now, seenAt: now, address: "" };
+  const times = { validAt: now, firstConnectedAt: now, connectedAt: now, seenAt: now };
+  return { sent, purpose, trusted, sockets: new Set(), tokenUsers: new Set(), ...times, address: "" };
 }

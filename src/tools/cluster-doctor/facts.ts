@@ -3,7 +3,7 @@
  *
  * Invariant: what could not be read is an `Unknown` with the reason, never a default value that would look healthy.
  */
-import type { SecurityPage } from "../../base/security-page.js";
+import type { FolderFile, SecurityPage } from "../../base/security-page.js";
 
 /** Takes the place of a fact that could not be read. */
 export interface Unknown {
@@ -31,6 +31,7 @@ export const CHECK_NAMES = [
   "certificates",
   "peer-certificates",
   "authorities",
+  "folder",
   "disks",
   "autopilot",
   "backup",
@@ -58,6 +59,8 @@ export interface ClusterFacts {
   readonly certificates: readonly CertificateFacts[];
   /** One for each process with autopilot that has answered, whether its member serves or not. */
   readonly autopilot: readonly PilotFacts[];
+  /** The user's own cluster directory. */
+  readonly folder?: readonly FolderFile[] | undefined;
 }
 
 /** An action of autopilot, or a wait. */

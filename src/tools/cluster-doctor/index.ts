@@ -14,4 +14,5 @@ export { namesOf, pilotName } from "./cluster-view.js";
 export type { Finding, Severity } from "./finding.js";
 export { type ClusterReport, type ClusterVerdict, judgeCluster } from "./judge-cluster.js";
 export { whyStepIsUnsafe } from "./checks/authorities.js";
+export { whyOldKeyIsNeeded } from "./checks/backup.js";
 export { actionSentence, waitSentence } from "./pilot-sentences.js";

@@ -8,6 +8,7 @@ import { checkAutopilot } from "./checks/autopilot.js";
 import { checkBackup } from "./checks/backup.js";
 import { checkCertificates, checkPeerCertificates } from "./checks/certificates.js";
 import { checkDisks } from "./checks/disks.js";
+import { checkFolder, showsFolder } from "./checks/folder.js";
 import { checkHashes } from "./checks/hashes.js";
 import { checkLearners, checkMembers } from "./checks/members.js";
 import { checkQuorum } from "./checks/quorum.js";
@@ -34,6 +35,7 @@ const CHECKS: Readonly<Record<CheckName, (cluster: ClusterView) => Outcome>> = {
   certificates: checkCertificates,
   "peer-certificates": checkPeerCertificates,
   authorities: checkAuthorities,
+  folder: checkFolder,
   disks: checkDisks,
   autopilot: checkAutopilot,
   backup: checkBackup,
@@ -68,6 +70,7 @@ export function judgeCluster(facts: ClusterFacts, connection: Connection): Clust
   const cluster = new ClusterView(facts, connection);
   const applies: Partial<Record<CheckName, boolean>> = {
     authorities: facts.members.some(issuesCertificates),
+    folder: facts.members.some(showsFolder),
     autopilot: facts.autopilot.length > 0,
     backup: facts.members.some(backupOf),
   };

@@ -40,6 +40,11 @@ export async function newIdentityFile(): Promise<string> {
   return (await import("./codec/age.js")).newIdentityText();
 }
 
+/** The fingerprint that a member shows when it encrypts for the keys of this file. @throws BackupError `BACKUP_SETTING_INVALID` */
+export async function recipientsIdOf(identityFile: string): Promise<string> {
+  return (await openCodec([], identityFile)).recipientsId!;
+}
+
 async function openStore(location: BackupLocation): Promise<ObjectStore> {
   if (location.kind === "file") return new FolderStore(location);
   const { S3Store } = await import("./s3/s3-store.js");

@@ -18,7 +18,7 @@ const HEAP_LIMITS = { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 16
 export interface ThreadOwner {
   readonly clock: Clock;
   readonly log: Log;
-  onReport(state: BackupState | undefined): void;
+  onReport(state: BackupState | undefined, keyIds: readonly string[] | undefined): void;
   /** Called once, unless `end` comes first. */
   onFailure(error: BackupError): void;
 }
@@ -96,7 +96,7 @@ export class BackupThread {
   #memberCalls(): MemberCalls {
     return {
       log: ({ level, message, fields }) => this.#owner.log[level](message, fields),
-      report: (state) => this.#owner.onReport(state),
+      report: (state, keyIds) => this.#owner.onReport(state, keyIds),
       status: (source) => this.#lent(source).status(),
       hash: (source) => this.#lent(source).source.hash(),
       nextPart: (source, snapshot) => this.#lent(source).nextPart(snapshot),

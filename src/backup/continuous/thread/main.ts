@@ -31,7 +31,7 @@ class Service implements BackupCalls {
   #snapshots = 0;
 
   start(): void {
-    this.#clock.every(REPORT_MS, () => this.#member.tell("report", this.#created?.state));
+    this.#clock.every(REPORT_MS, () => this.#member.tell("report", this.#created?.state, this.#created?.keyIds));
     // By default they are text on standard error, where the log may be.
     process.removeAllListeners("warning").on("warning", ({ message, name }) => this.#log.warn(message, { name }));
   }

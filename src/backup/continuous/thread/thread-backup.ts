@@ -161,7 +161,8 @@ export class ThreadBackup implements BackupService {
     return new BackupThread(threadCode, {
       clock,
       log,
-      onReport: (state) => {
+      onReport: (state, keyIds) => {
+        this.keyIds = keyIds ?? this.keyIds;
         this.#silentChecks = 0;
         if (state !== undefined) this.#shown.onReport(state);
       },

@@ -93,7 +93,9 @@ export async function uploadSnapshot(
     const plainBytes = size + DIGEST_BYTES;
     const digest = sha256();
     let bytes = 0;
+    let recipientsId: string | undefined;
     async function* stored(): AsyncGenerator<Uint8Array> {
+      ({ recipientsId } = codec); // the keys may change during the upload
       for await (const part of codec.pack(withDigest(file, size, sha256(), pace))) {
         digest.update(part);
         bytes += part.length;
@@ -107,7 +109,7 @@ export async function uploadSnapshot(
       timeline: record,
       index,
       isEncrypted,
-      recipientsId: codec.recipientsId,
+      recipientsId,
       bytes,
       sha256: hexOfBytes(digest.digest()),
       plainBytes,

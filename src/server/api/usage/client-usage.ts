@@ -47,7 +47,10 @@ export class ClientUsage implements Accounts {
   userOf(call: Call): string {
     const { access } = this.#member;
     const token = access.isEnabled ? (call.metadata("token") ?? call.metadata("authorization")) : undefined;
-    return (token === undefined ? call.security?.commonName : access.userOfToken(token)) ?? "";
+    if (token === undefined) return call.security?.commonName ?? "";
+    const user = access.userOfToken(token);
+    if (user !== undefined) call.security?.tokenUsers?.add(user);
+    return user ?? "";
   }
 
   /** Answers `GET /walnut/usage`. It shows keys and users, so it needs root where authentication is on. */

@@ -43,22 +43,34 @@ export function whyStepIsUnsafe(
   if (behind.length > 0)
     return `Copy the cluster directory to ${namesOf(behind)}, where the ${port} authorities differ`;
   if (port === "peer") return undefined;
-  const isOld = ({ authorityId, subject, notAfter }: UsedCertificate): boolean =>
+  const newest = expected.at(-1)!;
+  // A command issues its certificate at its start. So it matters only if it has run since before the switch.
+  const isOld = ({ authorityId, subject, notAfter, connections }: UsedCertificate): boolean =>
     authorityId !== null &&
-    authorityId !== expected.at(-1)!.id &&
+    authorityId !== newest.id &&
     notAfter > time &&
-    !subject.startsWith(`O=${COMMAND_ORGANIZATION},`);
+    (!subject.startsWith(`O=${COMMAND_ORGANIZATION},`) || (newest.isSigner && connections > 0));
   const old = clientsInUse(members).filter(isOld);
   if (old.length === 0) return undefined;
-  const clients = [...new Set(old.map(({ subject, address }) => `${subject} at ${address}`))].join(", ");
+  const describe = ({ subject, address, tokenUsers = [] }: UsedCertificate): string =>
+    `${subject} at ${address}${tokenUsers.length === 0 ? "" : ` (logged in as ${tokenUsers.join(", ")})`}`;
+  const clients = [...new Set(old.map(describe))].join(", ");
   return `These clients have used a certificate of the old authority: ${clients}. Give them new files with \`walnut certificate\`, and restart them`;
 }
 
-/** The certificates of clients, without those that a client has since replaced, although at another member. */
+/**
+ * The certificates of clients, without those that a client has since replaced, although at another member. Several clients may share a subject,
+ * so a certificate that was used after its successor appeared is still in use.
+ */
 export function clientsInUse(members: readonly MemberFacts[]): UsedCertificate[] {
   const all = members.flatMap((member) => securityOf(member)?.client.inUse ?? []);
+  const firstUseOf = ({ subject, authorityId, notAfter }: UsedCertificate): string =>
+    all
+      .filter((each) => each.subject === subject && each.authorityId === authorityId && each.notAfter === notAfter)
+      .map(({ firstConnectedAt, connectedAt }) => firstConnectedAt ?? connectedAt)
+      .sort()[0]!;
   const isReplaced = (used: UsedCertificate): boolean =>
-    all.some(({ subject, connectedAt }) => subject === used.subject && connectedAt > used.connectedAt);
+    all.some((other) => other.subject === used.subject && firstUseOf(other) > used.connectedAt);
   return all.filter((used) => used.connections > 0 || !isReplaced(used));
 }
 

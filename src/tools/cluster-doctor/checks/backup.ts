@@ -3,7 +3,7 @@ import { formatDuration } from "../../../base/go-duration.js";
 import { shellWord } from "../../../base/shell-word.js";
 import { utcText } from "../../../base/utc-time.js";
 import { type Answering, type ClusterView, idsOf, nameOf, namesOf } from "../cluster-view.js";
-import { backupOf, type BackupPage } from "../facts.js";
+import { backupOf, type BackupPage, type ClusterFacts, isKnown } from "../facts.js";
 import { type Outcome, type Problem, type Step, step } from "../finding.js";
 
 const LAG_WARNING_SECONDS = 10;
@@ -52,6 +52,27 @@ export function checkBackup(cluster: ClusterView): Outcome {
   const gaps = cluster.gaps(({ backup }) => backup ?? {});
   if (leading !== undefined) return { seen: seenOf(leading.page), findings, gaps };
   return { seen: "no leader uploads", findings, gaps: findings.length > 0 ? gaps : [...gaps, "no leader uploads"] };
+}
+
+/**
+ * Why the backup's old key cannot be given up yet, in sentences without the last full stop; undefined if it can.
+ *
+ * @param recipientsId of the old and the new key together
+ */
+export function whyOldKeyIsNeeded({ members, listProblem }: ClusterFacts, recipientsId: string): string | undefined {
+  if (listProblem !== null || members.length === 0) return "The members could not be asked; `walnut doctor` says why";
+  const unknown = members.filter(({ state }) => !isKnown(state) || (state.backup !== null && !isKnown(state.backup)));
+  if (unknown.length > 0) return `The backup keys of ${namesOf(unknown)} are unknown. Each member must answer`;
+  const behind = members.filter(
+    (member) => backupOf(member) !== undefined && backupOf(member)!.recipientsId !== recipientsId,
+  );
+  if (behind.length > 0)
+    return `Copy the cluster directory to ${namesOf(behind)}, where the backup keys differ. A member of an earlier release also needs a restart`;
+  const pages = members.flatMap((member) => backupOf(member) ?? []);
+  const isComplete = ({ duty, snapshotAgeSeconds, problems: found }: BackupPage): boolean =>
+    duty === "leader" && snapshotAgeSeconds !== null && found.length === 0;
+  if (pages.length === 0 || pages.some(isComplete)) return undefined;
+  return "The backup has no snapshot for the new key yet, or has a problem. Wait until `walnut doctor` shows it as ok";
 }
 
 const timeText = (seconds: number): string => formatDuration(Math.round(seconds) * 1000);

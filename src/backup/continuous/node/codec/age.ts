@@ -18,36 +18,57 @@ export async function newIdentityText(): Promise<string> {
 
 export class AgeKeys {
   readonly identityFile: string | undefined;
+  /** Whether it also encrypts for former keys, of which the file has none any more. */
+  keepsFormer = false;
+  /** The recipients of the settings, and the lines of the file. */
+  readonly #given: readonly string[];
+  readonly #identities: string[] = [];
   readonly #recipients = new Set<string>();
   /** The public keys of the identities. */
   readonly #own = new Set<string>();
   readonly #encrypter = new Encrypter();
   readonly #decrypter = new Decrypter();
 
-  private constructor(identityFile: string | undefined) {
+  private constructor(given: readonly string[], identityFile: string | undefined) {
+    this.#given = given;
     this.identityFile = identityFile;
   }
 
   /** Without recipients, it encrypts for the identities of the file. @throws BackupError `BACKUP_SETTING_INVALID` */
   static async open(recipients: readonly string[], identityFile: string | undefined): Promise<AgeKeys> {
-    const keys = new AgeKeys(identityFile);
+    const keys = new AgeKeys(recipients, identityFile);
     for (const [index, recipient] of recipients.entries()) {
       await checkRecipient(recipient.trim(), recipients.length === 1 ? "the recipient" : `recipient ${index + 1}`);
       keys.#addRecipient(recipient.trim());
     }
     if (identityFile === undefined) return keys;
-    const identities: string[] = [];
     readIdentities(identityFile, (identity) => {
       keys.#decrypter.addIdentity(identity);
-      identities.push(identity);
+      keys.#identities.push(identity);
     });
-    for (const identity of identities) keys.#own.add(await identityToRecipient(identity));
+    for (const identity of keys.#identities) keys.#own.add(await identityToRecipient(identity));
     if (recipients.length === 0) for (const recipient of keys.#own) keys.#addRecipient(recipient);
     if (recipients.length > 0 && !(await keys.#opensOwnObjects()))
       throw invalid(
         `no identity in ${printable(identityFile)} belongs to a recipient, so it could not open the backup: \`age-keygen -y FILE\` prints the recipients of a file`,
       );
     return keys;
+  }
+
+  /**
+   * The keys of the file as it is now; `this` if they are the same. A file without any of the present keys may be a mistake, and so may be the
+   * loss of the former file. While the keys are in use, it therefore encrypts for both, so that either file opens the backup.
+   *
+   * @throws BackupError `BACKUP_SETTING_INVALID`
+   */
+  async reopen(isInUse: boolean): Promise<AgeKeys> {
+    const identities: string[] = [];
+    readIdentities(this.identityFile!, (identity) => identities.push(identity));
+    if (identities.join() === this.#identities.join()) return this;
+    const next = await AgeKeys.open(this.#given, this.identityFile);
+    next.keepsFormer = isInUse && ![...next.#recipients].some((recipient) => this.#recipients.has(recipient));
+    if (next.keepsFormer) for (const recipient of this.#recipients) next.#addRecipient(recipient);
+    return next;
   }
 
   get recipientsId(): string {

@@ -1,7 +1,8 @@
 /** gzip, then age: `age -d | gzip -d` opens an object. */
+import { statSync } from "node:fs";
 import { BackupError } from "../../../service/errors.js";
-import type { Codec } from "../../codec.js";
-import type { Parts } from "../stores.js";
+import type { Codec, KeyFault } from "../../codec.js";
+import { printable, type Parts } from "../stores.js";
 import type { AgeKeys } from "./age.js";
 import { compress, decompress } from "./gzip.js";
 
@@ -12,19 +13,62 @@ export async function openCodec(recipients: readonly string[], identityFile: str
   return new NodeCodec(await AgeKeys.open(recipients, identityFile));
 }
 
+/** A pipe can be read only once. */
+function isRegularFile(path: string): boolean {
+  try {
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+const wrongKey = (kind: KeyFault["kind"], detail: string): KeyFault => ({
+  kind,
+  error: new BackupError("BACKUP_WRONG_KEY", detail),
+});
+
 class NodeCodec implements Codec {
   readonly encrypts: boolean;
   readonly canDecrypt: boolean;
-  readonly recipientsId: string | undefined;
-  readonly keyIds: readonly string[] | undefined;
-  readonly #keys: AgeKeys | undefined;
+  recipientsId: string | undefined;
+  keyIds: readonly string[] | undefined;
+  keyFault: KeyFault | undefined;
+  readonly #canReload: boolean;
+  #keys: AgeKeys | undefined;
+  #reloading: Promise<void> | undefined;
 
   constructor(keys: AgeKeys | undefined) {
-    this.#keys = keys;
     this.encrypts = keys !== undefined;
-    this.recipientsId = keys?.recipientsId;
-    this.keyIds = keys?.keyIds;
     this.canDecrypt = keys?.identityFile !== undefined;
+    this.#canReload = this.canDecrypt && isRegularFile(keys!.identityFile!);
+    if (keys !== undefined) this.#use(keys);
+  }
+
+  async reload(isInUse: boolean): Promise<void> {
+    if (this.#canReload) await (this.#reloading ??= this.#reload(isInUse).finally(() => (this.#reloading = undefined)));
+  }
+
+  async #reload(isInUse: boolean): Promise<void> {
+    try {
+      this.#use(await this.#keys!.reopen(isInUse));
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+      this.keyFault = wrongKey(
+        "unusable",
+        `${error.detail}. This member has the backup's key only in its memory, and could not start again`,
+      );
+    }
+  }
+
+  #use(keys: AgeKeys): void {
+    [this.#keys, this.recipientsId, this.keyIds] = [keys, keys.recipientsId, keys.keyIds];
+    this.keyFault = keys.keepsFormer
+      ? wrongKey(
+          "replaced",
+          `the identity file ${printable(keys.identityFile!)} has none of its former keys, so it does not open the earlier moments of the ` +
+            "backup. Put the former file back. If it is lost, restart the member, which until then encrypts for the former and the new keys",
+        )
+      : undefined;
   }
 
   pack(parts: Parts): AsyncIterable<Uint8Array> {

@@ -47,7 +47,7 @@ export function maybeOtherRecipients(
   return sinceIndex > snapshot.index ? otherRecipients(`entry ${sinceIndex}`) : undefined;
 }
 
-function otherRecipients(what: string): BackupError {
+export function otherRecipients(what: string): BackupError {
   return new BackupError(
     "BACKUP_WRONG_KEY",
     `${what} was uploaded with other recipients than this member has, or by a release that did not record them`,

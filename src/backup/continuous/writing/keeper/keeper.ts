@@ -13,7 +13,7 @@ import { decodeRehearsal, decodeTimelineRecord, encodeRecord } from "../../forma
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import { Timeline } from "../../reading/timeline.js";
 import type { Chain } from "../log/chain.js";
-import { audit, maybeOtherRecipients } from "./audit.js";
+import { audit, maybeOtherRecipients, otherRecipients } from "./audit.js";
 import { listTimeline, manifestsOf, maybeMissingFrame, type Listing } from "./listing.js";
 import { isRehearsalDue, isSnapshotDue, rehearsalPause, type LastSnapshot } from "./decide-due.js";
 import type { BackupOptions } from "../options.js";
@@ -46,8 +46,9 @@ export class Keeper {
   /** Undefined before it was read; `null` if there is none that can be relied on. */
   snapshot: LastSnapshot | null | undefined;
   rehearsal: Rehearsal | undefined;
-  /** Why the newest state may not be restorable until the next snapshot is complete. */
-  flaw: BackupError | undefined;
+  #flaw: BackupError | undefined;
+  /** The recipients of `snapshot`. */
+  #recipientsId: string | undefined;
   readonly #d: KeeperDependencies;
   readonly #work: Work;
   readonly #upkeep: Upkeep;
@@ -69,6 +70,12 @@ export class Keeper {
     this.#taker = new SnapshotTaker({ ...d, work: this.#work, untilDurable }, timeline.record);
   }
 
+  /** Why the newest state may not be restorable until the next snapshot is complete. */
+  get flaw(): BackupError | undefined {
+    const hasOtherKeys = this.snapshot && this.#recipientsId !== this.#d.codec.recipientsId;
+    return hasOtherKeys ? otherRecipients("the newest snapshot") : this.#flaw;
+  }
+
   /** 0 without rehearsals, and before the last one was read. */
   get rehearsalDueAt(): number {
     const pause = rehearsalPause(this.rehearsal, this.#failedRehearsals, this.#d.options);
@@ -80,7 +87,7 @@ export class Keeper {
   onTick(status: SourceStatus, { head }: Chain): void {
     const { clock, codec, options, tasks } = this.#d;
     if (clock.now() - this.#pass.at >= options.upkeepMs) tasks.begin("upkeep", () => this.#keepUp(head.sequence));
-    const flaw = this.snapshot && maybeOtherRecipients(codec, this.snapshot, head.position);
+    const flaw = this.snapshot && (this.flaw ?? maybeOtherRecipients(codec, this.snapshot, head.position));
     if (flaw) this.#onFlaw(flaw);
     // They share the room for one copy of `db`.
     if (this.snapshot === undefined || tasks.isRunning("snapshot") || tasks.isRunning("rehearsal")) return;
@@ -148,6 +155,7 @@ export class Keeper {
     const { timeline } = this;
     this.#taker.onListed(manifestsOf(listing).at(-1)?.name);
     if (known === null) return;
+    const { recipientsId } = this.#d.codec;
     const found = await audit(this.#d, timeline, listing, lastSequence).catch((error: unknown) => {
       if (isUnreadable(error)) return error;
       throw error;
@@ -159,6 +167,7 @@ export class Keeper {
     if (this.snapshot !== known) return; // one was committed meanwhile
     if (found instanceof BackupError) return this.#onFlaw(found);
     this.snapshot = found;
+    this.#recipientsId = recipientsId;
     const lost = maybeMissingFrame(listing, manifestsOf(listing)[0]!.name.sequence, lastSequence);
     if (lost !== undefined && lost !== this.#loggedLoss) {
       this.#d.log.warn(
@@ -171,14 +180,15 @@ export class Keeper {
 
   #onFlaw(flaw: BackupError): void {
     this.#d.log.warn("the backup needs a new snapshot, which is uploaded now", { reason: flaw.detail });
-    this.flaw = flaw;
+    this.#flaw = flaw;
     this.snapshot = null;
   }
 
   async #takeSnapshot({ databaseBytes }: SourceStatus): Promise<void> {
     const { name, manifest } = await this.#taker.take(databaseBytes);
     this.snapshot = { ...name, logBytes: manifest.logBytes };
-    this.flaw = undefined;
+    this.#recipientsId = manifest.recipientsId;
+    this.#flaw = undefined;
     this.#d.holder.onSnapshotUploaded(manifest.bytes);
   }
 

@@ -21,6 +21,8 @@ export interface RehearsalOptions {
 export async function rehearse(d: BackupDependencies, options: RehearsalOptions): Promise<Omit<Rehearsal, "at">> {
   const { source, timeline, database, pace } = options;
   if (d.codec.encrypts && !d.codec.canDecrypt) return checkObjects(d, options);
+  await d.codec.reload?.(true); // a restore would have only the file
+  if (d.codec.keyFault?.kind === "unusable") throw new BackupError("BACKUP_WRONG_KEY", d.codec.keyFault.error.detail);
   const expected = await source.hash();
   const { appliedIndex } = await source.status();
   await options.untilDurable(appliedIndex);

@@ -1,0 +1,39 @@
+/** Reads `walnut.yml` of a cluster directory. */
+import { resolve } from "node:path";
+import type { GivenFlags, Warning } from "../server/arguments.js";
+import { parseConfigFile } from "../server/config-file.js";
+import { decodeConfigText } from "../server/config-text.js";
+import type { ClusterDir } from "./cluster-dir.js";
+import { ClusterDirError, FILES } from "./layout.js";
+
+export interface Settings {
+  readonly given: GivenFlags;
+  readonly warnings: readonly Warning[];
+}
+
+/** The settings as they are written. @throws ClusterDirError, ArgumentError */
+export function parseConfiguration(folder: ClusterDir): Settings {
+  const path = folder.pathOf(FILES.configuration);
+  const { given, warnings } = parseConfigFile(decodeConfigText(folder.read(FILES.configuration), path), path);
+  // With a mistyped backup-url, members that have lost their disks would begin an empty cluster.
+  const unknown = warnings.find(({ fields }) => "key" in fields)?.fields;
+  if (unknown !== undefined) {
+    const advice = unknown["advice"] ?? "correct or remove it";
+    throw new ClusterDirError("CLUSTER_DIR_INVALID", `${path} has the unknown key ${unknown["key"]}: ${advice}`);
+  }
+  if (!given.has("initial-cluster-token"))
+    throw new ClusterDirError(
+      "CLUSTER_DIR_INVALID",
+      `${path} has no initial-cluster-token, so it is incomplete: copy the file again`,
+    );
+  return { given, warnings };
+}
+
+/** The same with absolute paths: relative ones begin in the cluster directory. */
+export function readConfiguration(folder: ClusterDir): Settings {
+  const { given, warnings } = parseConfiguration(folder);
+  const placed = [...given].map(
+    ([name, value]) => [name, name.endsWith("-file") ? resolve(folder.path, value) : value] as const,
+  );
+  return { given: new Map(placed), warnings };
+}

@@ -1,0 +1,52 @@
+/**
+ * Fingerprints of the files of a cluster directory, by which `walnut doctor` compares copies. Comments and line ends do not count.
+ *
+ * Invariant: no fingerprint lets anybody test a guessed password, unless they have the client authority's key, and so are root already.
+ */
+import { createHash, createHmac } from "node:crypto";
+import { CodedError } from "../../base/errors.js";
+import { passwordOfFile } from "../../base/password-file.js";
+import type { FolderFile } from "../../base/security-page.js";
+import { textOfFile } from "../../base/text-file.js";
+import type { ClusterDir } from "./cluster-dir.js";
+import { parseConfiguration } from "./configuration.js";
+import { FILES } from "./layout.js";
+
+export function fingerprintsOf(folder: ClusterDir): FolderFile[] {
+  const lines = (name: string): string =>
+    textOfFile(folder.read(name))
+      .split("\n")
+      .flatMap((line) => line.replace(/#.*/, "").trim() || [])
+      .join();
+  const file = (name: string, content = (): string => lines(name)): FolderFile => ({
+    name,
+    fingerprint: maybeFingerprint(content),
+  });
+  const settings = (): string[] =>
+    [...parseConfiguration(folder).given].map(([name, value]) =>
+      name.endsWith("password") ? name : `${name}=${value}`,
+    );
+  const password = (): string => {
+    const [key, { password: text }] = [lines(FILES.client.keys), passwordOfFile(folder.read(FILES.rootPassword))];
+    return key === "" || text === "" ? "" : createHmac("sha256", key).update(text).digest("hex");
+  };
+  const members = (): string[] => folder.members().map((member) => JSON.stringify(member));
+  return [
+    file(FILES.configuration, () => settings().sort().join("\n")),
+    file(FILES.members, () => members().sort().join()),
+    ...[FILES.peer, FILES.client].flatMap(({ certificates, keys }) => [file(certificates), file(keys)]),
+    file(FILES.backupKey),
+    { ...file(FILES.rootPassword, password), keyedWith: FILES.client.keys },
+  ];
+}
+
+/** Null if the content is empty, or cannot be read. */
+export function maybeFingerprint(content: () => string): string | null {
+  try {
+    const text = content();
+    return text === "" ? null : createHash("sha256").update(text).digest("hex").slice(0, 16);
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    return null;
+  }
+}

@@ -7,6 +7,7 @@
 import { decodeMessage, encodeMessage, MessageType, type Message } from "../../src/base/proto/raft.js";
 import type { Clock } from "../../src/base/platform/index.js";
 import type { DatabaseStream } from "../../src/server/member/contract.js";
+import { namesDiffer } from "../../src/storage/membership/forks.js";
 import type { LocalIdentity, PeerReceiver } from "../../src/storage/membership/peer-transport.js";
 import type { SeededRandom } from "../../src/base/testing/seeded-random.js";
 import type { Counts } from "./counts.js";
@@ -356,8 +357,15 @@ export class SimPeerNetwork {
       this.#scheduler.after(this.#delay(), from.owner, () => from.receiver.onRemoved());
       return;
     }
+    if (this.#isOtherHistory(from, process)) return;
     process.learn(from.local.memberId, from.machine.name);
     process.receiver.receive(message);
+  }
+
+  #isOtherHistory(from: PeerProcess, to: PeerProcess): boolean {
+    const differ = namesDiffer(from.local.historyName, to.local.historyName);
+    if (differ) this.#counts.add("messages of another history");
+    return differ;
   }
 
   #reportGone(machine: string, to: string): void {
@@ -411,7 +419,11 @@ export class SimPeerNetwork {
       pipe.break("the machine is not listening");
       return;
     }
-    if (process.local.clusterId !== from.local.clusterId || process.receiver.isRemoved(from.local.memberId)) {
+    if (
+      process.local.clusterId !== from.local.clusterId ||
+      process.receiver.isRemoved(from.local.memberId) ||
+      this.#isOtherHistory(from, process)
+    ) {
       pipe.break("refused");
       return;
     }

@@ -1,5 +1,6 @@
 /** The connection of a simulated member to the others: implements `src/storage/membership/peer-transport.ts` with the simulated network. */
 import type { Clock } from "../../src/base/platform/index.js";
+import { namesDiffer } from "../../src/storage/membership/forks.js";
 import type { Member } from "../../src/storage/membership/member.js";
 import type {
   LeaseTimeToLiveRequest,
@@ -93,8 +94,10 @@ export class SimPeerTransport implements PeerTransport {
     return this.#ask(urls, ({ receiver }) => Promise.resolve(receiver.versions()));
   }
 
-  fetchHashKv(urls: readonly string[], revision: number): Promise<HashKVResponse | undefined> {
-    return this.#ask(urls, ({ receiver }) => receiver.hashKv(revision));
+  fetchHashKv(urls: readonly string[], revision: number, asker: LocalIdentity): Promise<HashKVResponse | undefined> {
+    return this.#ask(urls, ({ local, receiver }) =>
+      namesDiffer(asker.historyName, local.historyName) ? Promise.resolve(undefined) : receiver.hashKv(revision),
+    );
   }
 
   promote(

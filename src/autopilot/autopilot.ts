@@ -7,6 +7,7 @@
 import { passwordDoubt } from "../base/password-file.js";
 import { CodedError } from "../base/errors.js";
 import type { Platform } from "../base/platform/index.js";
+import { memberIdText } from "../storage/membership/member.js";
 import { resolvePeerUrls } from "../storage/membership/peer-addresses.js";
 import { layoutOf } from "../storage/data-directory/index.js";
 import { sourceOfMember, type BackupService } from "../backup/service/index.js";
@@ -15,10 +16,10 @@ import { asideCauseOf } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
 import { maybeGivenUp } from "./history/given-up.js";
 import { Notes } from "./history/notes.js";
-import { historyOfMember } from "./history/own-history.js";
+import { adoptName, historyOfMember, isAlone } from "./history/own-history.js";
 import type { Journal } from "./journal.js";
 import { Admissions } from "./members/admissions.js";
-import { arrive } from "./members/arrive.js";
+import { arrive, type Arrived } from "./members/arrive.js";
 import { mayForceUnread, Returns } from "./members/returns.js";
 import { MembersPart } from "./members/members-part.js";
 import { type RunEnd, type NextStart, type Unusable } from "./next-start.js";
@@ -225,11 +226,10 @@ export class Autopilot {
     await this.#repairs?.completeInterrupted();
     run.responder.givenUp = await maybeGivenUp(platform.disk, layoutOf(options.dataDir, options.walDir));
     run.throwIfAborted();
-    let isNew = false;
+    let arrived: Arrived | undefined;
     const identify = async (): ReturnType<typeof arrive> => {
-      isNew = true;
       await checkOwnPlace(run.context);
-      return arrive(run);
+      return (arrived = await arrive(run));
     };
     return run.ports.startMember(
       // With `new`, a log without entries would be taken for that of a founder by the flags.
@@ -238,14 +238,17 @@ export class Autopilot {
         identify: managesMembers ? identify : undefined,
         forcesWholeLog: managesMembers,
         onBooted: async (member) => {
+          const isNew = arrived !== undefined;
           if (!isNew) this.#d.backup?.answerFor(member.clusterId.toString(16));
           this.#clusterId = member.clusterId;
           run.throwIfAborted();
           if (!isNew && !forceNewCluster) await this.#repairs?.checkOwnLog(run, member);
-          const notes = (this.#notes = managesMembers ? await openNotes(run, member) : undefined);
+          const notes = (this.#notes = managesMembers ? await openNotes(run, member, arrived) : undefined);
           if (notes !== undefined && !isNew && !forceNewCluster) await this.#returns.check(run, member, notes);
           orders.hasForcedByFlag ||= forceNewCluster && orders.force === "flag";
           orders.force = undefined;
+          if (notes !== undefined && notes.content.history === undefined && isAlone(member))
+            adoptName(member, notes, memberIdText(run.responder.randomId()));
           await notes?.save({ name: options.name, isForceFlagSpent: options.forceNewCluster });
           run.throwIfAborted();
           startParts(run, member, notes, this.#repairs);
@@ -280,9 +283,12 @@ async function checkOwnPlace({ platform, settings, options, lists }: PilotContex
 }
 
 /** From now on, the member tells the others its history. */
-async function openNotes({ context, responder }: Run, member: Member): Promise<Notes> {
+async function openNotes({ context, responder }: Run, member: Member, arrived: Arrived | undefined): Promise<Notes> {
   const notes = await Notes.read(context.platform, context.options.dataDir);
-  notes.learn(member.log);
+  notes.learnOwn(memberIdText(member.memberId), member.log.forks);
+  member.steering.historyName = notes.content.history?.name;
+  notes.learn(arrived?.history ?? {});
+  adoptName(member, notes, arrived?.history?.historyName);
   responder.files = () => ({ history: historyOfMember(member, notes), listedUrls: notes.content.listedUrls });
   return notes;
 }

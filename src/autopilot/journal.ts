@@ -14,6 +14,8 @@ export interface Wait {
   readonly needsPerson: boolean;
   /** The commands that end it, the one that loses least first. */
   readonly choices?: readonly Choice[] | undefined;
+  /** Set if a choice settles a conflict for all members: `sideOf` the two histories, and for how long the decision is told to the others. */
+  readonly sides?: { readonly own: string; readonly other: string; readonly toldMs: number } | undefined;
 }
 
 /** A wait that ends by itself. */

@@ -26,6 +26,9 @@ export const count: Reader<number> = (value, where) =>
 export const id: Reader<bigint> = (value, where) =>
   typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value) ? BigInt(`0x${value}`) : malformed(where, "an ID");
 
+/** An ID that stays a string. */
+export const idText: Reader<string> = (value, where) => id(value, where).toString(16);
+
 export function optional<Value>(read: Reader<Value>): Reader<Value | undefined> {
   return (value, where) => (value === undefined ? undefined : read(value, where));
 }

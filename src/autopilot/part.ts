@@ -26,9 +26,10 @@ export interface RunningPart {
    * Decides and acts. The next round waits for it, so work that takes long goes on in the background.
    *
    * @param answers from the other members, and from the other places of the list
+   * @param all the same, and those from members whose history has another name
    * @returns whether something is not as wanted, so that the next round should come soon
    * @throws CodedError for an action that failed, which is logged; the next round decides again
    */
-  onRound(answers: readonly Answer[]): Promise<boolean>;
+  onRound(answers: readonly Answer[], all: readonly Answer[]): Promise<boolean>;
   stop?(): void;
 }

@@ -7,7 +7,7 @@
 import { memberIdText, type Member } from "../storage/membership/member.js";
 import type { LogPoint } from "../storage/membership/forks.js";
 import type { History } from "../backup/service/index.js";
-import { count, flag, fork, id, list, object, optional, parse, text, type Reader } from "./json-readers.js";
+import { count, flag, fork, id, idText, list, object, optional, parse, text, type Reader } from "./json-readers.js";
 
 export interface Question {
   /** The member ID of who asks; without one, its `Report.process`. */
@@ -22,6 +22,8 @@ export interface Question {
   readonly check?: bigint | undefined;
   /** For a member that has said `wanted`. The bytes are attached to the question. */
   readonly piece?: Piece | undefined;
+  /** Asks for `Report.writes`: the index of the last entry that two histories share. */
+  readonly writesAfter?: number | undefined;
 }
 
 /** A part of `db`. */
@@ -114,6 +116,12 @@ export interface BackupReport {
 /** The files that a person has set aside. */
 export type GivenUp = Pick<MemberHistory, "clusterId" | "memberId">;
 
+/** A person's choice between two histories of one cluster. Each is given as its `sideOf`. */
+export interface Decision {
+  readonly kept: string;
+  readonly lost: string;
+}
+
 export interface Report {
   /** Random, and new at each start. An empty member joins with it as its ID. */
   readonly process: bigint;
@@ -132,6 +140,10 @@ export interface Report {
   readonly backup?: BackupReport | undefined;
   /** Set if the files that it has last moved aside were moved by a person's command. */
   readonly givenUp?: GivenUp | undefined;
+  /** The clients' writes after `Question.writesAfter`, if its log reaches back that far. A member that sends this field obeys a `decision`. */
+  readonly writes?: { readonly count?: number | undefined } | undefined;
+  /** Set for a short time after a person has given this process an order that settles a conflict. */
+  readonly decision?: Decision | undefined;
 }
 
 export function encode(message: Question | Report): string {
@@ -155,6 +167,7 @@ const question = object<Question>({
   root: optional(object<NonNullable<Question["root"]>>({ clusterId: id, password: text })),
   check: optional(id),
   piece: optional(object<Piece>({ clusterId: id, transfer: id, offset: count, totalBytes: count })),
+  writesAfter: optional(count),
 });
 
 const running = object<Running>({
@@ -207,11 +220,14 @@ const report = object<Report>({
       revision: count,
       forks: optional(list(fork)),
       replaced: optional(list(text)),
+      historyName: optional(idText),
     }),
   ),
   listedUrls: optional(list(text)),
   backup: optional(object<BackupReport>({ url: text, keyIds: list(text) })),
   givenUp: optional(givenUp),
+  writes: optional(object<NonNullable<Report["writes"]>>({ count: optional(count) })),
+  decision: optional(object<Decision>({ kept: text, lost: text })),
   repair: optional(
     object<RepairReport>({
       files: optional(text),

@@ -1,6 +1,7 @@
 /** Answers the questions of other members, for one start of this one. */
 import { CodedError } from "../base/errors.js";
 import type { Member } from "../server/member/index.js";
+import type { CountWrites } from "./history/write-counts.js";
 import type { Admissions } from "./members/admissions.js";
 import type { PilotContext } from "./part.js";
 import {
@@ -24,6 +25,8 @@ export class Responder {
   /** Set once the member has read its files. */
   files: (() => Pick<Report, "history" | "listedUrls">) | undefined;
   givenUp: Report["givenUp"];
+  /** Set while the part `members` runs. */
+  countWrites: CountWrites | undefined;
   readonly #context: PilotContext;
   #process: bigint;
   #expectedAt = Number.NEGATIVE_INFINITY;
@@ -74,12 +77,13 @@ export class Responder {
 
   /** @throws AutopilotError `AUTOPILOT_MALFORMED` */
   async answer(text: string, readAttachment?: () => Promise<Uint8Array>): Promise<string> {
-    const { options, settings, lists } = this.#context;
+    const { options, settings, lists, orders } = this.#context;
     const question = decodeQuestion(text);
     if (question.isRunning === true) this.#expectedAt = this.#context.platform.clock.now();
     const state = this.#state;
     const standing = state.kind === "running" ? await this.#running(state.member, state.admissions, question) : state;
     const { parts, leaderPriority } = settings;
+    const { writesAfter } = question;
     return encode({
       process: this.#process,
       name: options.name,
@@ -90,6 +94,9 @@ export class Responder {
       givenUp: this.givenUp,
       ...this.files?.(),
       backup: state.kind === "empty" ? backupReportOf(this.#context.backup) : undefined,
+      writes:
+        writesAfter === undefined ? undefined : this.countWrites && { count: await this.countWrites(writesAfter) },
+      decision: orders.decision,
       repair: await this.repair?.(question, readAttachment),
     });
   }

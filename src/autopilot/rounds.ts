@@ -1,5 +1,6 @@
 /** While a member runs: asks the others at an interval, and lets each part decide. */
 import { CodedError } from "../base/errors.js";
+import { namesDiffer } from "../storage/membership/forks.js";
 import type { Member } from "../server/member/index.js";
 import type { RunningPart } from "./part.js";
 import type { Run } from "./run.js";
@@ -12,12 +13,16 @@ export async function runRounds(run: Run, member: Member, parts: readonly Runnin
   try {
     for (;;) {
       const places = otherPlaces(await lists.refresh(), member);
-      const answers = await run.ask(places, () => ({ id: member.memberId, isRunning: true }));
+      const all = await run.ask(places, () => ({ id: member.memberId, isRunning: true }));
+      // A member of another history may have the ID of one in this history, and must not stand in for it.
+      const answers = all.filter(
+        ({ report }) => !namesDiffer(report?.history?.historyName, member.steering.historyName),
+      );
       run.responder.onAnswers(answers, member.clusterId);
       let isBusy = false;
       for (const part of parts) {
         run.throwIfAborted();
-        if (await part.onRound(answers).catch((error: unknown) => onActionFailed(run, error))) isBusy = true;
+        if (await part.onRound(answers, all).catch((error: unknown) => onActionFailed(run, error))) isBusy = true;
       }
       await run.pause(isBusy ? timing.busyRoundMs : timing.calmRoundMs);
     }

@@ -3,6 +3,9 @@ import { layoutOf } from "../storage/data-directory/index.js";
 import { decideSetAside, rivalsAmong } from "./decide-set-aside.js";
 import { noteGivenUp, yieldBackup } from "./history/given-up.js";
 import { historyOfFiles } from "./history/own-history.js";
+import { maybeRival } from "./history/rivals.js";
+import { countInFiles } from "./history/write-counts.js";
+import { obeyDecision, weighedWait } from "./members/conflicts.js";
 import { GIVEN_UP, type Unusable } from "./next-start.js";
 import type { Run } from "./run.js";
 import { foldersAside, nextSuffix, setAside } from "./set-aside.js";
@@ -33,6 +36,7 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
   const { dataDir } = options;
   const { cause, finding, clusterId } = unusable;
   const own = await historyOfFiles(platform, options);
+  const countWrites = countInFiles(platform, layoutOf(dataDir, options.walDir).walDir);
   const rivals = new Set<string>();
   const known = {
     cause,
@@ -47,6 +51,7 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
   for (const began = clock.now(); ;) {
     const others = (await lists.refresh()).places.filter(({ name }) => name !== options.name);
     const answers = await run.ask(others, () => ({ id: run.self.process, confirm: true }));
+    obeyDecision(run, own, answers);
     for (const { name } of rivalsAmong({ ...known, answers })) rivals.add(name);
     const before = await foldersAside(disk, layoutOf(dataDir, options.walDir));
     const decision = decideSetAside({
@@ -61,7 +66,9 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
       journal.onAction(part, "restart", "the members that had removed this one have given up their data");
       return undefined;
     }
-    const chosen = await run.waitOrChoice(part, decision);
+    const rival = decision.cause === "forked" ? maybeRival(own, rivalsAmong({ ...known, answers })) : undefined;
+    const wait = rival === undefined ? decision : await weighedWait(run, known, rival, countWrites);
+    const chosen = await run.waitOrChoice(part, wait);
     if (chosen === "set-aside") return GIVEN_UP;
     if (chosen === "continue") {
       orders.force = "order";

@@ -56,6 +56,11 @@ export class Advice {
     if (name === "force-flag") return this.#removeFlags(host);
     if (name === "backup-rejected" && this.#mayHandOver) return this.#handOver(host);
     if (!this.isFollowed || choices.length === 0) return;
+    if (choices[0]!.state.startsWith("side-"))
+      return this.#chooseSide(
+        host,
+        (this.prefersOldSide && !host.isConnected && choices.find(({ kind }) => kind === "continue")) || choices[0]!,
+      );
     if (this.prefersOldSide && ["replaced", "forked", "behind-backup"].includes(name))
       return this.#keepOldSide(
         host,
@@ -64,6 +69,20 @@ export class Advice {
     if (choices[0]!.kind === "continue") this.#oracle.onContinueOrder(host);
     else this.#oracle.onSetAsideOrder(host);
     await this.#give(host, choices[0]!);
+  }
+
+  /** One order settles a conflict between members: all members of the side that loses give up their files. */
+  async #chooseSide(host: Host, order: Order): Promise<void> {
+    const sideOf = ({ isConnected, member }: Host): string =>
+      isConnected ? `runs ${member?.steering.historyName}` : "waits";
+    const isKept = (other: Host): boolean => (sideOf(other) === sideOf(host)) === (order.kind === "continue");
+    if (order.kind === "continue") {
+      this.#mayHandOver = true;
+      this.#oracle.onOldSideKept(host);
+    }
+    for (const other of this.#site.hosts) if (!isKept(other)) this.#oracle.onSetAsideOrder(other);
+    await this.#give(host, order);
+    await this.#stage.world.pass(EFFECT_MS);
   }
 
   async #keepOldSide(host: Host, order: Order | undefined): Promise<void> {

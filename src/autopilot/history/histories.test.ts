@@ -37,6 +37,14 @@ const RELATIONS: [title: string, own: History, other: History, relation: Relatio
   ],
   ["both were forced", forced(10, "2"), forced(10), "forked", "forked"],
   ["both come from one forced start", forced(10), forced(10), "same", "same"],
+  [
+    "two copies of a disk were forced alike",
+    { ...forced(10), historyName: "a" },
+    { ...forced(10), historyName: "b" },
+    "forked",
+    "forked",
+  ],
+  ["one of them has lost its name", { ...forced(10), historyName: "a" }, forced(10), "same", "same"],
   ["a restore", historyOf(1), { clusterId: "5", index: 1, replaced: ["4d"] }, "replaced", "ahead"],
   ["another cluster", historyOf(1), { clusterId: "5", index: 10 }, "unrelated", "unrelated"],
 ];

@@ -4,7 +4,7 @@ import { joinPath, type Platform } from "../../base/platform/index.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { isSameFork, type Fork } from "../../storage/membership/forks.js";
 import type { History } from "../../backup/service/index.js";
-import { count, flag, fork, list, object, optional, text } from "../json-readers.js";
+import { count, flag, fork, idText, list, object, optional, text } from "../json-readers.js";
 import { maybeReadJson, writeJson } from "../setting-files.js";
 
 const NOTES_FILE = "autopilot.json";
@@ -14,6 +14,8 @@ export interface NotesContent {
   readonly forks: readonly Fork[];
   /** See `History`. */
   readonly replaced: readonly string[];
+  /** `History.historyName`. It holds only for this member ID, because the file may outlast a log that a person deletes. */
+  readonly history?: { readonly name: string; readonly memberId: string } | undefined;
   /** See `Report`. */
   readonly listedUrls: readonly string[];
   /** See `SourceStatus`. */
@@ -29,6 +31,7 @@ const NONE: NotesContent = { forks: [], replaced: [], listedUrls: [], isForceFla
 const notesContent = object<NotesContent>({
   forks: list(fork),
   replaced: list(text),
+  history: optional(object<NonNullable<NotesContent["history"]>>({ name: idText, memberId: text })),
   listedUrls: list(text),
   isForceFlagSpent: flag,
   uncheckedAfter: optional(count),
@@ -62,6 +65,22 @@ export class Notes {
 
   get content(): NotesContent {
     return this.#content;
+  }
+
+  /**
+   * Adds the forced starts in the member's own log. A new one ends the history that had the name. The file gets both changes at once, so after a
+   * crash the next start finds the fork again.
+   */
+  learnOwn(memberId: string, forks: readonly Fork[]): void {
+    const known = this.#content;
+    this.learn({ forks });
+    if (this.#content.forks.length > known.forks.length || known.history?.memberId !== memberId)
+      this.#content = { ...this.#content, history: undefined };
+  }
+
+  /** `save` stores it. */
+  nameHistory(memberId: string, name: string): void {
+    this.#content = { ...this.#content, history: { name, memberId } };
   }
 
   /** Adds what another copy of the same history tells. `save` stores it. */

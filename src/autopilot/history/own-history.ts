@@ -14,10 +14,9 @@ import { Notes } from "./notes.js";
 export const UNKNOWN_ID = "0";
 
 export function historyOfMember(member: Member, notes: Notes): MemberHistory {
-  const { forks, replaced } = notes.content;
   const { committed, last } = member.log;
   const [clusterId, memberId] = [memberIdText(member.clusterId), memberIdText(member.memberId)];
-  return { clusterId, memberId, index: committed.index, last, revision: member.observe().revision, forks, replaced };
+  return { clusterId, memberId, index: committed.index, last, revision: member.observe().revision, ...originOf(notes) };
 }
 
 /** Reads what it can of the files of a stopped member, also of damaged ones. */
@@ -38,20 +37,46 @@ export async function historyOfFiles(
   const index = Math.max(log?.hardState.commit ?? 0, consistentIndex);
   const lastIndex = Math.max(log?.lastIndex ?? 0, index);
   const notes = await Notes.read(d, options.dataDir);
-  if (log !== undefined)
-    notes.learn({
-      forks: forksAmong(
-        log.changes.filter((each) => each.index <= index),
-        log.termAt,
-      ),
-    });
   const { clusterId = 0n, nodeId = 0n } = log === undefined ? {} : decodeWalMetadata(log.metadata);
-  const { forks, replaced } = notes.content;
+  const changes = log?.changes.filter((each) => each.index <= index) ?? [];
+  notes.learnOwn(memberIdText(nodeId), log === undefined ? [] : forksAmong(changes, log.termAt));
   const last = { index: lastIndex, term: log?.termAt(lastIndex) ?? term };
-  return { clusterId: memberIdText(clusterId), memberId: memberIdText(nodeId), index, last, revision, forks, replaced };
+  return {
+    clusterId: memberIdText(clusterId),
+    memberId: memberIdText(nodeId),
+    index,
+    last,
+    revision,
+    ...originOf(notes),
+  };
 }
 
-function ignoreDamage(error: unknown): undefined {
+function originOf({
+  content: { forks, replaced, history },
+}: Notes): Pick<MemberHistory, "forks" | "replaced" | "historyName"> {
+  return { forks, replaced, historyName: history?.name };
+}
+
+/** Takes the name of the cluster's history, if this member has none. `Notes.save` stores it. */
+export function adoptName(member: Member, notes: Notes, name: string | undefined): void {
+  if (name === undefined || notes.content.history !== undefined) return;
+  notes.nameHistory(memberIdText(member.memberId), name);
+  member.steering.historyName = name;
+}
+
+/**
+ * Whether a member that has just booted is the only one, as after a forced start or a restore on one machine. Only then may it draw a name: no
+ * other member can have a different one for this history.
+ */
+export function isAlone({ steering, log, memberId }: Member): boolean {
+  return [log.committed, log.last].every(({ index }) => {
+    const { members } = steering.logged(index);
+    return members.length === 1 && members[0]!.id === memberId;
+  });
+}
+
+/** For a read of files that may be damaged. */
+export function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof CodedError)) throw error;
   return undefined;
 }

@@ -5,7 +5,7 @@ import { layoutOf, PART_NAMES } from "../../storage/data-directory/index.js";
 import { memberFoldersNear } from "../../storage/data-directory/nearby.js";
 import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
 import { MemberError, type Identity } from "../../server/member/index.js";
-import type { Question } from "../report.js";
+import type { MemberHistory, Question } from "../report.js";
 import { Restorer } from "../restore/restorer.js";
 import { Vacancy } from "../restore/vacancy.js";
 import type { Run } from "../run.js";
@@ -14,10 +14,15 @@ import { readRootPassword } from "../setting-files.js";
 import { runningOf, type Answer, type Place } from "../survey.js";
 import { decideArrival, STATE_EXISTING } from "./decide-arrival.js";
 
+export interface Arrived extends Identity {
+  /** That of the cluster that the member joins, if a member has told it. */
+  readonly history: MemberHistory | undefined;
+}
+
 const NO_BACKUP = { kind: "no-backup" } as const;
 
 /** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read; as `Restorer.restore` */
-export async function arrive(run: Run): Promise<Identity> {
+export async function arrive(run: Run): Promise<Arrived> {
   const vacancy = new Vacancy(run);
   try {
     return await askUntilIdentified(run, vacancy);
@@ -26,7 +31,7 @@ export async function arrive(run: Run): Promise<Identity> {
   }
 }
 
-async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Identity> {
+async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Arrived> {
   const { platform, options, journal, lists, timing, settings, backup: service } = run.context;
   const restorer = service && new Restorer(run, service);
   let agreed: RemoteCluster | undefined;
@@ -85,7 +90,8 @@ async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Identity>
         journal.onAction("members", kind, reason + noBackup);
         await restorer?.discard();
         const [founders, joined] = kind === "found" ? [cluster.members, []] : [[], cluster.members];
-        return { memberId, clusterId: cluster.clusterId, founders, joined, version };
+        const history = answers.find((answer) => answer.cluster === cluster)?.report?.history;
+        return { memberId, clusterId: cluster.clusterId, founders, joined, version, history };
       }
     }
   }

@@ -5,6 +5,7 @@ import { timingOf } from "../settings.js";
 import type { Answer } from "../survey.js";
 import {
   empty,
+  historyOf,
   listOf,
   memberOf,
   outcomeOf,
@@ -96,6 +97,14 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     "a cluster that has removed its number",
     [running(1, { isRemoved: true }), running(2, { members: withLearner }), empty(3)],
     "renumber",
+  ],
+  [
+    "two histories of one cluster",
+    [
+      ...["a", "b"].map((historyName, at) => running(at + 1, {}, { history: historyOf(at + 1, 10, { historyName }) })),
+      empty(3),
+    ],
+    "wait forked!",
   ],
   ["two clusters", [running(1), running(2, { clusterId: 5n }), empty(3)], "wait two-clusters!"],
   ["an election", [running(1, { leader: 0n }), running(2, { leader: 0n }), empty(3)], "wait election"],

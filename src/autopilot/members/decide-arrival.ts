@@ -8,13 +8,23 @@
 import { majorityOf } from "../../base/majority.js";
 import { computeClusterId, initialMembers, memberIdText, type Member } from "../../storage/membership/member.js";
 import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
+import { maybeRival } from "../history/rivals.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { backupsWait } from "../restore/agreement.js";
 import type { RestoreDecision } from "../restore/decide-restore.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
 import { isSamePlace, type WantedList } from "../wanted-list.js";
-import { duplicateWait, listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait, type Self } from "./waits.js";
+import {
+  duplicateWait,
+  hasLeader,
+  listsWait,
+  managesMembers,
+  quorumWait,
+  tlsWait,
+  twoClustersWait,
+  type Self,
+} from "./waits.js";
 
 export interface ArrivalFacts {
   readonly self: Self;
@@ -72,6 +82,8 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
   if (running.length === 0) return listsWait(list, others) ?? decideFounding(facts, others);
   if (running.some(({ cluster }) => cluster!.clusterId === agreed?.clusterId)) return found(self, agreed!);
   if (new Set(running.map(({ cluster }) => cluster!.clusterId)).size > 1) return twoClustersWait(running);
+  const split = splitWait(running);
+  if (split !== undefined) return split;
   if (running.some((answer) => runningOf(answer)?.asker.isRemoved === true)) return { kind: "renumber" };
   const admitting = running.find(({ cluster }) => cluster!.members.some(({ id }) => id === self.process));
   if (admitting !== undefined) {
@@ -83,6 +95,20 @@ export function decideArrival(facts: ArrivalFacts): Arrival {
     };
   }
   return listsWait(list, others) ?? joinAsListed(self, others) ?? admissionWait(facts, others);
+}
+
+/** Set when two histories of the cluster serve: this member would strengthen one that a person may give up. */
+function splitWait(running: readonly Answer[]): Wait | undefined {
+  for (const one of running.filter(hasLeader)) {
+    const rival = one.report!.history && maybeRival(one.report!.history, running);
+    if (rival === undefined) continue;
+    return askFor(
+      "forked",
+      `${namesOf([one])} and ${namesOf([rival])} serve different histories of this cluster. This member joins once a person has chosen one: ` +
+        "`walnut doctor --endpoints` with the client URLs prints the commands",
+    );
+  }
+  return undefined;
 }
 
 function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival {

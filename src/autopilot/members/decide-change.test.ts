@@ -33,6 +33,8 @@ const etcd = (n: number): MemberFacts => up(n, THREE, { answer: plain(n) });
 
 const [swapped, withoutSelf] = [listOf(1, 2, 4), listOf(2, 3, 4)];
 
+const mistyped = { ...silent(3), peerUrls: ["http://typo:2380"] };
+
 const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = [
   ["all is well", {}, "nothing"],
   ["a member is down", { members: [up(1), up(2), down(3)], answers: [silent(3)] }, "wait no-answer"],
@@ -70,6 +72,26 @@ const CASES: [title: string, facts: Partial<ClusterFacts>, outcome: string][] = 
     "a member that was added by hand never starts",
     { members: [...all(THREE, 1, 2, 3), down(4, { clientUrls: [] })], listedUrls: [] },
     "remove 4",
+  ],
+  [
+    "the list has a mistyped address for a member that serves",
+    { answers: [running(2), mistyped] },
+    "wait wrong-address!",
+  ],
+  [
+    "the same, and that member has the right list",
+    { answers: [running(2), mistyped], members: [up(1), up(2), up(3, swapped)] },
+    "wait wrong-address!",
+  ],
+  [
+    "a member follows, but listens elsewhere",
+    { answers: [silent(3)], members: [up(1), up(2), up(3, THREE, { answer: undefined, unreachedMs: 60_000 })] },
+    "wait wrong-address!",
+  ],
+  [
+    "a member follows, and one answer is lost",
+    { answers: [silent(3)], members: [up(1), up(2), up(3, THREE, { answer: undefined, unreachedMs: 0 })] },
+    "nothing",
   ],
   ["a voter has moved", { moved: new Map([[2n, ["http://new:2380"]]]) }, "update 2"],
   ["a voter has moved to the stored URL of another", { moved: new Map([[2n, ["http://m3:2380"]]]) }, "nothing"],

@@ -23,6 +23,8 @@ export interface MemberFacts extends Member {
   readonly knownMs: number;
   /** What answered at its URLs, unless that is another member or an empty one. */
   readonly answer: Answer | undefined;
+  /** Time for which the leader has heard it without a break, although nothing has answered at its URLs. */
+  readonly unreachedMs?: number | undefined;
 }
 
 /** A process without data at a place of the list. */
@@ -72,7 +74,7 @@ export function decideChange(facts: ClusterFacts): Change | Wait | undefined {
   if (workingVoters(facts).length < majorityOf(votersOf(facts).length)) return quorumWait(facts.newcomers);
   const next =
     foreignList(facts) ??
-    differingLists(facts) ??
+    (differingLists(facts) && (wrongAddress(facts) ?? differingLists(facts))) ??
     firstOf(facts, [update, makeWay, replace, promote, removeUnlisted, admit, explainRest]);
   if (next !== undefined && next.kind !== "wait") return next;
   return yieldToPriority(facts, next !== undefined) ?? next;
@@ -284,6 +286,31 @@ function otherCluster({ answers, members, clusterId, selfId }: ClusterFacts): Wa
   return foreign.length === 0 ? undefined : twoClustersWait([...members.filter(({ id }) => id === selfId), ...foreign]);
 }
 
+/** Set when a member serves, but not at its address on the list. Whoever started "the missing member" would start a second one. */
+function wrongAddress({ members, answers, timing }: ClusterFacts): Wait | undefined {
+  for (const place of answers.filter(
+    ({ report, cluster, tlsFailure }) => (report ?? cluster ?? tlsFailure) === undefined,
+  )) {
+    const member = members.find(({ name }) => name === place.name);
+    const listed = place.peerUrls.join(",");
+    if (member?.answer?.cluster !== undefined && !sharesUrl(member.answer, place)) {
+      return askFor(
+        "wrong-address",
+        `${place.name} serves at ${member.answer.peerUrls.join(",")}, but this member's list has ${listed} for it, where nothing answers. If that ` +
+          `address is mistyped, correct the list on all machines before ${place.name} restarts. If ${place.name} is to move, stop it and start it there`,
+      );
+    }
+    if ((member?.unreachedMs ?? 0) >= timing.givenUpMs) {
+      return askFor(
+        "wrong-address",
+        `${place.name} follows the leader, but does not answer at ${listed}, its address on the list. Do not start it a second time. Compare its own ` +
+          "list and peer URLs with that address, and restart it if they are mistyped. Otherwise check the firewall",
+      );
+    }
+  }
+  return undefined;
+}
+
 /** Why the cluster is not as wanted, although there is nothing to change. */
 function explainRest(facts: ClusterFacts): Wait | undefined {
   const { list, newcomers, answers } = facts;
@@ -295,7 +322,7 @@ function explainRest(facts: ClusterFacts): Wait | undefined {
       "no-credentials",
       `${namesOf(unknown)} cannot join without the valid password of root: check --autopilot-root-password-file there`,
     );
-  const other = otherCluster(facts);
+  const other = otherCluster(facts) ?? wrongAddress(facts);
   if (other !== undefined) return other;
   const isMissing = (answer: Answer): boolean =>
     !hasAnswered(answer) && rivalsOf(facts, answer).every(({ silentMs }) => silentMs >= facts.timing.silentMs);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Relation } from "../../backup/service/index.js";
 import type { BackupFacts } from "../history/backup-check.js";
+import type { Wait } from "../journal.js";
 import { timingOf } from "../settings.js";
 import type { Answer } from "../survey.js";
 import {
@@ -19,7 +20,7 @@ import {
   starting,
   THREE,
 } from "../testing/answers.js";
-import { decideReturn, type ReturnFacts } from "./decide-return.js";
+import { decideReturn, type Return, type ReturnFacts } from "./decide-return.js";
 
 const hasSeen = (storedIndex: number, clusterId = CLUSTER): Answer => {
   const answer = running(1, { clusterId });
@@ -44,6 +45,11 @@ const restoredAlone = (index: number): Answer => returning(1, index, { clusterId
 const gone = [silent(1), silent(2)];
 const forced = { ...alone, own: historyOf(3, 12, { forks: [{ index: 8, term: 2, removed: ["1", "2"] }] }) };
 const restored = running(1, { clusterId: 5n }, { history: historyOf(1, 3, { clusterId: "5", replaced: ["4d"] }) });
+
+const FORK = { index: 10, term: 2, removed: ["2"] };
+const named = (historyName: string, n: number, more = {}): Answer =>
+  running(n, more, { history: historyOf(n, 20, { historyName, forks: [FORK] }) });
+const ownNamed = (index: number) => ({ own: historyOf(3, index, { historyName: "a" }) });
 
 const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<ReturnFacts>][] = [
   ["nobody answers", [silent(1), silent(2), silent(3)], "start"],
@@ -88,6 +94,15 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["an order, and the others stay away", gone, "force", { ...order, waitedMs: 2_000 }],
   ["an order, and a certificate has expired", [{ ...silent(1), tlsFailure: "expired" }], "skip-force", order],
   ["it was forced, and the others have gone on", [running(1), running(2)], "wait forked! set-aside", forced],
+  ["it is a copy from before the history got another name", [named("b", 1)], "outdated", ownNamed(10)],
+  ["the same, and it has later entries", [named("b", 1)], "wait forked! set-aside", ownNamed(11)],
+  ["it has lost the name of its history", [named("b", 1)], "start"],
+  [
+    "another history has removed it, and its own serves",
+    [named("b", 1, { isRemoved: true }), named("a", 2)],
+    "start",
+    ownNamed(11),
+  ],
   ["another member runs the restored cluster", [restored, leaderless(2)], "wait replaced! set-aside"],
   ["a leader makes a look at the backup needless", [running(1)], "start", { backup: undefined }],
   ["there is no leader", [leaderless(1)], "look", { backup: undefined }],
@@ -149,26 +164,36 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
   ["an order, and the store stays down", gone, "wait backup-unread! continue", { ...order, ...backup("unknown") }],
 ];
 
-for (const [title, answers, outcome, more] of CASES) {
-  test(`a member with data, ${title}: ${outcome}`, () => {
-    const self = { ...placeOf(3), process: 103n };
-    const facts: ReturnFacts = {
-      self,
-      dataDir: "/data",
-      own: historyOf(3),
-      list: THREE,
-      members: [1, 2, 3].map((n) => memberOf(n)),
-      formerName: "m3",
-      force: undefined,
-      backup: "none",
-      caughtUpTo: undefined,
-      waitedMs: 60_000,
-      timing: timingOf({ electionMs: 1_000 }),
-      isOnlyVoter: false,
-      hasRemovedAny: false,
-      answers,
-      ...more,
-    };
-    assert.equal(outcomeOf(decideReturn(facts)), outcome);
-  });
+function decide(answers: Answer[], more?: Partial<ReturnFacts>): Return {
+  const self = { ...placeOf(3), process: 103n };
+  const facts: ReturnFacts = {
+    self,
+    dataDir: "/data",
+    own: historyOf(3),
+    list: THREE,
+    members: [1, 2, 3].map((n) => memberOf(n)),
+    formerName: "m3",
+    force: undefined,
+    backup: "none",
+    caughtUpTo: undefined,
+    waitedMs: 60_000,
+    timing: timingOf({ electionMs: 1_000 }),
+    isOnlyVoter: false,
+    hasRemovedAny: false,
+    answers,
+    ...more,
+  };
+  return decideReturn(facts);
 }
+
+for (const [title, answers, outcome, more] of CASES)
+  test(`a member with data, ${title}: ${outcome}`, () => assert.equal(outcomeOf(decide(answers, more)), outcome));
+
+test("two swapped disks are to be swapped back, and neither is given up", () => {
+  const wait = decide([returning(1, 10, { memberId: "3" }), running(2)], { formerName: "m1", own: historyOf(1) });
+  assert.equal(outcomeOf(wait), "wait other-name!");
+  assert.match(
+    (wait as Wait).reason,
+    /m1 has the directory of m3, so the disks are swapped.* give each its own disk back/,
+  );
+});

@@ -4,13 +4,15 @@
  */
 import { majorityOf } from "../../base/majority.js";
 import { memberIdText, parseMemberId } from "../../storage/membership/member.js";
-import { relate } from "../../backup/service/index.js";
+import { isContained, relate } from "../../backup/service/index.js";
 import { STORE_TIMEOUT_MS, type BackupFacts } from "../history/backup-check.js";
+import { isApart, maybeRival } from "../history/rivals.js";
 import { backupSide, ownSide, peerSide } from "../history/sides.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { byLoss, forceEffect, offer, setAsideEffect } from "../orders/choices.js";
 import type { OrderKind } from "../orders/order.js";
 import type { Orders } from "../orders/orders.js";
+import type { MemberHistory } from "../report.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, isEmpty, maybeHistoryOf, namesOf, runningOf, sharesUrl, type Answer } from "../survey.js";
 import { isOfCluster, missingVoters, objectionToForce, type QuorumFacts } from "./decide-quorum.js";
@@ -55,13 +57,21 @@ export function removalAmong(
   return witness && { kind: "removed", reason: `${witness.name} reports that this member was removed` };
 }
 
+/** Whether another member of this member's history has a leader. */
+export function isSideServed(own: MemberHistory, answers: readonly Answer[]): boolean {
+  return answers.some((answer) => hasLeader(answer) && isOfCluster(own.clusterId, answer) && !isApart(own, answer));
+}
+
 export function decideReturn(all: ReturnFacts): Return {
   const { self } = all;
   const duplicate = duplicateWait(self, all.answers);
   if (duplicate !== undefined) return duplicate;
   const isSelf = (answer: Answer): boolean =>
     answer.report?.process === self.process || (answer.name === self.name && !hasAnswered(answer));
-  const facts = { ...all, answers: all.answers.filter((answer) => !isSelf(answer)) };
+  const others = all.answers.filter((answer) => !isSelf(answer));
+  // While its own side serves, what another history says of this member does not count.
+  const answers = isSideServed(all.own, others) ? others.filter((answer) => !isApart(all.own, answer)) : others;
+  const facts = { ...all, answers };
   return (
     otherNameWait(facts) ??
     copyWait(facts) ??
@@ -77,10 +87,20 @@ function otherNameWait(facts: ReturnFacts): Wait | undefined {
   const { self, list, own, answers, formerName: name } = facts;
   if (name === self.name || !list.places.some((place) => place.name === name && !sharesUrl(place, self)))
     return undefined;
-  const situation =
-    `this member is ${self.name}, but its data directory is that of ${name}. Check the volumes, and start each directory under its own ` +
-    `--name. If this one is only a copy, start ${name} on the original first`;
+  const ownId = facts.members.find((member) => member.name === self.name)?.id;
+  const holder = answers.find((answer) => {
+    const other = maybeHistoryOf(answer);
+    return (
+      other?.clusterId === own.clusterId && parseMemberId(other.memberId) === ownId && answer.cluster === undefined
+    );
+  });
   const isCopy = answers.some((answer) => hasLeader(answer) && maybeHistoryOf(answer)?.memberId === own.memberId);
+  const advice =
+    holder === undefined || isCopy
+      ? `Check --name and the volumes: each member needs its own name, address and directory. If this directory is only a copy, start ${name} on the original first`
+      : `${holder.name} has the directory of ${self.name}, so the disks are swapped. Nothing is lost. Stop these members, give each its own disk back, ` +
+        "and start them with unchanged settings";
+  const situation = `this member is ${self.name}, but its data directory is that of ${name}. ${advice}`;
   return offer(facts, "other-name", situation, {
     "set-aside": isCopy ? setAsideEffect("joins the others") : undefined,
   });
@@ -145,7 +165,15 @@ function byMembers(facts: ReturnFacts): Return | undefined {
     own.forks?.some(({ removed }) => removed.includes(maybeHistoryOf(answer)?.memberId ?? "")) === true;
   const rival = peers.find((answer) => isOnlyVoter && hasLeader(answer) && isForcedOut(answer));
   if (rival !== undefined) return otherSideWait(facts, "forked", rival);
-  const fellows = peers.filter((answer) => !isForcedOut(answer));
+  const other = maybeRival(own, answers);
+  if (other !== undefined) {
+    if (!isContained(relate(own, maybeHistoryOf(other)))) return otherSideWait(facts, "forked", other);
+    return {
+      kind: "outdated",
+      reason: `${other.name} serves a history that was forced after this member's last entry`,
+    };
+  }
+  const fellows = peers.filter((answer) => !isForcedOut(answer) && !isApart(own, answer));
   for (const answer of fellows) {
     const peer = runningOf(answer);
     // No entry is committed without the only voter.

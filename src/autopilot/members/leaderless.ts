@@ -4,12 +4,13 @@ import { AutopilotError } from "../errors.js";
 import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
+import { maybeRival } from "../history/rivals.js";
 import { waitFor, type Wait } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import type { Answer } from "../survey.js";
 import { decideLeaderless } from "./decide-quorum.js";
-import { removalAmong } from "./decide-return.js";
+import { isSideServed, removalAmong } from "./decide-return.js";
 
 export class Leaderless {
   readonly #run: Run;
@@ -37,6 +38,10 @@ export class Leaderless {
     const removal = removalAmong(answers, this.#member.clusterId);
     if (removal !== undefined) return this.#end(new MemberError("MEMBER_REMOVED", removal.reason));
     const isElecting = leaderlessMs < timing.givenUpMs / 2 || durableIndex === 0;
+    const own = historyOfMember(this.#member, this.#notes);
+    // The leader of another history never reaches this member. A start compares the two.
+    if (!isElecting && maybeRival(own, answers) !== undefined && !isSideServed(own, answers))
+      return this.#run.startAgain();
     const wait = isElecting ? waitFor("election", "the cluster is electing a leader") : await this.#decide(answers);
     if (this.#member.leadership.hasLeader) return true;
     const chosen = await orders.onWait("members", wait);

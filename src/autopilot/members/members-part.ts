@@ -2,13 +2,18 @@
 import type { Member as ClusterMember } from "../../storage/membership/member.js";
 import type { Member } from "../../server/member/index.js";
 import type { Notes } from "../history/notes.js";
+import { adoptName, historyOfMember } from "../history/own-history.js";
+import { maybeRival } from "../history/rivals.js";
+import { countInLog, type CountWrites } from "../history/write-counts.js";
 import { askFor, type Wait } from "../journal.js";
+import { GIVEN_UP } from "../next-start.js";
 import type { PilotContext, RunningPart } from "../part.js";
 import { RecentEvents } from "../recent-events.js";
 import type { Run } from "../run.js";
 import { runningOf, type Answer } from "../survey.js";
 import { isListed } from "../wanted-list.js";
 import type { Admissions } from "./admissions.js";
+import { obeyDecision, weighedWait } from "./conflicts.js";
 import { decideChange, type Change, type ClusterFacts, type Newcomer } from "./decide-change.js";
 import { Leaderless } from "./leaderless.js";
 import { movedMembers } from "./moved-members.js";
@@ -21,11 +26,14 @@ export class MembersPart implements RunningPart {
   readonly #notes: Notes;
   readonly #admissions: Admissions;
   readonly #leaderless: Leaderless;
+  readonly #countWrites: CountWrites;
   readonly #times: FollowerTimes;
   readonly #transfers = new RecentEvents();
   readonly #learnersGivenUp = new RecentEvents();
   /** The newcomers of the last round, the longest waiting first. */
   #waiting: bigint[] = [];
+  /** For `MemberFacts.unreachedMs`, by member ID. */
+  #unreachedSince = new Map<bigint, number>();
   #ledAt: number;
 
   constructor(run: Run, member: Member, notes: Notes, admissions: Admissions) {
@@ -36,19 +44,21 @@ export class MembersPart implements RunningPart {
     this.#notes = notes;
     this.#admissions = admissions;
     this.#leaderless = new Leaderless(run, member, notes);
+    this.#countWrites = run.responder.countWrites = countInLog(context.platform.clock, member.log);
     this.#times = new FollowerTimes(context.timing);
     this.#ledAt = context.platform.clock.now();
   }
 
-  async onRound(answers: readonly Answer[]): Promise<boolean> {
+  async onRound(answers: readonly Answer[], all: readonly Answer[]): Promise<boolean> {
     const { platform, journal, orders, timing } = this.#context;
     await this.#takeNotes(answers);
+    if (await this.#isInConflict(all)) return false;
     if (this.#member.leadership.hasLeader) await orders.withdraw();
     this.#run.throwIfAborted();
     const { term, appliedTerm, leader } = this.#member.observe();
     const facts = this.#gather(answers);
     this.#member.steering.redirect(facts.moved);
-    if (leader === 0n) return this.#leaderless.onRound(answers, platform.clock.now() - this.#ledAt);
+    if (leader === 0n) return this.#leaderless.onRound(all, platform.clock.now() - this.#ledAt);
     if (appliedTerm !== term) return true; // its list of members may be old
     const { leadership } = this.#member;
     if (leadership.isLeader && platform.clock.now() - leadership.since < timing.workingMs) return true; // it cannot tell yet who is silent
@@ -62,6 +72,20 @@ export class MembersPart implements RunningPart {
     }
     journal.onAction("members", decision.kind, decision.reason);
     await this.#carryOut(decision);
+    return true;
+  }
+
+  /** While another history serves too, no member is added or removed: both sides could add the same one. */
+  async #isInConflict(answers: readonly Answer[]): Promise<boolean> {
+    const { platform, options, orders } = this.#context;
+    const own = historyOfMember(this.#member, this.#notes);
+    obeyDecision(this.#run, own, answers);
+    const rival = maybeRival(own, answers);
+    if (rival === undefined || !this.#member.leadership.hasLeader) return false;
+    this.#ledAt = platform.clock.now();
+    const facts = { dataDir: options.dataDir, own, members: this.#member.steering.members(), isServing: true };
+    const wait = await weighedWait(this.#run, facts, rival, this.#countWrites);
+    if ((await orders.onWait("members", wait)) !== undefined) this.#run.startAgain(GIVEN_UP);
     return true;
   }
 
@@ -97,6 +121,7 @@ export class MembersPart implements RunningPart {
       // Members with the same leader in the same term have the same history.
       if (leader === 0n || peer?.clusterId !== clusterId || peer.leader !== leader || peer.term !== term) continue;
       this.#notes.learn(answer.report!.history ?? {});
+      adoptName(this.#member, this.#notes, answer.report!.history?.historyName);
       if (answer.report!.list === lists.list.text) listed.push(...(answer.report!.listedUrls ?? []));
     }
     // A URL is forgotten with its member, so that it says nothing about a later one. A member that is catching up does not know all.
@@ -142,6 +167,11 @@ export class MembersPart implements RunningPart {
       ...(times.get(member.id) ?? NO_TIMES),
       answer: all.find((answer) => isAnswerOf(member, clusterId, answer)),
     }));
+    const unreached = members.filter(
+      ({ id, answer, silentMs }) =>
+        id !== selfId && times.has(id) && answer === undefined && silentMs < timing.workingMs,
+    );
+    this.#unreachedSince = new Map(unreached.map(({ id }) => [id, this.#unreachedSince.get(id) ?? now]));
     const { list } = lists;
     const answers = all.filter((answer) =>
       list.places.some(({ name, peerUrls }) => name === answer.name && peerUrls.join() === answer.peerUrls.join()),
@@ -155,7 +185,7 @@ export class MembersPart implements RunningPart {
       leader: observed.leader,
       listedUrls: this.#notes.content.listedUrls,
       moved: movedMembers({ self: this.#run.self, selfId, clusterId, list, members, answers: all }),
-      members,
+      members: members.map((each) => ({ ...each, unreachedMs: now - (this.#unreachedSince.get(each.id) ?? now) })),
       newcomers: this.#newcomersAmong(answers, members),
       answers,
       transfers: this.#transfers.count(now),

@@ -5,11 +5,14 @@ import { AutopilotError } from "../errors.js";
 import { BackupCheck, type BackupFacts } from "../history/backup-check.js";
 import type { Notes } from "../history/notes.js";
 import { historyOfMember } from "../history/own-history.js";
+import { maybeRival } from "../history/rivals.js";
 import { backupSide } from "../history/sides.js";
+import { countInLog } from "../history/write-counts.js";
 import { waitFor } from "../journal.js";
 import { GIVEN_UP } from "../next-start.js";
 import type { Run } from "../run.js";
 import { withUnlisted } from "../survey.js";
+import { obeyDecision, weighedWait } from "./conflicts.js";
 import { BACKUP_UNREAD, decideReturn, type ReturnFacts } from "./decide-return.js";
 
 export class Returns {
@@ -25,6 +28,7 @@ export class Returns {
     const { own, members, isOnlyVoter } = known;
     const final = isOnlyVoter ? member.log.last : member.log.committed;
     const check = service && new BackupCheck(run, service, member, notes);
+    const countWrites = countInLog(platform.clock, member.log);
     const began = platform.clock.now();
     let seen: BackupFacts | undefined;
     let usesBackup = service !== undefined;
@@ -32,6 +36,7 @@ export class Returns {
     for (;;) {
       const list = await lists.refresh();
       const answers = await run.ask(withUnlisted(list.places, members), () => ({ id: member.memberId }));
+      obeyDecision(run, own, answers);
       const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
       const verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
       const wouldForce = orders.force !== undefined && !isOnlyVoter;
@@ -68,7 +73,9 @@ export class Returns {
           await notes.save({ isForceFlagSpent: options.forceNewCluster });
           break;
         case "wait": {
-          const chosen = await run.waitOrChoice("members", verdict);
+          const rival = verdict.cause === "forked" ? maybeRival(own, answers) : undefined;
+          const wait = rival === undefined ? verdict : await weighedWait(run, known, rival, countWrites);
+          const chosen = await run.waitOrChoice("members", wait);
           if (chosen === "set-aside") return run.startAgain(GIVEN_UP);
           if (chosen === "continue" && verdict.cause === BACKUP_UNREAD) usesBackup = false;
           else if (chosen === "continue") await handOver(run, own.clusterId);

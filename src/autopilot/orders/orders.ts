@@ -1,7 +1,7 @@
 /** Shows a person what the member waits for, and takes the answer. One object for the whole process. */
 import { DiskError, type Platform } from "../../base/platform/index.js";
 import type { Journal, Wait } from "../journal.js";
-import type { MemberHistory } from "../report.js";
+import type { Decision, MemberHistory } from "../report.js";
 import type { AutopilotPart } from "../settings.js";
 import { commandOf, stateSuffix } from "./choices.js";
 import { ORDER_MINUTES_MAX, type Choice, type Order } from "./order.js";
@@ -22,6 +22,7 @@ export class Orders {
   readonly #dataDir: string;
   /** The wait in the file; `unknown` while the directory may have the files of an earlier process. */
   #shown: { readonly wait: Wait; readonly at: number } | "unknown" | undefined = "unknown";
+  #decided: { readonly decision: Decision; readonly until: number } | undefined;
   #hasFailed = false;
 
   constructor(platform: Platform, journal: Journal, dataDir: string) {
@@ -30,7 +31,12 @@ export class Orders {
     this.#dataDir = dataDir;
   }
 
-  /** Records the wait of a member that does not serve. @returns the choice that a person has made, once */
+  /** See `Report`. */
+  get decision(): Decision | undefined {
+    return this.#platform.clock.now() < (this.#decided?.until ?? -Infinity) ? this.#decided?.decision : undefined;
+  }
+
+  /** Records the wait of a member. @returns the choice that a person has made, once, unless it is for the other members to carry out */
   async onWait(part: AutopilotPart, wait: Wait): Promise<Choice | undefined> {
     const { disk, clock } = this.#platform;
     const last = this.#shown;
@@ -48,7 +54,11 @@ export class Orders {
     if (chosen === undefined) return undefined;
     this.#journal.onAction(part, "order", `a person has run \`${chosen.command}\`, which ${chosen.effect}`);
     await this.withdraw();
-    return chosen;
+    if (wait.sides === undefined) return chosen;
+    const { own, other, toldMs } = wait.sides;
+    const decision = chosen.kind === "continue" ? { kept: own, lost: other } : { kept: other, lost: own };
+    this.#decided = { decision, until: clock.now() + toldMs };
+    return chosen.kind === "continue" ? undefined : chosen;
   }
 
   /** Call it when the member needs no decision any more. */

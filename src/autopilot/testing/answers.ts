@@ -30,6 +30,8 @@ function reportOf(n: number, standing: Report["standing"], fields: Partial<Repor
     listedUrls: undefined,
     backup: undefined,
     givenUp: undefined,
+    writes: undefined,
+    decision: undefined,
     ...fields,
   };
 }

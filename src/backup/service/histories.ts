@@ -2,7 +2,7 @@
  * Says how two histories relate. A cluster's history can lie on this member's disk, on another member and in the backup. The start, the actions of
  * autopilot and the backup's writer all ask here before they let one history take the place of another; `doctor` reports their answers.
  */
-import { compareLogEnds, isSameFork, type Fork, type LogPoint } from "../../storage/membership/forks.js";
+import { compareLogEnds, isSameFork, namesDiffer, type Fork, type LogPoint } from "../../storage/membership/forks.js";
 
 /** What is known of a history. Cluster IDs are hexadecimal. */
 export interface History {
@@ -13,6 +13,8 @@ export interface History {
   readonly last?: LogPoint | undefined;
   /** The forced starts that it has gone through; undefined if it does not tell. */
   readonly forks?: readonly Fork[] | undefined;
+  /** Random. It tells apart two copies of one disk that were forced or restored alike; undefined if it has none, or does not tell. */
+  readonly historyName?: string | undefined;
   /** The clusters that it was restored from, or whose backup it was given. */
   readonly replaced?: readonly string[] | undefined;
 }
@@ -38,6 +40,7 @@ export function relate(own: History, other: History | undefined, entriesDiffer =
   const [ownFork, otherFork] = [maybeForkFrom(own, other), maybeForkFrom(other, own)];
   if (ownFork !== undefined) return otherFork !== undefined || goesBeyond(other, ownFork) ? "forked" : "ahead";
   if (otherFork !== undefined) return goesBeyond(own, otherFork) ? "forked" : "behind";
+  if (namesDiffer(own.historyName, other.historyName)) return "forked";
   return own.index === other.index ? "same" : own.index < other.index ? "behind" : "ahead";
 }
 

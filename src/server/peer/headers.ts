@@ -5,6 +5,7 @@
 import { memberIdText, parseMemberId } from "../../storage/membership/index.js";
 import { PEER_URLS_MAX } from "../../base/limits.js";
 import type { HttpHead } from "../../net/http/index.js";
+import { namesDiffer } from "../../storage/membership/forks.js";
 import type { LocalIdentity } from "../../storage/membership/peer-transport.js";
 import { isPeerUrl, peerAddress } from "./urls.js";
 
@@ -34,7 +35,18 @@ export function identityHeaders(
     "X-Min-Cluster-Version": versions.minCluster,
     "X-Etcd-Cluster-ID": memberIdText(local.clusterId),
     "X-PeerURLs": advertiseUrls.join(","),
+    ...historyHeaders(local),
   };
+}
+
+/** Walnut's addition, which etcd and earlier releases ignore. */
+export function historyHeaders({ historyName }: LocalIdentity): Record<string, string> {
+  return historyName === undefined ? {} : { "X-Walnut-History": historyName };
+}
+
+/** Whether the sender has another history than this member, although it may have the same cluster ID. */
+export function isOfOtherHistory(request: Headed, local: LocalIdentity): boolean {
+  return namesDiffer(request.header("x-walnut-history"), local.historyName);
 }
 
 /** Walnut's addition to an answer of 500, in which etcd's protocol has no place for the reason. */

@@ -13,6 +13,7 @@ import test from "node:test";
 import { until } from "../../base/testing/until.js";
 import { mebibytes } from "../../base/units.js";
 import { type Entry, makeMessage, type Message, MessageType } from "../../base/proto/raft.js";
+import { identityHeaders } from "./headers.js";
 import { CLUSTER_ID, PeerFixture, type TestNode, wrongWallClock } from "./testing/fixture.js";
 import { headerLines, RawConnection } from "./testing/raw.js";
 import { ScriptedMember } from "./testing/scripted-member.js";
@@ -377,6 +378,29 @@ test("a snapshot of 50 MB arrives completely and does not delay other messages",
   assert.equal(b.member.snapshots[0]!.message.snapshot?.metadata.index, 9);
   assert.ok(database.released);
   await b.member.until(() => b.member.received.length === sent, "every message");
+});
+
+test("members whose histories have different names exchange nothing, and one without a name is let in", async (t) => {
+  const fixture = PeerFixture.for(t);
+  const [a, b] = [await fixture.startNode(0xan), await fixture.startNode(0xbn)];
+  [a.local.historyName, b.local.historyName] = ["1", "2"];
+  a.peers.add(b.id, [b.url]);
+  b.peers.add(a.id, [a.url]);
+  a.peers.send([vote(a, b, 1)]);
+  await a.member.until(() => a.member.unreachable.length > 0, "the rejection of the message");
+  a.peers.sendSnapshot(fixture.snapshotMessage(a, b, 9), new Database(100));
+  await a.member.until(() => a.member.snapshotsSent.length > 0, "the end of the snapshot");
+  assert.equal(await a.httpPeers.fetchHashKv([b.url], 0, a.local), undefined);
+  const stream = await fetch(`${b.url}/raft/stream/message/a`, {
+    headers: { ...identityHeaders(a.local, { server: "3.5.30", minCluster: "3.0.0" }, [a.url]), "X-Raft-To": "b" },
+  });
+  assert.deepEqual([stream.status, await stream.text()], [412, "history mismatch\n"]);
+  assert.deepEqual([b.member.received, b.member.snapshotsBegun], [[], 0]);
+  b.local.historyName = undefined;
+  assert.notEqual(await a.httpPeers.fetchHashKv([b.url], 0, a.local), undefined);
+  await fixture.connected(a, b);
+  a.peers.send([vote(a, b, 2)]);
+  await b.member.until(() => b.member.received.length > 0, "a message");
 });
 
 test("a slow receiver slows the sender down", async (t) => {

@@ -19,7 +19,7 @@ import type {
 import { AUTOPILOT_PATH, QUESTION_HEADER } from "./autopilot-route.js";
 import { type Answer, type Call, Calls, type CallsDependencies } from "./calls.js";
 import { PeerError, PeerRefusal } from "./errors.js";
-import { CLUSTER_ID_HEADER, ERROR_CODE_HEADER, idFromText } from "./headers.js";
+import { CLUSTER_ID_HEADER, ERROR_CODE_HEADER, idFromText, historyHeaders } from "./headers.js";
 import {
   decodeHashKv,
   decodeMembers,
@@ -82,7 +82,11 @@ export class PeerClient {
       const { status, text } = await this.#send(url, {
         method: "GET",
         path: "/members/hashkv",
-        headers: { "Content-Type": "application/json", "X-Etcd-Cluster-ID": memberIdText(local.clusterId) },
+        headers: {
+          "Content-Type": "application/json",
+          "X-Etcd-Cluster-ID": memberIdText(local.clusterId),
+          ...historyHeaders(local),
+        },
         body: encodeHashKvRequest(revision),
         once: true, // the other member reads all its keys
         timeoutMs,

@@ -26,6 +26,7 @@ import {
   CLUSTER_ID_MISMATCH,
   ERROR_CODE_HEADER,
   idFromText,
+  isOfOtherHistory,
   peerUrlsOf,
   receiverOf,
   senderOf,
@@ -172,6 +173,7 @@ export class Routes {
     const from = idFromText(fromText ?? "");
     if (from === undefined) throw new RejectedRequest(404, "invalid from");
     if (this.#context.receiver.isRemoved(from)) throw new RejectedRequest(410, "removed member");
+    this.#checkHistory(request); // only now, so that a member that was removed by force hears of it
     if (!this.#inbound.isPeer(from)) {
       // It may have joined after the last entry that this member has applied.
       const urls = peerUrlsOf(request);
@@ -331,6 +333,7 @@ export class Routes {
   #beginPost(request: HttpRequest, headers: AnswerHeaders): void {
     allowMethod(request, headers, "POST");
     this.#checkCluster(request, headers);
+    this.#checkHistory(request);
     const sender = senderOf(request);
     if (sender !== undefined) this.#inbound.addRemote(sender.id, sender.urls);
   }
@@ -339,6 +342,10 @@ export class Routes {
     this.#addClusterHeader(headers);
     const why = incompatibilityReason(request, this.#context.local.clusterId, this.#context.versions);
     if (why !== undefined) throw new RejectedRequest(412, why);
+  }
+
+  #checkHistory(request: HttpRequest): void {
+    if (isOfOtherHistory(request, this.#context.local)) throw new RejectedRequest(412, "history mismatch");
   }
 
   #addClusterHeader(headers: AnswerHeaders): void {
@@ -394,6 +401,7 @@ export class Routes {
     if (cluster !== "" && cluster !== memberIdText(this.#context.local.clusterId)) {
       throw new RejectedRequest(412, CLUSTER_ID_MISMATCH);
     }
+    this.#checkHistory(request);
     const body = textFromUtf8(await this.#readSmall(request));
     let revision: number;
     try {

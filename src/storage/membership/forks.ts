@@ -40,6 +40,14 @@ export function isSameFork(a: Fork, b: Fork): boolean {
   return a.index === b.index && a.removed.join() === b.removed.join();
 }
 
+/**
+ * Whether two members have histories with different names, and so must exchange no raft message. A member without a name, such as one of etcd,
+ * fits any history.
+ */
+export function namesDiffer(a: string | undefined, b: string | undefined): boolean {
+  return a !== undefined && b !== undefined && a !== b;
+}
+
 /** Positive if a log that ends with `a` is newer than one that ends with `b`, by raft's rule for votes. */
 export function compareLogEnds(a: LogPoint, b: LogPoint): number {
   return a.term - b.term || a.index - b.index;

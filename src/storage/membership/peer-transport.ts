@@ -14,6 +14,8 @@ import type { Message } from "../../base/proto/raft.js";
 export interface LocalIdentity {
   readonly memberId: bigint;
   readonly clusterId: bigint;
+  /** Tells apart the histories that have one cluster ID: see `namesDiffer`. Autopilot sets it, also after `connect`. */
+  historyName?: string | undefined;
 }
 
 /** The cluster, as reported by one of its members. */

@@ -106,6 +106,7 @@ const WAITS: Predicates = {
   unreached: "does not hear from the leader",
   unreadable: "cannot read its files",
   "would-lose": "cannot be repaired without the risk of losing data",
+  "wrong-address": "has found a member that serves, but not at its address on the list",
   "wrong-password": "has a wrong password of root",
 };
 

@@ -1,6 +1,16 @@
 /** An operator's ordinary mistakes. Each ends healed, or waiting with advice that is then followed, and no acknowledged write is lost. */
 import assert from "node:assert/strict";
-import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, truncateSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+} from "node:fs";
 import { join } from "node:path";
 import { until } from "../../../src/base/testing/until.js";
 import { reference, walnut } from "../../support/binaries.js";
@@ -143,6 +153,50 @@ const leftOverForce = onCluster({}, async ({ fleet, options, writes, machines })
   await writes.check(m3);
 });
 
+/** Two people each continue from one member. Both sides ask although they are idle, and the first choice keeps the side with more writes. */
+const twoContinues = onCluster({}, async ({ fleet, writes, machines }) => {
+  const [m1, m2, m3] = machines;
+  const nameOf = ({ config }: Machine): unknown =>
+    (
+      JSON.parse(readFileSync(join(config.dataDir, "member", "autopilot.json"), "utf8")) as {
+        history?: { name: string };
+      }
+    ).history?.name;
+  await Promise.all([m1.end(), m2.end(), m3.wipe()]);
+  await m1.order("continue", "--yes");
+  m1.start();
+  await writes.add(m1);
+  process.kill(m1.pid, "SIGSTOP"); // as a partition
+  await m2.order("continue", "--yes");
+  m2.start();
+  await fleet.untilVoters([m2]);
+  process.kill(m1.pid, "SIGCONT");
+  assert.match(
+    await m1.waits("forked"),
+    /autopilot continue .* loses no client write.*autopilot set-aside .* loses \d+ client write/,
+  );
+  assert.match(
+    await m2.waits("forked"),
+    /autopilot set-aside .* loses no client write.*autopilot continue .* loses \d+ client write/,
+  );
+  assert.notEqual(nameOf(m1), nameOf(m2));
+  m3.start();
+  await m3.waits("forked");
+  assert.match((await fleet.doctor([m1])).stdout, /different histories of one cluster/);
+  await m1.order("continue", "--yes");
+  await fleet.untilVoters(machines);
+  await writes.check(m2);
+  assert.deepEqual(machines.map(foldersOf), [[], ["kept"], []]);
+  const name = nameOf(m1);
+  assert.deepEqual(machines.map(nameOf), [name, name, name]);
+  await m3.end();
+  rmSync(join(m3.config.dataDir, "member", "autopilot.json"));
+  m3.start();
+  await writes.check(m3);
+  const hasName = (): boolean => nameOf(m3) === name;
+  await until(hasName, () => fleet.describe(), { withinMs: 120_000, everyMs: 100 });
+});
+
 /** A copy of the disk of m1 is given to m3, which starts first. */
 const clonedDisk = onCluster({}, async ({ fleet, writes, machines }) => {
   const [m1, , m3] = machines;
@@ -248,6 +302,7 @@ const shortList: Scenario = (options) =>
 /** By their names for `npm run campaign -- autopilot`. */
 export const MISTAKES: readonly (readonly [name: string, scenario: Scenario])[] = [
   ["left-over-force", leftOverForce],
+  ["two-continues", twoContinues],
   ["volume-returns", volumeReturns],
   ["survivor-behind", survivorBehind],
   ["old-and-destroyed", oldAndDestroyed],

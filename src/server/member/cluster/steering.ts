@@ -10,6 +10,7 @@ import type { MemoryStorage, RawNode } from "../../../raft/index.js";
 import { followConfChange } from "../../../storage/membership/logged-members.js";
 import { encodeChangeContext, encodeMember, type Member } from "../../../storage/membership/member.js";
 import type { Membership } from "../../../storage/membership/membership.js";
+import type { LocalIdentity } from "../../../storage/membership/peer-transport.js";
 import { RequestError } from "../errors.js";
 import type { KeyReads } from "../keys/key-reads.js";
 import type { Lifecycle } from "../lifecycle.js";
@@ -22,6 +23,7 @@ import type { CurrentTables } from "../tables/current-tables.js";
 import type { Leadership } from "./leadership.js";
 
 export interface SteeringDependencies {
+  readonly local: LocalIdentity;
   readonly clock: Clock;
   readonly node: RawNode;
   readonly storage: MemoryStorage;
@@ -64,18 +66,27 @@ export class Steering {
     return this.#d.membership.isRemoved(id);
   }
 
-  /** The cluster according to the whole log, applied or not. For a member that has just booted. */
-  logged(): { readonly members: Member[]; readonly hasRemovedAny: boolean } {
+  /** The cluster according to the log up to an entry, applied or not. For a member that has just booted. */
+  logged(lastIndex = this.#d.storage.lastIndex()): { readonly members: Member[]; readonly hasRemovedAny: boolean } {
     const { membership, storage } = this.#d;
     const members = new Map(membership.members().map((member) => [member.id, member]));
     let hasRemovedAny = membership.state().removed.length > 0;
     for (const entry of storage.entries(storage.firstIndex(), storage.lastIndex() + 1, Infinity)) {
-      if (entry.type !== EntryType.confChange) continue;
+      if (entry.type !== EntryType.confChange || entry.index > lastIndex) continue;
       const before = members.size;
       followConfChange(members, entry.data);
       hasRemovedAny ||= members.size < before;
     }
     return { members: [...members.values()], hasRemovedAny };
+  }
+
+  /** See `LocalIdentity`. */
+  get historyName(): string | undefined {
+    return this.#d.local.historyName;
+  }
+
+  set historyName(name: string | undefined) {
+    this.#d.local.historyName = name;
   }
 
   get isAuthEnabled(): boolean {

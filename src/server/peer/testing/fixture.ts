@@ -4,6 +4,7 @@ import { until } from "../../../base/testing/until.js";
 import { NodeClock } from "../../../base/platform/node/index.js";
 import type { Clock, Log, Timer } from "../../../base/platform/index.js";
 import { makeMessage, type Message, MessageType } from "../../../base/proto/raft.js";
+import type { LocalIdentity } from "../../../storage/membership/peer-transport.js";
 import { HttpPeers, type HttpPeersOptions, type PeerMetricName, type PeerMetrics, type Peers } from "../index.js";
 import { ScriptedMember } from "./scripted-member.js";
 
@@ -91,6 +92,7 @@ class CountingMetrics implements PeerMetrics {
 
 export interface TestNode {
   readonly id: bigint;
+  readonly local: LocalIdentity;
   readonly httpPeers: HttpPeers;
   readonly member: ScriptedMember;
   readonly peers: Peers;
@@ -136,9 +138,10 @@ export class PeerFixture {
   async startNode(id: bigint, options: Partial<HttpPeersOptions> = {}, clock: Clock = this.clock): Promise<TestNode> {
     const httpPeers = await this.openPort(options, clock);
     const member = new ScriptedMember({ memberId: id, clusterId: CLUSTER_ID });
-    const peers = httpPeers.connect({ memberId: id, clusterId: CLUSTER_ID }, member);
+    const local = { memberId: id, clusterId: CLUSTER_ID };
+    const peers = httpPeers.connect(local, member);
     member.peers = peers;
-    const node: TestNode = { id, httpPeers, member, peers, url: httpPeers.listenUrls[0]! };
+    const node: TestNode = { id, local, httpPeers, member, peers, url: httpPeers.listenUrls[0]! };
     this.#nodes.push(node);
     return node;
   }

@@ -1,0 +1,48 @@
+/** Finds the members that have this cluster's ID, but another history. */
+import { namesDiffer } from "../../storage/membership/forks.js";
+import { maybeForkFrom, type History } from "../../backup/service/index.js";
+import type { Decision, MemberHistory } from "../report.js";
+import { runningOf, type Answer } from "../survey.js";
+
+/** Whether a member is known to have another history of this cluster: by its name, or because a forced start has parted the two. */
+export function isApart(own: MemberHistory, { report }: Answer): boolean {
+  const other = report?.history;
+  if (other?.clusterId !== own.clusterId) return false;
+  if (own.historyName !== undefined && other.historyName !== undefined)
+    return namesDiffer(own.historyName, other.historyName);
+  // A fork that only one of them knows proves nothing: the other one may have lost its notes.
+  const hasRemoved = (a: MemberHistory, b: MemberHistory): boolean =>
+    maybeForkFrom(a, b)?.removed.includes(b.memberId) === true;
+  return hasRemoved(own, other) || hasRemoved(other, own);
+}
+
+/** The first such member that has a leader. */
+export function maybeRival(own: MemberHistory, answers: readonly Answer[]): Answer | undefined {
+  return answers.find((answer) => (runningOf(answer)?.leader ?? 0n) !== 0n && isApart(own, answer));
+}
+
+/** The same text for all members of one history. */
+export function sideOf({ clusterId, historyName, forks = [] }: History): string {
+  return `${clusterId} ${historyName ?? forks.map(({ index, removed }) => `${index}:${removed.join()}`).join(" ")}`;
+}
+
+/** The index of the last entry that two histories are known to share. */
+export function forkIndexOf(a: History, b: History): number {
+  const parting = [maybeForkFrom(a, b), maybeForkFrom(b, a)].flatMap((fork) => fork?.index ?? []);
+  return parting.length > 0 ? Math.min(...parting) : (a.forks?.at(-1)?.index ?? 0);
+}
+
+/**
+ * The member on which a person has given up this history. Two people may decide against each other: then nobody obeys.
+ *
+ * @param decided on this member
+ */
+export function maybeDecider(
+  own: History,
+  decided: Decision | undefined,
+  answers: readonly Answer[],
+): Answer | undefined {
+  const side = sideOf(own);
+  if ([decided, ...answers.map(({ report }) => report?.decision)].some((each) => each?.kept === side)) return undefined;
+  return answers.find(({ report }) => report?.decision?.lost === side);
+}

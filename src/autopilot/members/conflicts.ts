@@ -1,0 +1,83 @@
+/**
+ * Two histories of one cluster, as after a forced start during a partition. A person chooses between them with one command on any member of
+ * either side. That member tells its decision, and the members of the side that loses move their files aside.
+ */
+import { forkIndexOf, maybeDecider, sideOf } from "../history/rivals.js";
+import { ownSide, peerSide } from "../history/sides.js";
+import type { CountWrites } from "../history/write-counts.js";
+import type { Wait } from "../journal.js";
+import { GIVEN_UP } from "../next-start.js";
+import { byLoss, offer, setAsideEffect, type Offerer, type WeighedChoice } from "../orders/choices.js";
+import type { MemberHistory } from "../report.js";
+import type { Run } from "../run.js";
+import { namesOf, type Answer, type Place } from "../survey.js";
+
+export interface ConflictFacts extends Offerer {
+  readonly members?: readonly Place[];
+  /** Whether this member goes on serving meanwhile. */
+  readonly isServing?: boolean;
+}
+
+export interface SideWeights {
+  /** The clients' writes since the fork; undefined if unknown. */
+  readonly ownWrites: number | undefined;
+  /** `Report.writes` of the other side; undefined if it obeys no decision, like an earlier release. */
+  readonly other: { readonly count?: number | undefined } | undefined;
+  /** See `Wait.sides`. */
+  readonly toldMs: number;
+}
+
+/** Both sides put the same outcome first. @param rival has told its history */
+export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, other, toldMs }: SideWeights): Wait {
+  const { own, members, dataDir } = facts;
+  const [name, history] = [namesOf([rival]), rival.report!.history!];
+  const sides = { own: sideOf(own), other: sideOf(history), toldMs };
+  const byHand = `To keep this member's data, stop ${name} and the other members of its side, run \`walnut autopilot set-aside\` on their data directories, and start them again`;
+  const situation = [
+    `this member and ${name} have different histories of one cluster, because at least one of them was forced to go on alone or was restored`,
+    facts.isServing === true
+      ? "Both sides acknowledge writes that the other side never gets, so stop the clients. No member is added or removed"
+      : "This member does not serve, and keeps its files",
+    ownSide(own, members),
+    peerSide(rival),
+    other === undefined ? byHand : "One command on one member settles this for all members that run",
+  ];
+  const choices: WeighedChoice[] = [
+    {
+      kind: "set-aside",
+      effect: `keeps the history of ${name}. It ${setAsideEffect(`joins ${name}`)}. The other members of this side do the same`,
+      lostWrites: ownWrites,
+    },
+    {
+      kind: "continue",
+      effect:
+        other &&
+        `keeps this member's history. ${name} and the other members of its side move their files to folders that are never deleted, and join this member. Writes that only they have are no longer served`,
+      lostWrites: other?.count,
+    },
+  ];
+  // Without different counts the revisions decide, then who serves, and at last something that both sides see alike.
+  const lead = own.revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
+  // A member that serves gets new entries all the time, so its offer is bound to the fork.
+  const state = { ...own, last: { ...own.last, index: forkIndexOf(own, history) } };
+  const effects = byLoss(lead > 0 ? choices.toReversed() : choices);
+  return { ...offer({ dataDir, own: state }, "side", situation.join(". "), effects), cause: "forked", sides };
+}
+
+/** Counts the writes on both sides for `conflictWait`. @throws the cause of the run's end */
+export async function weighedWait(run: Run, facts: ConflictFacts, rival: Answer, count: CountWrites): Promise<Wait> {
+  const writesAfter = forkIndexOf(facts.own, rival.report!.history!);
+  const [answer] = await run.ask([rival], () => ({ id: run.self.process, writesAfter }));
+  // A lost answer must not take away the choice that loses less.
+  const other = answer!.report === undefined ? {} : answer!.report.writes;
+  const ownWrites = await run.race(count(writesAfter));
+  return conflictWait(facts, rival, { ownWrites, other, toldMs: 3 * run.context.timing.givenUpMs });
+}
+
+/** Ends the run if a person has given up this member's history on another member. */
+export function obeyDecision(run: Run, own: MemberHistory, answers: readonly Answer[]): void {
+  const decider = maybeDecider(own, run.context.orders.decision, answers);
+  if (decider === undefined) return;
+  const finding = `an operator has chosen, on ${namesOf([decider])}, to keep another history than this member's`;
+  run.startAgain({ ...GIVEN_UP, finding });
+}

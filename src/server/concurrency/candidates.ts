@@ -18,6 +18,7 @@ import type { RangeResponse, ResponseOp } from "../../base/proto/generated/etcds
 import type { KeyValue } from "../../base/proto/generated/mvccpb/kv.js";
 import type { CallContext } from "../member/contract.js";
 import { Changes } from "./changes.js";
+import type { GrantedKeys } from "./granted-keys.js";
 import {
   deleteOp,
   getKey,
@@ -52,8 +53,6 @@ export interface Entry {
   readonly isFirst: boolean | undefined;
   /** When the key was last written. */
   readonly modRevision: number;
-  /** The member's revision before the request. */
-  readonly askedAt: number;
 }
 
 export class Candidates {
@@ -85,23 +84,27 @@ export class Candidates {
       success: [putOp(key, value, lease), ...more],
       failure: [rangeOp(getKey(key)), ...more],
     };
-    const askedAt = this.#member.requests.header().revision;
     const { header, succeeded, responses } = await this.#member.writes.txn(request, context);
     const before = succeeded ? undefined : rangeOf(responses[0]).kvs[0];
     const revision = before?.createRevision ?? header!.revision;
     const isFirst = checksFirst ? rangeOf(responses[1]).kvs[0]?.createRevision === revision : undefined;
     const modRevision = before?.modRevision ?? revision;
-    return { candidate: { key, revision }, header: header!, before, isFirst, modRevision, askedAt };
+    return { candidate: { key, revision }, header: header!, before, isFirst, modRevision };
   }
 
   /**
-   * Takes over a key that an earlier call has created. That call may have been given up, at any member, and its `cleanUp` would remove the key
-   * from under its new owner. So the key is written again, unless the store has not changed since the request, as when an owner only asks again.
+   * The last step of a call that succeeds. If an earlier call has created the key, that call may have been given up, at any member, and its `cleanUp` would remove the key
+   * from under its new owner. So the key is written again, unless that call is known to have succeeded.
    *
    * @returns false if the key is gone
    */
-  async takeOver({ candidate: { key, revision }, before, askedAt }: Entry, context: CallContext): Promise<boolean> {
-    if (before === undefined || this.#member.requests.header().revision === askedAt) return true;
+  async takeOver(
+    { candidate: { key, revision }, before }: Entry,
+    granted: GrantedKeys,
+    context: CallContext,
+  ): Promise<boolean> {
+    if (before === undefined) granted.add(revision);
+    if (granted.has(revision)) return true;
     const request = { compare: [isCreatedAt(key, revision)], success: [touchOp(key)], failure: [] };
     return (await this.#member.writes.txn(request, context)).succeeded;
   }

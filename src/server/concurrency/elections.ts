@@ -18,6 +18,7 @@ import type { CallContext } from "../member/contract.js";
 import { Candidates, cleanUp } from "./candidates.js";
 import { Changes } from "./changes.js";
 import { ConcurrencyError } from "./errors.js";
+import { GrantedKeys } from "./granted-keys.js";
 import { isCanceled } from "./locks.js";
 import { deleteOp, isCreatedAt, putOp, type Requests } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
@@ -37,6 +38,7 @@ export interface Leadership {
 
 export class Elections {
   readonly #member: Requests;
+  readonly #granted = new GrantedKeys();
 
   constructor(member: Requests) {
     this.#member = member;
@@ -71,8 +73,11 @@ export class Elections {
       if (isCanceled(context) || isStopping(error)) await withdraw();
       throw error;
     }
-    if (before === undefined && isCanceled(context)) await withdraw();
-    if (!hasNewValue && !(await candidates.takeOver(entry, context)))
+    if (before === undefined && isCanceled(context)) {
+      await withdraw();
+      return { header, leader };
+    }
+    if (!hasNewValue && !(await candidates.takeOver(entry, this.#granted, context)))
       return this.campaign({ name, lease, value }, context);
     return { header, leader };
   }

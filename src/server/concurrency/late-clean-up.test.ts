@@ -34,33 +34,36 @@ for (const [kind, call] of Object.entries(CALLS)) {
     }
   });
 
-  test(`a repeated ${kind} keeps its key when the clean-up of the first one is late`, async (t) => {
-    const held: (() => void)[] = [];
-    const fixture = await concurrencyFixture(t, (member) =>
-      withOverrides(member, {
-        writes: {
-          deleteRange: (...args) => member.writes.deleteRange(...args),
-          txn: async (request, context) => {
-            if (context?.signal === undefined) await new Promise<void>((resolve) => held.push(resolve));
-            return member.writes.txn(request, context);
+  for (const isFree of [false, true])
+    test(`a repeated ${kind} that ${isFree ? "succeeds at once" : "waits"} keeps its key when the clean-up of the first one is late`, async (t) => {
+      const held: (() => void)[] = [];
+      const fixture = await concurrencyFixture(t, (member) =>
+        withOverrides(member, {
+          writes: {
+            deleteRange: (...args) => member.writes.deleteRange(...args),
+            txn: async (request, context) => {
+              if (context?.signal === undefined) await new Promise<void>((resolve) => held.push(resolve));
+              return member.writes.txn(request, context);
+            },
           },
-        },
-      }),
-    );
-    const start = async (lease: bigint): Promise<PendingCall<unknown>> => {
-      const started = new PendingCall((context) => call(fixture, lease, context));
+        }),
+      );
+      const start = async (lease: bigint): Promise<PendingCall<unknown>> => {
+        const started = new PendingCall((context) => call(fixture, lease, context));
+        await fixture.settled();
+        return started;
+      };
+      await start(await fixture.lease(1n));
+      (await start(await fixture.lease(2n))).cancel();
       await fixture.settled();
-      return started;
-    };
-    await start(await fixture.lease(1n));
-    (await start(await fixture.lease(2n))).cancel();
-    const repeated = await start(2n);
-    await fixture.revoke(1n);
-    await fixture.settled();
-    assert.equal(repeated.state, "answered");
-    assert.equal(held.length, 1);
-    held[0]!();
-    await fixture.settled();
-    assert.deepEqual(await fixture.keys(), ["n/2="]);
-  });
+      if (isFree) await fixture.revoke(1n);
+      const repeated = await start(2n);
+      if (!isFree) await fixture.revoke(1n);
+      await fixture.settled();
+      assert.equal(repeated.state, "answered");
+      assert.equal(held.length, 1);
+      held[0]!();
+      await fixture.settled();
+      assert.deepEqual(await fixture.keys(), ["n/2="]);
+    });
 }

@@ -8,6 +8,7 @@ import type { CallContext } from "../member/contract.js";
 import { canceled } from "../member/errors.js";
 import { Candidates, cleanUp } from "./candidates.js";
 import { ConcurrencyError } from "./errors.js";
+import { GrantedKeys } from "./granted-keys.js";
 import { getKey, type Requests } from "./requests.js";
 import { callerLeaseOrNew } from "./session.js";
 
@@ -20,8 +21,7 @@ export interface LockOptions {
 
 export class Locks {
   readonly #member: Requests;
-  /** The waiting calls that have created their key, by its create revision. One that gets the lock does not clean up. */
-  readonly #creators = new Map<number, { hasLock: boolean }>();
+  readonly #granted = new GrantedKeys();
 
   constructor(member: Requests) {
     this.#member = member;
@@ -40,27 +40,22 @@ export class Locks {
     const { candidate, isFirst, before } = entry;
     const { key } = candidate;
     if (isFirst === true && (before !== undefined || !isCanceled(context))) {
-      const isOwn = await candidates.takeOver(entry, context);
+      const isOwn = await candidates.takeOver(entry, this.#granted, context);
       return isOwn ? { header: entry.header, key } : this.lock({ name, lease }, context);
     }
-    if (before === undefined) this.#creators.set(candidate.revision, { hasLock: false });
-    const creator = this.#creators.get(candidate.revision);
     try {
       if (isCanceled(context)) throw canceled();
       await candidates.waitUntilFirst(candidate, context);
       const { header, kvs } = await this.#member.reads.range(getKey(key), context);
       if (isCanceled(context)) throw canceled();
       const exists = kvs[0]?.createRevision === candidate.revision;
-      if (creator !== undefined && before === undefined) creator.hasLock = exists;
-      if (!exists || !(creator?.hasLock === true || (await candidates.takeOver(entry, context)))) {
+      if (!exists || !(await candidates.takeOver(entry, this.#granted, context))) {
         throw new ConcurrencyError("LOCK_SESSION_EXPIRED", "the key was deleted while the request waited");
       }
       return { header: header!, key };
     } catch (error) {
       await cleanUp(this.#member, key, entry.modRevision, context);
       throw error;
-    } finally {
-      if (before === undefined) this.#creators.delete(candidate.revision);
     }
   }
 

@@ -1,4 +1,5 @@
 /** The error of a call for which no endpoint could be reached in time. */
+import { lookupRemark } from "../base/platform/node/names.js";
 import { GrpcStatus } from "../net/grpc/status.js";
 import { UnsentError } from "./errors.js";
 
@@ -43,7 +44,8 @@ export class UnreachableError extends UnsentError {
 }
 
 function describeAttempt({ endpoint, failure, proxy }: Attempt): string {
-  return `${endpoint}${proxy === undefined ? "" : ` through proxy ${proxy}`}: ${reasonOf(failure)}`;
+  const remark = failure === undefined ? lookupRemark((proxy ?? endpoint).replaceAll(/^\w+:\/\/|:\d+\/?$/g, "")) : "";
+  return `${endpoint}${proxy === undefined ? "" : ` through proxy ${proxy}`}: ${reasonOf(failure)}${remark}`;
 }
 
 function reasonOf(failure: Error | undefined): string {

@@ -80,6 +80,7 @@ test("dead names delay neither a command's other endpoints nor its end", OPTIONS
   const [code, output] = await run(DEAD, "get", "key", "--dial-timeout=300ms", "--command-timeout=300ms");
   assert.notEqual(code, 0);
   assert.match(output, /deadline exceeded/);
+  assert.match(output, /the name server has not responded for /);
 });
 
 test("a member dials a peer whose name comes after many dead ones", OPTIONS, async (t) => {

@@ -12,6 +12,7 @@ import type { Clock, Timer } from "../../base/platform/index.js";
 import { type ConnectionSetup, plainAgent, secureAgent } from "./agents.js";
 import { PeerError } from "./errors.js";
 import { connectToHost } from "../../base/platform/node/host-connection.js";
+import { lookupRemark, resolveHost } from "../../base/platform/node/names.js";
 import type { ClientTls } from "../../net/tls/index.js";
 import { RefusedHosts } from "./refused-hosts.js";
 import { afterSilence, type PeerTimeouts } from "./timeouts.js";
@@ -110,9 +111,15 @@ export class Dialer {
     const where = socketPath ?? `${host}:${port}`;
     this.#refused.assertOpen(where);
     const opening = new AbortController();
+    // Members check the cluster ID, so an outdated address does no harm.
+    const resolve = (name: string): Promise<readonly string[]> => resolveHost(name, true);
     const openSocket = async (): Promise<Socket> =>
       socketPath === undefined
-        ? connectToHost({ host, port }, opening.signal, { clock: this.#clock, open: (...to) => this.#open(...to) })
+        ? connectToHost({ host, port }, opening.signal, {
+            clock: this.#clock,
+            open: (...to) => this.#open(...to),
+            resolve,
+          })
         : this.#keep(connect({ path: socketPath }));
     const onSecured = (socket: TLSSocket): void => this.#tls.verify(socket, host);
     const opener: ConnectionSetup = { openSocket, onSecured };
@@ -123,7 +130,7 @@ export class Dialer {
     this.#requests.add(request);
     request.once("close", () => this.#requests.delete(request));
     endWith(request, opening);
-    this.#limitDialing(request, where, onConnected);
+    this.#limitDialing(request, host, where, onConnected);
     return request;
   }
 
@@ -151,10 +158,10 @@ export class Dialer {
   }
 
   /** Destroys a request whose connection or TLS handshake takes too long. Each has its own timeout. */
-  #limitDialing(request: http.ClientRequest, where: string, onConnected?: () => void): void {
+  #limitDialing(request: http.ClientRequest, host: string, where: string, onConnected?: () => void): void {
     const limit = (what: string, limitMs: number): Timer =>
       afterSilence(this.#clock, limitMs, () => {
-        request.destroy(new PeerError("PEER_TIMEOUT", `no ${what} ${where} within ${limitMs} ms`));
+        request.destroy(new PeerError("PEER_TIMEOUT", `no ${what} ${where} within ${limitMs} ms${lookupRemark(host)}`));
       });
     let timer = limit("connection to", this.#timeouts.dialMs);
     request.once("close", () => timer.cancel());

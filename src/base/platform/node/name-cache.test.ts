@@ -27,9 +27,9 @@ class Names {
   }
 
   /** `result` becomes the address, or the code of the error. */
-  lookUp(name: string): { result?: string } {
+  lookUp(name: string, mayBeOld = true): { result?: string } {
     const call: { result?: string } = {};
-    this.#cache.lookUp(name).then(
+    this.#cache.lookUp(name, mayBeOld).then(
       (found) => (call.result = found.join()),
       (error: Error) => (call.result = error.message),
     );
@@ -125,4 +125,17 @@ test("names that got no response share one thread, and do not delay another name
   await names.answer("system", "a", "10.0.0.2");
   names.lookUp("a");
   assert.deepEqual(ofSystem(), ["system b", "system a"]);
+});
+
+test("a caller that cannot check whom it reaches never gets a kept answer", async () => {
+  const names = new Names();
+  await names.resultOf("m1", "10.0.0.1");
+  const slow = names.lookUp("m1", false);
+  await names.pass(10 * LAST_ANSWER_AFTER_MS);
+  assert.equal(slow.result, undefined);
+  await names.answer("system", "m1", "10.0.0.2");
+  assert.equal(slow.result, "10.0.0.2");
+  const failed = names.lookUp("m1", false);
+  await names.answer("system", "m1", "EAI_AGAIN");
+  assert.equal(failed.result, "EAI_AGAIN");
 });

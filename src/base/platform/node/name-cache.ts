@@ -2,7 +2,7 @@
  * Decides when a name is looked up and which answer is used, so that slow DNS delays as little as possible (docs/decisions/name-lookups.md).
  *
  * Invariants: each source has at most one lookup of a name in flight; an answer is kept however late it comes, unless a newer lookup has
- * answered; a kept answer is used only if a new lookup is slow or gets no response.
+ * answered; a kept answer is used only on request, and if a new lookup is slow or gets no response.
  */
 import type { Clock } from "../clock.js";
 
@@ -46,15 +46,19 @@ export class NameCache {
     this.#clock = clock;
   }
 
-  /** @throws the error of the system's resolver, if the name does not exist or has never had an answer */
-  lookUp(name: string): Promise<readonly string[]> {
+  /**
+   * @param mayBeOld whether a kept answer will do. It may lead to another host, so only for callers that check whom they have reached.
+   * @throws the error of the system's resolver, unless a kept answer is used
+   */
+  lookUp(name: string, mayBeOld = false): Promise<readonly string[]> {
     const entry = this.#entryOf(name);
     return new Promise((resolve, reject) => {
       const finish = (error?: Error): void => {
-        if (entry.answer === undefined && error === undefined) return;
+        const answer = error === undefined || mayBeOld ? entry.answer : undefined;
+        if (answer === undefined && error === undefined) return;
         for (const timer of timers) timer.cancel();
-        if (entry.answer === undefined) reject(error!);
-        else resolve(entry.answer);
+        if (answer === undefined) reject(error!);
+        else resolve(answer);
       };
       const askDirectly = (): void => {
         entry.direct ??= this.#ask("direct", name, entry).finally(() => (entry.direct = undefined));
@@ -65,11 +69,17 @@ export class NameCache {
       };
       const timers = [
         this.#clock.after(DIRECT_AFTER_MS, askDirectly),
-        this.#clock.after(LAST_ANSWER_AFTER_MS, () => finish()),
+        ...(mayBeOld ? [this.#clock.after(LAST_ANSWER_AFTER_MS, () => finish())] : []),
       ];
       entry.system ??= this.#askSystem(name, entry).finally(() => (entry.system = undefined));
       entry.system.then(() => finish(), finish);
     });
+  }
+
+  /** Whether the system is looking the name up, or has last got no response for it. */
+  isPending(name: string): boolean {
+    const entry = this.#entries.get(name);
+    return entry !== undefined && (entry.system !== undefined || entry.isSilent);
   }
 
   #entryOf(name: string): Entry {

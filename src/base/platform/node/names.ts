@@ -11,12 +11,17 @@ const ofNames = cacheOf((name) => askSystem(name, 0), lookUpDirectly);
 const ofSockets = cacheOf((name) => askSystem(name, process.platform === "win32" ? 0 : ADDRCONFIG), lookUpDirectly);
 const ofAddresses = cacheOf(askSystemForNames, lookUpNamesDirectly);
 
-/** The addresses of a host, the preferred one first; the last known ones while DNS is slow or down. @throws the resolver's error */
-export function resolveHost(host: string): Promise<readonly string[]> {
-  return isIP(host) === 0 ? ofNames.lookUp(host) : Promise.resolve([host]);
+/** The addresses of a host, the preferred one first. With `mayBeOld`, the last known ones while DNS is slow or down. @throws the resolver's error */
+export function resolveHost(host: string, mayBeOld = false): Promise<readonly string[]> {
+  return isIP(host) === 0 ? ofNames.lookUp(host, mayBeOld) : Promise.resolve([host]);
 }
 
-/** The names of an address; the last known ones while DNS is slow or down. @throws the resolver's error */
+/** A clause for the error of a connection that was not made in time; empty unless the host's name is still being looked up. */
+export function lookupRemark(host: string): string {
+  return ofNames.isPending(host) ? `, and the name server has not responded for ${host}` : "";
+}
+
+/** The names of an address. @throws the resolver's error */
 export function resolveAddress(address: string): Promise<readonly string[]> {
   return ofAddresses.lookUp(address);
 }

@@ -101,6 +101,8 @@ test("wrong values are rejected by name", async () => {
     [{ tls: { mutual: true, peer: { secretName: "peer" } } }, /remove secretName and issuerRef from tls.peer/],
     [{ tls: { extraHosts: ["etcd.example.com"] } }, /extraHosts needs tls.mutual/],
     [{ tls: { mutual: true, extraHosts: ["etcd.example.com:2379"] } }, /tls\/extraHosts/],
+    // Kubernetes would drop the unknown field, and admit every pod of the namespace.
+    [{ networkPolicy: { clients: [{ podSelector: { app: "shop" } }] } }, /networkPolicy\/clients\/0\/podSelector/],
     [{ networkPolicy: { enabled: "no" } }, /networkPolicy\/enabled/],
     [{ networkPolicy: { enabled: false, clients: [{ podSelector: {} }] } }, /clients would have no effect/],
     [{ service: { nodePort: 31_379 } }, /nodePort needs the service.type/],

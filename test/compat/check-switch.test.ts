@@ -1,5 +1,6 @@
 /** `walnut check switch` beside real etcd, and the same warnings of the start and of `doctor`. The campaign `switch` has the units of systemd. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { closeSync, openSync, readFileSync, statSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import test, { type TestContext } from "node:test";
@@ -210,17 +211,35 @@ test("a configuration file is read in etcd's folder, as it is now", options, asy
   const config = await servers.memberConfig();
   const [client, peer] = [config.clientPort, config.peerPort].map((port) => `http://127.0.0.1:${port}`);
   const urls = { "listen-client-urls": client, "advertise-client-urls": client, "listen-peer-urls": peer };
-  const write = (dataDir: string): void =>
-    writeFileSync(join(servers.folder, "etcd.yml"), JSON.stringify({ ...urls, "data-dir": dataDir, "wal-dir": "log" }));
+  const write = (dataDir: string, walDir = "log"): void =>
+    writeFileSync(
+      join(servers.folder, "etcd.yml"),
+      JSON.stringify({ ...urls, "data-dir": dataDir, "wal-dir": walDir }),
+    );
   write("data");
   const { pid } = await servers.start(reference(), config, {
     wrap: ["env", "-C", servers.folder],
     flags: ["--config-file=etcd.yml"],
   });
   assertProblems(await checkSwitch(`--pid=${pid}`), []);
+  write("data");
+  assertProblems(await checkSwitch(`--pid=${pid}`), ["configuration-changed"]);
+  write("data", "other");
+  assert.match((await checkSwitch(`--pid=${pid}`)).findings[0]!.summary, /check --wal-dir/);
   write("other");
   assert.match((await checkSwitch(`--pid=${pid}`)).findings[0]!.summary, /etcd runs on another directory/);
 });
+
+test(
+  "the start command keeps etcd's TMPDIR, and a limit of data that Node cannot meet is found",
+  options,
+  async (t) => {
+    const [{ pid }] = await startOne(t, reference(), { wrap: ["env", "TMPDIR=/var/tmp"] });
+    assert.match(JSON.stringify((await checkSwitch(`--pid=${pid}`)).switch), /env .*TMPDIR=\/var\/tmp /);
+    execFileSync("prlimit", [`--pid=${pid}`, "--data=900000000"]);
+    assertProblems(await checkSwitch(`--pid=${pid}`), ["data-limit"]);
+  },
+);
 
 test("what is not a running etcd is rejected with exit code 1", options, async () => {
   for (const [flags, error] of [

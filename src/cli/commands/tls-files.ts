@@ -44,7 +44,9 @@ export async function readTls(flags: TlsFlags): Promise<Tls | undefined> {
       : { cert: read(localPath("the certificate", cert)), key: read(localPath("the private key", key)) };
   const problem = pair && assertUsable(() => checkPair(pair.cert, pair.key));
   if (problem !== undefined)
-    warn?.(`the certificate ${cert} ${problem}: replace it, or correct the clock of this machine`);
+    warn?.(
+      `the certificate ${cert || "of the cluster directory"} ${problem}: replace it, or correct the clock of this machine`,
+    );
   const ca = cacert === "" ? folder?.read(FILES.client.certificates) : read(localPath("the CA certificates", cacert));
   if (ca !== undefined) assertUsable(() => checkAuthorities(ca));
   return { anyServer, ...pair, ...(ca === undefined ? {} : { ca }), ...(serverName === "" ? {} : { serverName }) };

@@ -20,6 +20,8 @@ export interface Conditions {
   readonly threads: ThreadLimit | undefined;
   /** The value of `NODE_OPTIONS`, if the program is Node, which obeys it. */
   readonly nodeOptions: string;
+  /** The limit of private mappings (`ulimit -d`); NaN without one. */
+  readonly dataBytesMax: number;
 }
 
 /** @param program the executable, or Node and the script @param dataDir as this process sees it */
@@ -38,6 +40,7 @@ export function conditionsOf(etcd: EtcdProcess, program: readonly string[], data
     uselessFolders: hasLibrary ? undefined : folders,
     threads: limit && { ...limit, room: limit.room + freed },
     nodeOptions: isExecutable ? "" : nodeOptions.trim(),
+    dataBytesMax: Number(/^Max data size\s+(\d+)/m.exec(maybeRead(`/proc/${etcd.pid}/limits`) ?? "")?.[1]),
   };
 }
 

@@ -42,6 +42,7 @@ export interface SwitchFacts {
 /** The resident memory of a member that has just started (docs/operate/memory-limit.md). */
 const EMPTY_MEMBER_BYTES = mebibytes(100);
 const BYTES_PER_KEY = 150;
+const DATA_BYTES_MIN = mebibytes(1024);
 
 /** Runs all checks. */
 export function judgeSwitch(facts: SwitchFacts): ClusterReport<string> {
@@ -145,6 +146,15 @@ function programProblems({ outOfReach, uselessFolders, nodeOptions }: Conditions
 
 function checkService({ etcd, service, conditions, member }: SwitchFacts): Outcome {
   const findings = threadProblems(conditions);
+  if (conditions.dataBytesMax < DATA_BYTES_MIN) {
+    const summary = `etcd may map only ${conditions.dataBytesMax} bytes of private memory. Node reserves more, and would crash at its start.`;
+    const advice = "Raise LimitDATA (ulimit -d) to 1 GiB or more. Then restart etcd, and check again";
+    findings.push(problem("critical", "data-limit", summary, advice));
+  }
+  if (isKnown(member) && member.settings.isFileChanged) {
+    const summary = "The configuration file was changed after etcd started, so Walnut may start with other settings.";
+    findings.push(problem("warning", "configuration-changed", summary, "Restart etcd, and check again"));
+  }
   if (service.kind === "static-pod") return { seen: `the static pod of ${service.manifest}`, findings };
   if (service.kind === "container")
     return { seen: "a container", findings, gaps: ["it is not known what starts the container"] };

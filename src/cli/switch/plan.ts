@@ -18,6 +18,8 @@ export interface Plan {
 }
 
 const IMAGE = `localhost/walnut:${VERSION}`;
+/** The check has counted on them for the native library. */
+const FOLDER_VARIABLES = ["TMPDIR", "TMP", "TEMP", "RUNTIME_DIRECTORY", "HOME"];
 
 /** @param uid the user who runs the commands */
 export function planSwitch(facts: SwitchFacts, { findings }: ClusterReport<string>, uid: number): Plan {
@@ -120,6 +122,7 @@ export function planStaticPod({ manifest, image, cgroups }: StaticPod): Plan {
 function planProcess(etcd: EtcdProcess, program: readonly string[], uid: number): Plan {
   const variables = Object.entries(etcd.environment).flatMap(([variable, value]) => {
     const flag = flagOfVariable(variable);
+    if (FOLDER_VARIABLES.includes(variable)) return `${variable}=${value}`;
     return flag === undefined ? [] : `${variable}=${shownValue(flag, value)}`;
   });
   const args = etcd.args.map((word, at) => {

@@ -1,4 +1,5 @@
 /** Reads the flags, variables and configuration file of a running etcd as a start of Walnut would, and makes the start's checks. */
+import { statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { silentLog, type Platform } from "../../base/platform/index.js";
 import { kibibytes } from "../../base/units.js";
@@ -23,6 +24,8 @@ export interface AcceptedSettings {
   readonly server: ServerSettings;
   readonly layout: Layout;
   readonly warnings: readonly Warning[];
+  /** Whether the configuration file is newer than the process. */
+  readonly isFileChanged: boolean;
   /** The limit of etcd, or else what the machine has left without etcd. */
   readonly memory: MemoryLimit;
 }
@@ -45,7 +48,16 @@ export async function readSettings(platform: Platform, etcd: EtcdProcess): Promi
     const detail = `--data-dir is now ${layout.dataDir}, but etcd runs on another directory, so a restart would not find its data`;
     throw new ArgumentError("FLAG_INVALID", detail);
   }
-  return { server, layout, warnings: [...warnings, ...inUse.warnings], memory: memoryOf(etcd, given) };
+  const segments = [...openFiles(etcd.pid)].filter(([name]) => name.endsWith(".wal"));
+  if (
+    segments.length > 0 &&
+    !segments.some(([name, path]) => maybeFileId(`${layout.walDir}/${name}`) === maybeFileId(path))
+  ) {
+    const detail = `the log would now be in ${layout.walDir}, but etcd writes it elsewhere, so a restart would not find it: check --wal-dir`;
+    throw new ArgumentError("FLAG_INVALID", detail);
+  }
+  const isFileChanged = file !== "" && statSync(pathOutside(etcd, file)).mtimeMs > etcd.startedAt;
+  return { server, layout, isFileChanged, warnings: [...warnings, ...inUse.warnings], memory: memoryOf(etcd, given) };
 }
 
 function withPathsOutside(etcd: EtcdProcess, given: GivenFlags): GivenFlags {

@@ -6,8 +6,8 @@
  * - a write that rejected may still have happened, or happen later;
  * - each request ends: one that makes no progress for some seconds rejects.
  *
- * Keys are relative to the URL, with `/` between their parts. Every failure is a BackupError: `BACKUP_UNREACHABLE`, `BACKUP_DENIED`, or
- * `BACKUP_STOPPED` after `close`.
+ * Keys are relative to the URL, with `/` between their parts. Every failure is a BackupError: `BACKUP_UNREACHABLE`, `BACKUP_DENIED`,
+ * `BACKUP_FULL`, or `BACKUP_STOPPED` after `close`.
  */
 
 export interface StoredObject {

@@ -4,6 +4,7 @@ import { CodedError } from "../../base/errors.js";
 /**
  * - `BACKUP_SETTING_INVALID` the URL, a recipient or the identity file cannot be used
  * - `BACKUP_UNREACHABLE` the store does not answer, or fails; it may work later
+ * - `BACKUP_FULL` the store has no room, or its quota is used up
  * - `BACKUP_DENIED` the store rejects the credentials, or the bucket or folder does not exist
  * - `BACKUP_NOT_FOUND` there is no backup at the URL, or it does not reach the point
  * - `BACKUP_DAMAGED` an object is missing, truncated, changed, out of order or from another backup
@@ -17,6 +18,7 @@ import { CodedError } from "../../base/errors.js";
 export type BackupErrorCode =
   | "BACKUP_SETTING_INVALID"
   | "BACKUP_UNREACHABLE"
+  | "BACKUP_FULL"
   | "BACKUP_DENIED"
   | "BACKUP_NOT_FOUND"
   | "BACKUP_DAMAGED"

@@ -128,7 +128,7 @@ test("a full disk and a lack of permission are told apart", async (t) => {
   t.mock.method(fs, "link", failing("ENOSPC"));
   await fails(
     create(store, "1"),
-    "BACKUP_UNREACHABLE",
+    "BACKUP_FULL",
     /^cannot write file:\/\/\/errors\/1 \(ENOSPC: as the test wants\): make room/,
   );
   assert.deepEqual(readdirSync(join(top, "errors"), { recursive: true }), [".unfinished"]);

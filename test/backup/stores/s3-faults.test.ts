@@ -92,6 +92,11 @@ test("a store that has accepted If-None-Match is never written without it", asyn
   assert.deepEqual(conditions(requests), ["*", "*"]);
 });
 
+test("a full store and a used-up quota are neither an outage nor a lack of permission", async (t) => {
+  for (const answer of [refusal(507, "XMinioStorageFull"), refusal(403, "QuotaExceeded")])
+    await fails(create((await mockStore(t, () => answer)).store, "a/1"), "BACKUP_FULL", /make room in the store/);
+});
+
 test("only NoSuchKey means that an object is missing", async (t) => {
   const answers: [Answer, RegExp][] = [
     [refusal(404, "NoSuchBucket"), /create the bucket/],

@@ -52,6 +52,7 @@ test("each fault of a backup is one finding, with a way out", () => {
     [[{ lagSeconds: 301 }, {}, {}], "critical backup-lags a1", /snapshot save/],
     [[failing("BACKUP_DENIED"), failing("BACKUP_DENIED"), {}], "warning backup-denied a1,a2", /credentials/],
     [[failing("BACKUP_UNREACHABLE", null), {}, {}], "warning backup-unreachable a1", /in the log/],
+    [[failing("BACKUP_FULL"), {}, {}], "warning backup-full a1", /Enlarge .* Do not delete files of the backup/],
     [[failing("DISK_FULL"), {}, {}], "warning backup-disk-full a1", /Make room/],
     [
       [failing("BACKUP_OTHER_CLUSTER"), {}, {}],

@@ -20,7 +20,10 @@ interface BackedUp {
 
 /** By the code of a problem. */
 const WAYS_OUT: Readonly<Record<string, string>> = {
-  BACKUP_UNREACHABLE: "Check the store, AWS_ENDPOINT_URL and the network. The backup catches up by itself",
+  BACKUP_UNREACHABLE:
+    "Check the folder's disk or share, or the bucket's store, AWS_ENDPOINT_URL and the network. The backup catches up by itself",
+  BACKUP_FULL:
+    "Enlarge the backup's volume or quota, or remove other data from it. Do not delete files of the backup: a shorter --backup-retention makes it smaller. The backup catches up by itself",
   BACKUP_DENIED: "Correct the credentials or their rights, or create the bucket or folder",
   BACKUP_SETTING_INVALID: "Correct the setting, and restart the member",
   BACKUP_OTHER_CLUSTER: "Give this cluster a --backup-url of its own, and restart its members one at a time",

@@ -319,7 +319,7 @@ export class FolderStore implements ObjectStore {
         "BACKUP_DENIED",
         `${what}: check the folder's owner and mode, and how it is mounted; all files of the backup must belong to the user of the members`,
       );
-    const advice = code === "ENOSPC" || code === "EDQUOT" ? "make room there" : "check the disk or share";
-    return new BackupError("BACKUP_UNREACHABLE", `${what}: ${advice}`);
+    if (code === "ENOSPC" || code === "EDQUOT") return new BackupError("BACKUP_FULL", `${what}: make room there`);
+    return new BackupError("BACKUP_UNREACHABLE", `${what}: check the disk or share`);
   }
 }

@@ -113,7 +113,7 @@ function verdictOf(
   failure: Failure,
   permission: string,
   { endpoint, authorities, proxy, credentials, credentialsAdvice }: Sources,
-): readonly ["BACKUP_DENIED" | "BACKUP_UNREACHABLE", string] {
+): readonly ["BACKUP_DENIED" | "BACKUP_FULL" | "BACKUP_UNREACHABLE", string] {
   const { status, code, message, lacksCredentials } = failure;
   const endpointSetting = endpoint?.setting ?? "AWS_ENDPOINT_URL";
   const orEndpoint = endpoint === undefined ? "; for another store than AWS, set AWS_ENDPOINT_URL" : "";
@@ -138,6 +138,8 @@ function verdictOf(
     const orStyle = hasBucketInHost ? "; if its buckets have no host names, set AWS_S3_FORCE_PATH_STYLE=true" : "";
     return ["BACKUP_UNREACHABLE", `check the network and the store${address}${andProxy}${orEndpoint}${orStyle}`];
   }
+  if (status === 507 || /QuotaExceeded$|StorageFull$/.test(code))
+    return ["BACKUP_FULL", "make room in the store, or raise the bucket's quota"];
   if (code === "RequestTimeTooSkewed") return ["BACKUP_UNREACHABLE", "set the clock of this machine"];
   if (status === 429 || code === "SlowDown")
     return ["BACKUP_UNREACHABLE", "the store limits the rate of requests; try again later"];

@@ -9,9 +9,15 @@ import { CodedError } from "../base/errors.js";
 import type { Platform } from "../base/platform/index.js";
 import { memberIdText } from "../storage/membership/member.js";
 import { resolvePeerUrls } from "../storage/membership/peer-addresses.js";
-import { layoutOf } from "../storage/data-directory/index.js";
+import { isCopyId, layoutOf, maybeSourceUrl } from "../storage/data-directory/index.js";
 import { sourceOfMember, type BackupService } from "../backup/service/index.js";
-import { checkInitialCluster, checkOptions, type Member, type MemberOptions } from "../server/member/index.js";
+import {
+  checkInitialCluster,
+  checkOptions,
+  MemberError,
+  type Member,
+  type MemberOptions,
+} from "../server/member/index.js";
 import { asideCauseOf } from "./decide-set-aside.js";
 import { AutopilotError } from "./errors.js";
 import { maybeGivenUp } from "./history/given-up.js";
@@ -158,10 +164,14 @@ export class Autopilot {
     const { initialCluster, initialClusterToken: token } = this.#options;
     const path = this.#settings.membersFile;
     if (path === undefined) return wantedList(initialCluster, token);
-    return parseMembersFile(
-      path,
-      await readSettingFile(this.#d.platform.disk, "--autopilot-members-file", path),
-      token,
+    const content = await readSettingFile(this.#d.platform.disk, "--autopilot-members-file", path);
+    const list = parseMembersFile(path, content, token);
+    const listed = list.places.flatMap(({ peerUrls }) => peerUrls);
+    const url = maybeSourceUrl({ peerUrls: this.#settings.sourcePeerUrls ?? [] }, listed);
+    if (url === undefined) return list;
+    throw new MemberError(
+      "OPTIONS_INVALID",
+      `--autopilot-members-file ${path}: this cluster is a copy, and ${url} is a member of its source; list only the copy's members`,
     );
   }
 
@@ -239,7 +249,9 @@ export class Autopilot {
         forcesWholeLog: managesMembers,
         onBooted: async (member) => {
           const isNew = arrived !== undefined;
-          if (!isNew) this.#d.backup?.answerFor(member.clusterId.toString(16));
+          const clusterId = member.clusterId.toString(16);
+          // The backup must know a copy before its first write.
+          if (!isNew || isCopyId(clusterId)) this.#d.backup?.answerFor(clusterId);
           this.#clusterId = member.clusterId;
           run.throwIfAborted();
           if (!isNew && !forceNewCluster) await this.#repairs?.checkOwnLog(run, member);

@@ -18,6 +18,8 @@ export interface AutopilotSettings {
   readonly rootPasswordFile: string | undefined;
   /** Whether the peer port accepts only clients with a trusted certificate. */
   readonly checksPeerCertificates: boolean;
+  /** For a copy: the peer URLs of its source, which `membersFile` must never have. */
+  readonly sourcePeerUrls?: readonly string[] | undefined;
 }
 
 /** Times in milliseconds. All are multiples of the election timeout, so that they suit a slow network, too. */

@@ -1,7 +1,9 @@
 /** A member with its ports, in this thread: what the command runs, and what `Walnut.start` runs for a program. Autopilot and the backup are loaded only for a member that has them. */
-import { mustSupportDataDirectories } from "../base/platform/node/systems.js";
+import { absolutePath, mustSupportDataDirectories } from "../base/platform/node/systems.js";
 import type { Member } from "../server/member/index.js";
+import { maybeReadOrigin, type CopyOrigin } from "../storage/data-directory/index.js";
 import type { BoundClientPorts } from "./client-ports.js";
+import { hasSourceSettings, isolatedOptions } from "./copy-options.js";
 import { EmbeddedMember } from "./embedded-member.js";
 import type { AutopilotOptions, ServerOptions } from "./options.js";
 import type { PilotControl, PilotedDependencies } from "./piloted-server.js";
@@ -61,9 +63,18 @@ export class MemberServer {
   }
 }
 
-async function start(options: ServerOptions, control: PilotControl): Promise<Started> {
-  if (options.platform === undefined) mustSupportDataDirectories(options.dataDir);
-  const platform = options.platform ?? platformOf(options.log, options.unsafeNoFsync ?? false);
+async function start(given: ServerOptions, control: PilotControl): Promise<Started> {
+  if (given.platform === undefined) mustSupportDataDirectories(given.dataDir);
+  const platform = given.platform ?? platformOf(given.log, given.unsafeNoFsync ?? false);
+  const origin = await maybeReadOrigin(platform.disk, absolutePath(given.dataDir));
+  const isIsolated = origin !== undefined && hasSourceSettings(origin, given);
+  const options = isIsolated ? isolatedOptions(origin, given) : given;
+  if (isIsolated) {
+    platform.log.warn(
+      "this is a copy with the peer URLs of its source, so it runs alone: it has no peer port, and does not use the source's backup",
+      { "has-backup": options.backup !== undefined },
+    );
+  }
   if (options.unsafeNoFsync === true) {
     platform.log.warn("nothing is synced to the disk: acknowledged writes are lost when the power fails", {
       flag: "unsafe-no-fsync",
@@ -74,7 +85,7 @@ async function start(options: ServerOptions, control: PilotControl): Promise<Sta
   try {
     const started = await (autopilot === undefined
       ? startOnce(options, { platform, control, backup })
-      : startPiloted(autopilot, options, { platform, control, backup }));
+      : startPiloted(autopilot, options, { platform, control, backup }, origin));
     return { ...started, stop: () => inTurn(started.stop(), () => backup?.service.close()) };
   } catch (error) {
     await backup?.service.close();
@@ -115,10 +126,11 @@ async function startPiloted(
   autopilot: AutopilotOptions,
   options: ServerOptions,
   { platform, control, backup }: StartDependencies,
+  origin: CopyOrigin | undefined,
 ): Promise<Started> {
   const { autopilotSettingsOf } = await import("./autopilot-options.js");
   const { PilotedServer } = await import("./piloted-server.js");
-  const settings = autopilotSettingsOf(autopilot, options);
+  const settings = { ...autopilotSettingsOf(autopilot, options), sourcePeerUrls: origin?.peerUrls };
   const surroundings = await Surroundings.open(options, platform);
   let newest: Member | undefined;
   let embedded: EmbeddedMember | undefined;

@@ -18,9 +18,11 @@ const ON_ONE_SERVER = pathsOf(
   "operate/authentication",
 );
 
+/** The second page restores the cluster of the first. */
+const IN_PRODUCTION = pathsOf("operate/production", "recover/back-to-a-moment");
+
 /** Pages for a mishap each, on a directory with that mishap. They share the folder and the shell. */
 const HOW_TO = pathsOf(
-  "recover/back-to-a-moment",
   "recover/database-is-full",
   "recover/key-is-gone",
   "recover/member-does-not-start",
@@ -45,7 +47,7 @@ const RECIPES = pathsOf("start/kubernetes-store", "start/patroni", "start/apisix
 const NOT_HERE = pathsOf("start/tutorial", "reference/flags");
 
 const manual = readdirSync(join(PROJECT, "docs"), { recursive: true, encoding: "utf8" }).map((name) => `docs/${name}`);
-const grouped = new Set([...ON_ONE_SERVER, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RECIPES, ...NOT_HERE]);
+const grouped = new Set([...ON_ONE_SERVER, ...IN_PRODUCTION, ...HOW_TO, ...ON_ONE_DIRECTORY, ...RECIPES, ...NOT_HERE]);
 const pages = ["README.md", ...manual].filter(
   (path) => path.endsWith(".md") && !grouped.has(path) && hasCommands(readFileSync(join(PROJECT, path), "utf8")),
 );
@@ -77,6 +79,14 @@ test(
   { skip: skipReason() },
   async (t) => {
     t.diagnostic(`${await runPages(ON_ONE_DIRECTORY, "directory_with_copies")} blocks`);
+  },
+);
+
+test(
+  `the commands of ${IN_PRODUCTION.join(", ")} succeed and print what the pages show`,
+  { skip: skipReason() },
+  async (t) => {
+    t.diagnostic(`${await runPages(IN_PRODUCTION)} blocks`);
   },
 );
 

@@ -24,7 +24,7 @@ start_server() {
     await_servers
     stop_all
   fi
-  if [[ $given != *" --config-file"* && $given != *" WALNUT_CLUSTER_DIR="* ]]; then
+  if [[ $given != *" --config-file"* && $given != *" WALNUT_CLUSTER_DIR="* && $given != *" --cluster-dir"* ]]; then
     [[ $given == *" --listen-client-urls"* ]] || settings+=("ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:$CLIENT_PORT")
     [[ $given == *" --advertise-client-urls"* ]] || settings+=("ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:$CLIENT_PORT")
     [[ $given == *" --listen-peer-urls"* ]] || settings+=("ETCD_LISTEN_PEER_URLS=http://127.0.0.1:$PEER_PORT")

@@ -4,7 +4,7 @@
  * - A `text` block after an `sh` block is the expected output. Numbers and IDs may differ.
  * - `<!-- test: COMMANDS -->` is run, too, to set up what the page assumes. `<!-- test: skip: REASON -->` before a block skips it.
  * - `<!-- test: exits with N -->` before a block: its last command exits with this code.
- * - Ports 2379 and 2380 are replaced by free ports, the machines 10.0.0.1 to 10.0.0.9 by 127.0.0.11 to 127.0.0.19, and `/etc`, `/var`,
+ * - Ports 2379, 2380 and 12379 are replaced by free ports, the machines 10.0.0.1 to 10.0.0.9 by 127.0.0.11 to 127.0.0.19, and `/etc`, `/var`,
  * `/mnt`, `/backup` and `/restore` by folders of the test; `/srv` in an output stands for the current folder.
  *
  * `commands.sh` defines the commands for the test.
@@ -70,8 +70,10 @@ export async function runPages(paths: readonly string[], before = ""): Promise<n
   const folder = mkdtempSync(join(tmpdir(), "walnut-docs-"));
   try {
     const [clientPort, peerPort] = [String(await freePort()), String(await freePort())];
+    const drillPort = await freePort();
     const here = (text: string): string =>
       text
+        .replaceAll(":12379", `:${drillPort}`)
         .replaceAll(":2379", `:${clientPort}`)
         .replaceAll(":2380", `:${peerPort}`)
         .replace(/\b10\.0\.0\.(?=\d\b)/g, "127.0.0.1")

@@ -30,6 +30,7 @@ import { restoreBackup } from "./restore.js";
 import { maybeNewest, type Newest } from "./writing/attach/attach-facts.js";
 import { compareMember, entriesAfter, weighMember } from "./writing/attach/compare.js";
 import { CheckedStore } from "./writing/checked-store.js";
+import { CopyGuard } from "./writing/copy-guard.js";
 import type { BackupOptions } from "./writing/options.js";
 import { Scratch } from "./writing/scratch.js";
 import { commitSnapshot, describeCopy, FIRST_PLACE, uploadSnapshot } from "./writing/snapshots.js";
@@ -57,6 +58,7 @@ export class Backup implements BackupService {
   readonly url: string;
   readonly #d: BackupDependencies;
   readonly #options: BackupOptions;
+  readonly #guard: CopyGuard;
   readonly #store: CheckedStore;
   readonly #tasks: Tasks;
   readonly #scratch: Scratch;
@@ -72,14 +74,15 @@ export class Backup implements BackupService {
   /** Checks the store in the background, so that each member reports wrong settings at its start, and not when it first leads. */
   constructor(d: BackupDependencies, options: BackupOptions) {
     this.url = d.store.url;
-    this.#store = new CheckedStore(d);
+    this.#guard = new CopyGuard(d);
+    this.#store = new CheckedStore({ ...d, store: this.#guard.store });
     this.#d = { ...d, store: this.#store };
     this.#options = options;
     this.#tasks = new Tasks(d, options.uploadMs);
     this.#scratch = new Scratch(d.disk, options.scratch);
     this.#work = new Work(d.clock, Infinity);
     this.#inquiry = new OwnerInquiry(this.#d);
-    this.#responder = new OwnerResponder(d, this.#inquiry, () => {
+    this.#responder = new OwnerResponder({ ...d, store: this.#guard.store }, this.#inquiry, () => {
       const clusterId = this.#waitingClusterId;
       return clusterId === undefined ? this.#writer?.maybeOwner() : { clusterId, isLeader: false };
     });
@@ -121,6 +124,7 @@ export class Backup implements BackupService {
   }
 
   answerFor(clusterId: string): void {
+    this.#guard.onCluster(clusterId);
     this.#waitingClusterId = clusterId;
   }
 
@@ -133,6 +137,7 @@ export class Backup implements BackupService {
       ...parts,
       source,
       inquiry: this.#inquiry,
+      onCluster: (clusterId) => this.#guard.onCluster(clusterId),
       isConditional: () => this.#store.isConditional === true,
     });
   }

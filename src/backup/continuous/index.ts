@@ -7,7 +7,7 @@ export type { ObjectStore, StoredObject } from "./object-store.js";
 export { Catalog } from "./reading/catalog.js";
 export { rebuild, type BackupPoint, type RebuildProgress } from "./reading/rebuild.js";
 export { mustHaveTimeline } from "./reading/timeline.js";
-export { restoreBackup } from "./restore.js";
+export { restoreBackup, type BackupRestored } from "./restore.js";
 export { DEFAULT_TIMING, type BackupOptions, type BackupTiming } from "./writing/options.js";
 export { timeText } from "./reading/advice.js";
 export { fetchBackup, type Need } from "./reading/fetch.js";

@@ -47,3 +47,6 @@ export function mustClusterDir(flag: unknown, environment: Environment): string 
     refuse("this command needs --cluster-dir, the folder that `walnut init` wrote")
   );
 }
+
+/** In place of a URL, the backup of the cluster directory. */
+export const OWN_BACKUP = "backup:";

@@ -13,6 +13,8 @@ export interface MemberPlace {
   readonly members: readonly ListedMember[];
   /** The IP addresses of this machine. */
   readonly addresses: readonly string[];
+  /** Whether the member is a copy of this folder's cluster, which is none of its members. */
+  readonly isDrill?: boolean;
 }
 
 type Flags = Partial<Record<FlagName, string>>;
@@ -29,7 +31,7 @@ export function impliedFlags(place: MemberPlace, set: GivenFlags): GivenFlags {
   const managesMembers = /^true$|members/.test(set.get("autopilot") ?? "true") && !has("initial-cluster");
   const allowHttp = set.get("allow-http");
   const flags: Flags = {
-    ...urlFlags(ownLine(place, set.get("name")), place, allowHttp),
+    ...(place.isDrill === true ? {} : urlFlags(ownLine(place, set.get("name")), place, allowHttp)),
     autopilot: "true",
     ...(managesMembers
       ? { "autopilot-members-file": path(FILES.members) }

@@ -6,17 +6,21 @@ import type { GivenFlags } from "../server/arguments.js";
 import type { FlagName } from "../server/flags.js";
 import { ClusterDir } from "./cluster-dir.js";
 import { readConfiguration, type Settings } from "./configuration.js";
+import { maybeDrillFlags } from "./drill.js";
 import { fingerprintsOf, maybeFingerprint } from "./fingerprints.js";
 import { ClusterDirError, FILES } from "./layout.js";
 import { impliedFlags } from "./member-flags.js";
 import { ownAddresses } from "./own-addresses.js";
 
 /** @param overrides the flags and variables, among them `--cluster-dir` @throws ClusterDirError, ArgumentError */
-export function withClusterDir(overrides: GivenFlags): Settings {
+export function withClusterDir(overrides: GivenFlags): Settings & { readonly isDrill?: boolean } {
   const folder = new ClusterDir(overrides.get("cluster-dir")!);
   const file = readConfiguration(folder);
   const place = { folder: folder.path, members: folder.members(), addresses: ownAddresses() };
-  const own = new Map([...impliedFlags(place, new Map([...file.given, ...overrides])), ...file.given]);
+  const set = new Map([...file.given, ...overrides]);
+  const drill = maybeDrillFlags(place.members, set, overrides.get("listen-client-urls"));
+  const implied = impliedFlags({ ...place, isDrill: drill !== undefined }, set);
+  const own = new Map([...implied, ...file.given, ...(drill ?? [])]);
   const overridden = [...overrides.keys()].filter(
     (name) => REPLACE_FILES.includes(name) || (own.has(name) && own.get(name) !== overrides.get(name)),
   );
@@ -29,7 +33,7 @@ export function withClusterDir(overrides: GivenFlags): Settings {
     const message = "all users of this machine can read the keys in the cluster directory; protect it with chmod -R o=";
     warnings.push({ message, fields: { path: folder.path } });
   }
-  return { given: new Map([...own, ...overrides]), warnings };
+  return { given: new Map([...own, ...overrides]), warnings, isDrill: drill !== undefined };
 }
 
 /** Call it at a member's start. The result tells how its cluster directory is now, and which changes the member has not taken. */

@@ -65,6 +65,10 @@ export const RESTORE: readonly Task[] = [
     "Take the whole cluster back to an earlier time. Stop all members and move their data directories aside. Then run this for each member, with its --name and your --cluster-dir (or --initial-cluster and --initial-advertise-peer-urls)",
     "walnut snapshot restore s3://bucket/prod --to 14:02 --data-dir DIR",
   ],
+  [
+    "Make a copy for a drill or for staging, which cannot disturb the cluster or its backup. With --cluster-dir, the backup's URL can be left out",
+    "walnut snapshot restore --copy --cluster-dir prod --data-dir drill",
+  ],
   ["Create a data directory from a snapshot file", "walnut snapshot restore backup.db --data-dir DIR"],
   [
     "If all disks are lost, start the members as before. They restore the newest state if they have --autopilot, --backup-url and the backup's key, as they do after `walnut init --backup-url`",

@@ -48,9 +48,9 @@ export async function restoreIntoMember(
         bumpRevision: REVISION_BUMP,
         emulate: emulatedVersion(emulate),
       };
-      const lines = isBackupUrl(source)
-        ? (await restoreStateAt(source, options, flags)).lines
-        : await restoreFile(platform, file ?? (await saveInput(folder)), options);
+      const { lines, later } = isBackupUrl(source)
+        ? await restoreStateAt(source, options, flags)
+        : { lines: await restoreFile(platform, file ?? (await saveInput(folder)), options), later: undefined };
       const hasAuth = await withDatabaseFile(platform, layoutOf(options.dataDir).dbPath, (read) =>
         isAuthEnabledIn(tableOf(read)),
       );
@@ -60,6 +60,8 @@ export async function restoreIntoMember(
         print(
           "authentication is enabled in this data: to join, members need peer certificates or --autopilot-root-password-file",
         );
+      if (later !== undefined && later.lines.length > 0)
+        print(...later.lines, ...later.commands.map((line) => `  ${line}`));
     });
   });
 }

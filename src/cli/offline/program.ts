@@ -7,7 +7,7 @@ import { emulateOption } from "../commands/emulate-option.js";
 import { registerTop } from "../top/command.js";
 import { registerArchive } from "./archive.js";
 import { registerAutopilot } from "./autopilot.js";
-import { addClusterDirFlag, defaultEndpoints } from "./cluster-dir-flag.js";
+import { addClusterDirFlag, defaultBackupUrl, defaultEndpoints } from "./cluster-dir-flag.js";
 import { registerDb } from "./db.js";
 import { registerDiff } from "./diff.js";
 import { registerDoctor } from "./doctor.js";
@@ -65,6 +65,7 @@ export function offlineProgram(exit: (code: number) => void): Command {
   program.hook("preAction", (_, command) => void command.setOptionValue("emulate", program.getOptionValue("emulate")));
   program.hook("preAction", (_, command) => rejectUrlsInFlags(command));
   program.hook("preAction", (_, command) => defaultEndpoints(command));
+  program.hook("preAction", (_, command) => defaultBackupUrl(command));
   for (const register of COMMANDS) register(program, context);
   addClusterDirFlag(program);
   return program;

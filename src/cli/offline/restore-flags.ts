@@ -19,6 +19,7 @@ export interface RestoreFlags extends SourceFlags {
   readonly initialAdvertisePeerUrls: string;
   readonly bumpRevision: string;
   readonly markCompacted?: boolean;
+  readonly copy?: boolean;
 }
 
 /** etcd's default, which a cluster directory replaces. */
@@ -45,6 +46,10 @@ export function addRestoreFlags(command: Command): Command {
       "0",
     )
     .option("--mark-compacted", "mark the history up to the new revision as compacted; needed with --bump-revision")
+    .option(
+      "--copy",
+      "make a copy for a drill or for staging: a cluster of one member with its own ID, which never writes to the source's backup",
+    )
     .option("--initial-memory-map-size <bytes>", "accepted and ignored: files are not mapped into memory");
   return addSourceFlags(command);
 }

@@ -1,21 +1,21 @@
 /** `snapshot restore` and `snapshot status`, which need no running member. The output is etcdutl's. Loaded only for them. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { initialClusterOf } from "../../base/member-list.js";
-import { maybeClusterDir } from "../cluster-dir/layout.js";
+import { maybeClusterDir, mustClusterDir, OWN_BACKUP } from "../cluster-dir/layout.js";
 import { isBackupUrl } from "../../base/url-as-path.js";
 import { maybeDatabaseFile, snapshotAdvice, wrongKind } from "../../tools/inspect/source-parts.js";
 import { memberIdText } from "../../storage/membership/index.js";
 import type { Disk } from "../../base/platform/disk.js";
 import { nodePlatform } from "../../base/platform/node/index.js";
-import { type RestoreOptions, restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
+import { restoreSnapshot, snapshotStatus } from "../../recovery/restore/index.js";
 import type { Run } from "../commands/command-context.js";
 import { CommandFailure, ExitCode, localPath } from "../commands/failure.js";
 import { parseUnsigned, quoteText } from "../commands/go-text.js";
 import { findDatabaseFile, withPlainErrors } from "./file-access.js";
 import { requiredFlags } from "./file-flags.js";
 import { emulatedVersion } from "../emulated-version.js";
-import { PEER_URL_DEFAULT, type RestoreFlags } from "./restore-flags.js";
+import type { RestoreFlags } from "./restore-flags.js";
+import { COPY_ADVICE, copyPlaces, restoredPlaces } from "./restore-places.js";
 import { sourceAt } from "./source.js";
 
 /** `snapshot restore` */
@@ -26,10 +26,15 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     throw new CommandFailure(ExitCode.error, `invalid argument ${quoted} for "--bump-revision" flag: ${bumpRevision}`);
   }
   if (globals.behaviour.restoreNeedsDataDir) requiredFlags({ "data-dir": flags.dataDir });
-  const [snapshot] = args;
-  if (snapshot === undefined || args.length !== 1) {
+  const clusterDir = maybeClusterDir(globals.clusterDirFlag, io.env);
+  const [given = clusterDir === undefined ? undefined : OWN_BACKUP] = args;
+  if (given === undefined || args.length > 1) {
     throw new CommandFailure(ExitCode.badArguments, "snapshot restore requires exactly one argument");
   }
+  const snapshot =
+    given === OWN_BACKUP
+      ? (await import("../cluster-dir/backup-url.js")).mustBackupUrlIn(mustClusterDir(globals.clusterDirFlag, io.env))
+      : given;
   const isBackup = isBackupUrl(snapshot);
   if (!isBackup && (flags.to ?? flags.timeline) !== undefined) {
     throw new CommandFailure(
@@ -46,8 +51,7 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
     dataDir,
     walDir,
     name: flags.name,
-    ...(await placesOf(flags, maybeClusterDir(globals.clusterDirFlag, io.env))),
-    initialClusterToken: flags.initialClusterToken,
+    ...(await (flags.copy === true ? copyPlaces(flags, clusterDir) : restoredPlaces(flags, clusterDir))),
     skipHashCheck: flags.skipHashCheck === true,
     bumpRevision,
     emulate: emulatedVersion(globals.emulateFlag, io.env),
@@ -56,7 +60,8 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   if (isBackup) {
     const { restoreFromUrl } = await import("./backup/restore.js");
     const restored = restoreFromUrl(snapshot, options, { ...flags, clusterDir: globals.clusterDirFlag });
-    for (const line of await withPlainErrors(restored)) io.err(`walnut: ${line}\n`);
+    const { lines, commands } = await withPlainErrors(restored);
+    io.err([...lines.map((line) => `walnut: ${line}\n`), ...commands.map((line) => `  ${line}\n`)].join(""));
     return;
   }
   const platform = nodePlatform({ log: { level: "warn" } });
@@ -66,26 +71,9 @@ export const snapshotRestore: Run<RestoreFlags> = async ({ io, globals }, args, 
   );
   io.err(
     `walnut: ${dataDir} is member ${memberIdText(memberId)} of cluster ${memberIdText(clusterId)}; ` +
-      "start it with the same --name and --data-dir\n",
+      `${flags.copy === true ? COPY_ADVICE : "start it with the same --name and --data-dir"}\n`,
   );
 };
-
-/** A cluster directory gives all its members, so that the command makes one cluster however many machines it is run on. */
-async function placesOf(
-  { name, initialCluster, initialAdvertisePeerUrls }: RestoreFlags,
-  clusterDir: string | undefined,
-): Promise<Pick<RestoreOptions, "initialCluster" | "initialAdvertisePeerUrls">> {
-  const given = { initialCluster, initialAdvertisePeerUrls: initialAdvertisePeerUrls.split(",") };
-  const isDefault = initialCluster === `default=${PEER_URL_DEFAULT}` && initialAdvertisePeerUrls === PEER_URL_DEFAULT;
-  if (clusterDir === undefined || !isDefault) return given;
-  const folder = new (await import("../cluster-dir/cluster-dir.js")).ClusterDir(clusterDir);
-  if (folder.maybeEndpoints() === undefined) return given;
-  const members = folder.members();
-  const own = members.find((member) => member.name === name);
-  if (own !== undefined) return { initialCluster: initialClusterOf(members), initialAdvertisePeerUrls: own.peerUrls };
-  const names = members.map((member) => member.name).join(", ");
-  throw new CommandFailure(ExitCode.badArguments, `--name must be a member of ${clusterDir}: ${names}`);
-}
 
 /** Only a file that was named is restored: the database of a directory or an archive may lack the last writes of its log. */
 export async function findSnapshotFile(disk: Disk, given: string): Promise<string> {

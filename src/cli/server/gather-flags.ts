@@ -12,6 +12,8 @@ import { warningsOfVariables } from "./unknown-variables.js";
 interface Gathered {
   readonly given: GivenFlags;
   readonly warnings: readonly Warning[];
+  /** Whether the member is a copy that runs with the cluster directory of its source. */
+  readonly isDrill?: boolean;
 }
 
 /** @throws ArgumentError */
@@ -21,11 +23,15 @@ export async function gatherFlags(commandLine: GivenFlags, asWritten: Environmen
   const path = commandLine.get("config-file") || environment["ETCD_CONFIG_FILE"] || undefined;
   const set = path === undefined ? fromFlags(commandLine, environment) : await fromFile(path, commandLine, environment);
   const source = path === undefined ? "flags" : "file";
-  const { given, warnings } = set.given.has("cluster-dir")
+  const {
+    given,
+    warnings,
+    isDrill = false,
+  } = set.given.has("cluster-dir")
     ? (await import("../cluster-dir/server.js")).withClusterDir(set.given)
     : withClientUrl(set.given, path);
   const unknown = warningsOfVariables(environment, given, source);
-  return { given, warnings: [...set.warnings, ...warnings, ...unknown, ...warningsOfSettings(given, source)] };
+  return { given, isDrill, warnings: [...set.warnings, ...warnings, ...unknown, ...warningsOfSettings(given, source)] };
 }
 
 /** @param path of the configuration file, if there is one */

@@ -35,12 +35,14 @@ export class Reporter {
     return isPersonal || !isLogOnStream(this.#outputs) ? stream : undefined;
   }
 
-  /** Reports that clients are served. */
-  ready(clientUrls: readonly string[], dataDir: string, clusterDir?: string): void {
+  /** Reports that clients are served. @param isDrill whether the cluster directory alone would lead to another cluster */
+  ready(clientUrls: readonly string[], dataDir: string, clusterDir?: string, isDrill = false): void {
     const endpoint = (clientUrls[0] ?? "").replace("http://", "");
     const served = `Walnut serves etcd's API at ${clientUrls.join(", ")}; its data is in ${dataDir}`;
-    const target =
-      clusterDir === undefined ? `--endpoints=${shellWord(endpoint)}` : `--cluster-dir=${shellWord(clusterDir)}`;
+    const target = [
+      ...(clusterDir === undefined ? [] : [`--cluster-dir=${shellWord(clusterDir)}`]),
+      ...(clusterDir === undefined || isDrill ? [`--endpoints=${shellWord(endpoint)}`] : []),
+    ].join(" ");
     const command = `walnut put greeting hello ${target}`;
     const other = clusterDir === undefined ? "   (or use etcdctl)" : "";
     const lines = [

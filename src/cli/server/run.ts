@@ -61,7 +61,7 @@ async function endAfterRemoval(starting: Promise<MemberServer>, reporter: Report
 async function startServer(commandLine: CommandLine, reporter: Reporter): Promise<void> {
   const smallPool = fitThreadPool();
   const environment = rawEnvironment();
-  const { given, warnings } = await gatherFlags(commandLine.given, environment);
+  const { given, warnings, isDrill } = await gatherFlags(commandLine.given, environment);
   const clusterDir = given.has("cluster-dir") ? await import("../cluster-dir/server.js") : undefined;
   const describeFolder = clusterDir?.followFolder(given);
   const meant = settingsOf(given);
@@ -163,7 +163,7 @@ async function startServer(commandLine: CommandLine, reporter: Reporter): Promis
     bar.close();
   }
   for (const { message, fields } of warningsOfVersion(given, walnut.member.serverVersion())) log.warn(message, fields);
-  reporter.ready(walnut.clientUrls, settings.member.dataDir, given.get("cluster-dir"));
+  reporter.ready(walnut.clientUrls, settings.member.dataDir, given.get("cluster-dir"), isDrill);
   stopOnSignals(walnut, log);
   await serviceStart.ready();
   tuneAfterStart(() => walnut.parts.observe());

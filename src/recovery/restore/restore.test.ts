@@ -252,3 +252,41 @@ test("the advertised URL may be another name or spelling of the address in --ini
   });
   await assert.rejects(restore("http://127.0.0.1:2380", "http://localhost:2380"), { code: "RESTORE_CLUSTER_INVALID" });
 });
+
+test("files that a member has set aside or left do not prevent a restore, and stay", async (t) => {
+  const disk = await diskWithSnapshot(t);
+  const left = [
+    "fixtures",
+    "lost+found",
+    "member.damaged-20260101T000000Z",
+    "member.kept-20260102T000000Z",
+    "walnut-backup.tmp",
+  ];
+  for (const folder of ["", ...left]) await disk.makeFolder(`${DATA_DIR}/${folder}`.replace(/\/$/, ""));
+  const files = ["autopilot-offer.json", "backup-in-use-1f.txt"];
+  for (const file of files) disk.writeAll(`${DATA_DIR}/${file}`, utf8FromText("x"));
+  await restoreOn(disk);
+  await assertComplete(disk);
+  const names = (await disk.list(DATA_DIR)).map(({ name }) => name);
+  assert.deepEqual(names.sort(), [...left, ...files, "member"].sort());
+  await assert.rejects(restoreOn(disk), { code: "RESTORE_OCCUPIED" });
+  await disk.rename(`${DATA_DIR}/member`, `${DATA_DIR}/member.restored`);
+  await assert.rejects(restoreOn(disk), { code: "RESTORE_OCCUPIED" });
+});
+
+test("in a directory that exists, `member` is complete or missing after a power failure", async (t) => {
+  const disk = await diskWithSnapshot(t);
+  await disk.makeFolder(DATA_DIR);
+  await disk.syncFolder("/data");
+  const from = disk.journal.length;
+  await restoreOn(disk);
+  await exploreCrashes({
+    disk,
+    from,
+    draws: 1,
+    check: async (after, { position }) => {
+      if (after.exists(`${DATA_DIR}/member`)) await assertComplete(after);
+      else assert.ok(position < disk.journal.length, "a restore that was reported as done is complete");
+    },
+  });
+});

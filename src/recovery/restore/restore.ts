@@ -10,16 +10,27 @@
  * each other's IDs without communicating.
  *
  * Invariants:
- * - everything is written to a temporary folder, which is renamed last: a data directory is complete or does not exist. A separate WAL
- *   directory is renamed before, because a member would start a new log for a data directory without one;
+ * - everything is written to a temporary folder, which is renamed last: a data directory is complete or does not exist. In one that exists,
+ *   the same holds for `member`. A separate WAL directory is renamed before, because a member would start a new log without one;
  * - no existing file is overwritten.
  */
 import { writeUint64BE } from "../../base/bytes.js";
-import { utf8FromText } from "../../base/text.js";
+import { CodedError } from "../../base/errors.js";
+import { latin1FromBytes, utf8FromText } from "../../base/text.js";
 import { openBolt, type WriteTransaction } from "../../storage/bolt/index.js";
-import { layoutOf, META_KEYS, PART_NAMES, writableTableOf } from "../../storage/data-directory/index.js";
 import {
+  copyIdFrom,
+  layoutOf,
+  META_KEYS,
+  PART_NAMES,
+  writableTableOf,
+  writeOrigin,
+  type CopyOrigin,
+} from "../../storage/data-directory/index.js";
+import {
+  decodeMember,
   encodeMember,
+  memberIdText,
   memberKey,
   MEMBERS_BUCKET,
   MEMBERS_REMOVED_BUCKET,
@@ -65,6 +76,8 @@ export interface RestoreOptions extends ClusterOptions {
   readonly emulate?: EtcdVersion | undefined;
   /** Size of the log's segment; by default that of a member. */
   readonly segmentBytes?: number;
+  /** Makes the first member of a copy. It has what is known of the source besides the members in the snapshot. The token must be random. */
+  readonly copyOf?: CopyOrigin | undefined;
 }
 
 export interface Restored {
@@ -73,23 +86,34 @@ export interface Restored {
 }
 
 const TERM = 1;
+/** More elections than a cluster can have had since its snapshot was saved. */
+const TERM_BUMP = 1_000_000;
+/** A higher term is damage. */
+const TERM_MAX = 2 ** 48;
+/** What a member, its autopilot and a file system leave in a data directory that has no `member`. `member.restored` is a member's data. */
+const LEFT_OVER =
+  /^(?:member\.(?!restored$).+|autopilot-.+|backup-in-use-.+|walnut-backup.*\.tmp|fixtures|lost\+found)$/;
 /** Suffix of the temporary folder for a data directory or a WAL directory. */
 export const UNFINISHED = ".restoring";
 
 /** @throws RestoreError, or the error of the failed module: no files are left then */
 export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOptions): Promise<Restored> {
-  const cluster = await checkRestore(d, options);
+  const planned = await checkRestore(d, options);
+  const { copyOf } = options;
+  const cluster = copyOf === undefined ? planned : { ...planned, clusterId: copyIdFrom(planned.clusterId) };
+  // A directory that exists may be a mount point, or have files that were set aside.
+  const exists = (await d.disk.stat(options.dataDir)) !== undefined;
+  const partOf = (folder: string): string => (exists ? layoutOf(folder).memberDir : folder);
   const made: string[] = [];
   try {
-    // A mount point cannot be replaced, so only `member` is renamed there.
-    const isMountPoint = (await d.disk.isMountPoint?.(options.dataDir)) === true;
-    const final = isMountPoint ? layoutOf(options.dataDir).memberDir : options.dataDir;
-    const dataDir = await makeTemporaryFolder(d.disk, final, made);
+    const dataDir = await makeTemporaryFolder(d.disk, partOf(options.dataDir), made);
     const walFolder =
       options.walDir === undefined ? undefined : await makeTemporaryFolder(d.disk, options.walDir, made);
     const { memberDir, snapDir, dbPath, walDir } = layoutOf(dataDir);
     for (const folder of [memberDir, snapDir]) await d.disk.makeFolder(folder);
-    await makeDatabase(d, dbPath, cluster, options);
+    const formerUrls = await makeDatabase(d, dbPath, cluster, options);
+    if (copyOf !== undefined)
+      await writeOrigin(d.disk, dataDir, { ...copyOf, peerUrls: [...new Set([...copyOf.peerUrls, ...formerUrls])] });
     const log = walFolder === undefined ? walDir : joinPath(walFolder, PART_NAMES.wal);
     await makeLog(d, log, snapDir, cluster, options);
     for (const folder of [snapDir, memberDir, dataDir]) await d.disk.syncFolder(folder);
@@ -97,8 +121,8 @@ export async function restoreSnapshot(d: RestoreDependencies, options: RestoreOp
       await publish(d.disk, log, options.walDir, made);
       await d.disk.removeTree(walFolder!);
     }
-    await publish(d.disk, isMountPoint ? memberDir : dataDir, final, made);
-    if (isMountPoint) await d.disk.removeTree(dataDir);
+    await publish(d.disk, partOf(dataDir), partOf(options.dataDir), made);
+    if (exists) await d.disk.removeTree(dataDir);
   } catch (error) {
     for (const folder of made) await d.disk.removeTree(folder).catch(() => undefined); // the first failure is the one to report
     throw error;
@@ -120,8 +144,10 @@ export async function checkRestore(d: RestoreDependencies, options: ClusterOptio
 
 async function checkTargetsUnused(disk: Disk, { dataDir, walDir }: Targets): Promise<void> {
   const found = await disk.stat(dataDir);
-  const isEmpty = found === undefined || (found.kind === "folder" && (await disk.list(dataDir)).length === 0);
-  if (!isEmpty) throw new RestoreError("RESTORE_OCCUPIED", `data-dir "${dataDir}" not empty or could not be read`);
+  const isUnused =
+    found === undefined ||
+    (found.kind === "folder" && (await disk.list(dataDir)).every(({ name }) => LEFT_OVER.test(name)));
+  if (!isUnused) throw new RestoreError("RESTORE_OCCUPIED", `data-dir "${dataDir}" not empty or could not be read`);
   if (walDir !== undefined && (await disk.stat(walDir)) !== undefined) {
     throw new RestoreError("RESTORE_OCCUPIED", `wal-dir "${walDir}" exists`);
   }
@@ -149,26 +175,50 @@ async function publish(disk: Disk, unfinished: string, final: string, made: stri
 
 // ---- db -------------------------------------------------------------------------------------------------------------
 
+/** Returns the peer URLs of the members in the snapshot. */
 async function makeDatabase(
   d: RestoreDependencies,
   path: string,
   cluster: NewCluster,
   options: RestoreOptions,
-): Promise<void> {
+): Promise<string[]> {
   await copyDatabase(d, options.snapshot, path, options.skipHashCheck);
   const database = await openBolt(d, path, { create: false, sync: false }); // `close` syncs, and the file is not in use before that
   try {
     const transaction = database.beginWrite();
+    const former = formerMembers(transaction);
     replaceMembers(transaction, cluster);
     if (options.bumpRevision > 0) raiseRevision(transaction, options.bumpRevision);
     const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
     prepareRestoredVersion(writableTableOf(transaction), options.emulate);
+    // The cluster ID is a hash of its first members' IDs, and a cluster never forgets an ID. A salvaged file may have lost them.
+    const mayKeepId =
+      former.ids.length === 0 || cluster.members.every(({ id }) => former.ids.includes(memberIdText(id)));
+    const term = Math.max(termIn(meta.get(META_KEYS.term)), meta.sequence < TERM_MAX ? meta.sequence : 0);
+    meta.setSequence(mayKeepId ? term + TERM_BUMP : 0); // see `Backend.restoredTerm`
     meta.put(META_KEYS.consistentIndex, uint64(cluster.members.length));
     meta.put(META_KEYS.term, uint64(TERM));
     await transaction.commit();
+    return former.peerUrls;
   } finally {
     await database.close();
   }
+}
+
+/** The IDs include those of removed members. A record that cannot be read must not prevent a restore, which replaces it. */
+function formerMembers(transaction: WriteTransaction): { ids: string[]; peerUrls: string[] } {
+  const former = { ids: [] as string[], peerUrls: [] as string[] };
+  for (const name of [MEMBERS_BUCKET, MEMBERS_REMOVED_BUCKET]) {
+    transaction.bucket(utf8FromText(name))?.forEach(undefined, undefined, (key, value) => {
+      former.ids.push(latin1FromBytes(key));
+      try {
+        if (name === MEMBERS_BUCKET) former.peerUrls.push(...decodeMember(value).peerUrls);
+      } catch (error) {
+        if (!(error instanceof CodedError)) throw error;
+      }
+    });
+  }
+  return former;
 }
 
 function replaceMembers(transaction: WriteTransaction, { members }: NewCluster): void {
@@ -193,6 +243,12 @@ function raiseRevision(transaction: WriteTransaction, by: number): void {
   rows.put(revisionBytes(raised, 0), new Uint8Array(0));
   const meta = transaction.createBucketIfNotExists(utf8FromText(BUCKETS.meta));
   meta.put(META_KEYS.scheduledCompaction, revisionBytes(raised, 0));
+}
+
+/** 0 for a term that is missing, as in etcd 3.4, or damaged. */
+function termIn(bytes: Uint8Array | undefined): number {
+  const term = bytes?.reduce((sum, byte) => sum * 256 + byte, 0) ?? 0;
+  return term < TERM_MAX ? term : 0;
 }
 
 function uint64(value: number): Uint8Array {

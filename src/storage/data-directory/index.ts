@@ -3,12 +3,13 @@
  *
  * - `layout.ts`: the paths of the parts. `locate.ts`: the directory around a path that a user names. `nearby.ts`: misplaced parts.
  * - `database-file.ts`, `database-facts.ts`, `progress.ts`: reading a `db`.
- * - `copy.ts`: copying a `db`, also while its server runs.
+ * - `copy.ts`: copying a `db`, also while its server runs. `copy-origin.ts`: the source of a cluster from `snapshot restore --copy`.
  *
  * The keys of `meta` are named in `storage/mvcc/meta-keys.ts`, because the store below this module writes some of them.
  */
 export { META_BUCKET, META_KEYS } from "../mvcc/meta-keys.js";
 export * from "./copy.js";
+export * from "./copy-origin.js";
 export * from "./database-facts.js";
 export * from "./database-file.js";
 export * from "./layout.js";

@@ -255,6 +255,14 @@ export class Backend implements BucketWriter {
     this.#bucket(bucket)?.visitValues(next, visit);
   }
 
+  /**
+   * The term at which a restored directory begins; 0 for that of its log. It is the sequence of the bucket `meta`, so that the log, the keys
+   * and the hash of a restore stay those of etcdutl.
+   */
+  get restoredTerm(): number {
+    return this.#bucket(BUCKETS.meta)?.sequence ?? 0;
+  }
+
   /** Whether reads of the file have been slow lately, so that a reader of many values should `fetch` them first. */
   get isCold(): boolean {
     return this.#database.isCold === true;

@@ -72,6 +72,8 @@ export interface BoltRead {
 }
 
 export interface BoltBucket {
+  /** bbolt's counter of a bucket, which etcd neither uses nor hashes. */
+  readonly sequence?: number;
   fillPercent: number;
   /** A view that stays valid for as long as it is referenced. */
   get(key: Uint8Array): Uint8Array | undefined;

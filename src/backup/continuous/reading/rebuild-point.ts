@@ -6,7 +6,7 @@ import type { Catalog } from "./catalog.js";
 import { rebuild, type BackupPoint, type RebuildOptions, type Rebuilt } from "./rebuild.js";
 import { headOrFault } from "./timeline.js";
 
-export interface PointOptions extends Pick<RebuildOptions, "database" | "point" | "onProgress"> {
+export interface PointOptions extends Pick<RebuildOptions, "database" | "point" | "onProgress" | "onEnd"> {
   /** By default the newest one, or the one that was current at the time of `point`. */
   readonly timeline?: number | undefined;
 }
@@ -21,13 +21,13 @@ export interface RebuiltPoint extends Rebuilt {
 export async function rebuildPoint(
   d: BackupDependencies,
   catalog: Catalog,
-  { timeline: asked, database, point: given, onProgress }: PointOptions,
+  { timeline: asked, database, point: given, onProgress, onEnd }: PointOptions,
 ): Promise<RebuiltPoint> {
   const { timeline, end, warnings, index } = await catalog.choose(asked, given);
   const point = index === undefined ? given : { index };
   return withOthersAdvice(catalog, timeline.number, async () => {
     const adviceWithoutSnapshot = (): Promise<string> => catalog.adviceBefore(timeline.number);
-    const rebuilt = await rebuild(d, timeline, { database, end, point, onProgress, adviceWithoutSnapshot });
+    const rebuilt = await rebuild(d, timeline, { database, end, point, onProgress, onEnd, adviceWithoutSnapshot });
     if (!isReached(point, rebuilt)) {
       throw new BackupError(
         "BACKUP_NOT_FOUND",

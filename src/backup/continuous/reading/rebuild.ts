@@ -39,7 +39,7 @@ export interface RebuildOptions {
   /** Called before the first entry and after each; true ends the work there. */
   readonly isDone?: (machine: StateMachine) => boolean;
   /** Called at the end, before the database is closed. */
-  readonly onEnd?: (machine: StateMachine) => Promise<void>;
+  readonly onEnd?: ((machine: StateMachine) => Promise<void>) | undefined;
   /** It may wait; what it throws ends the work. */
   readonly onProgress?: ((progress: RebuildProgress) => void | Promise<void>) | undefined;
 }

@@ -53,6 +53,7 @@ export class BackupFixture {
       rehearsalMs: undefined,
       ...timing,
       scratch: "/data/scratch",
+      lagFile: "/data/backup-lag.txt",
     });
     this.backup.follow(sourceOfMember(running.member, { dataDir: DATA_DIR, walDir: undefined, ...member }));
   }

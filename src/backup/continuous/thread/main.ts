@@ -1,5 +1,6 @@
 /** The program of the backup's thread. It runs until the member's thread ends it. */
 import { parentPort } from "node:worker_threads";
+import { joinPath } from "../../../base/platform/disk.js";
 import { NodeClock } from "../../../base/platform/node/clock.js";
 import { NodeDisk } from "../../../base/platform/node/disk.js";
 import { forwardedLog } from "../../../base/platform/node/forwarded-log.js";
@@ -55,7 +56,8 @@ class Service implements BackupCalls {
     });
     const keepMs = retentionMs === Infinity ? undefined : retentionMs;
     const rehearsalMs = rehearsalIntervalMs === 0 ? undefined : rehearsalIntervalMs;
-    this.#create = () => new Backup(d, { ...DEFAULT_TIMING, keepMs, rehearsalMs, scratch });
+    const lagFile = joinPath(memberDir, "backup-lag.txt");
+    this.#create = () => new Backup(d, { ...DEFAULT_TIMING, keepMs, rehearsalMs, scratch, lagFile });
     return { url: d.store.url, keyIds: keyIdsOf(d.codec) };
   }
 

@@ -38,7 +38,8 @@ export class ShownState {
     return {
       ...reported,
       ...sum(this.#before, reported),
-      completeAt: this.#behind?.completeAt ?? reported.completeAt,
+      // A new uploader may know of a lag from before its duty.
+      completeAt: Math.min(this.#behind?.completeAt ?? reported.completeAt, reported.completeAt || Infinity),
       problems: [...this.#problems.values(), ...others],
     };
   }

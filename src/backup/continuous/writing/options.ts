@@ -47,4 +47,6 @@ export const DEFAULT_TIMING: BackupTiming = {
 export interface BackupOptions extends BackupTiming {
   /** A folder that nothing else uses, for one copy of `db`. It is emptied, and created when it is needed. Absolute. */
   readonly scratch: string;
+  /** For a member: the file that keeps the lag across its restarts. With it, a follower also reads the backup's end (`log/lag.ts`). */
+  readonly lagFile?: string | undefined;
 }

@@ -11,6 +11,7 @@ import type { Owner, OwnerInquiry } from "../owner-check.js";
 import { Arrivals } from "./log/arrivals.js";
 import { Attacher, type Attached } from "./attach/attacher.js";
 import type { Chain } from "./log/chain.js";
+import { Lag } from "./log/lag.js";
 import { Keeper, type ChainHolder } from "./keeper/keeper.js";
 import type { BackupOptions } from "./options.js";
 import type { Scratch } from "./scratch.js";
@@ -25,6 +26,8 @@ const UNREADABLE_MAX = 10;
 /** At a stop, entries that are this new may not have been uploaded by another member. */
 const RECENT = 5;
 const STOP_MAX = 3;
+/** The time that a new uploader has to find the backup's end, before it reports the lag by what it knew as a follower. */
+const ATTACH_MAX = 3;
 
 /** They outlive a writer. */
 export interface Totals {
@@ -39,6 +42,8 @@ export interface WriterDependencies extends BackupDependencies {
   readonly tasks: Tasks;
   readonly scratch: Scratch;
   readonly totals: Totals;
+  /** Is told the member's cluster before anything is written for it. */
+  readonly onCluster: (clusterId: string) => void;
   /** Whether the store keeps two writers apart. */
   readonly isConditional: () => boolean;
 }
@@ -49,6 +54,7 @@ export class Writer implements ChainHolder {
   readonly #work: Work;
   readonly #attacher: Attacher;
   readonly #arrivals = new Arrivals();
+  readonly #lag: Lag;
   /** Paces attempts that end with waiting for another member. */
   readonly #waits: Retry;
   readonly #running: Promise<void>;
@@ -75,6 +81,7 @@ export class Writer implements ChainHolder {
     this.#d = d;
     this.#work = new Work(d.clock, bytesPerSecondMax);
     this.#attacher = new Attacher({ ...d, work: this.#work });
+    this.#lag = new Lag(d, this.#arrivals);
     this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
     this.#running = this.#run();
   }
@@ -93,14 +100,13 @@ export class Writer implements ChainHolder {
   > {
     const duty = this.#status?.duty ?? "none";
     const { timeline, index, at } = this.#durable;
-    const completeAt = (timeline > 0 ? this.#arrivals.completeAt(index) : 0) || this.#dutySince;
     const { snapshot, rehearsal } = this.#keeper ?? {};
     return {
       duty,
       timeline,
       durableIndex: index,
       uploadedAt: at,
-      completeAt,
+      completeAt: duty === "none" ? 0 : this.#completeAt(),
       snapshotAt: snapshot?.at ?? 0,
       rehearsal,
       rehearsalDueAt: this.#keeper?.rehearsalDueAt ?? 0,
@@ -133,6 +139,7 @@ export class Writer implements ChainHolder {
     const patience = new Work(clock, Infinity);
     await Promise.race([this.#finish(patience), patience.pause(STOP_MAX * options.uploadMs)]);
     patience.cancel();
+    await this.#lag.stop();
     if (this.#stopProblem !== undefined)
       log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
   }
@@ -142,6 +149,15 @@ export class Writer implements ChainHolder {
     const status = this.#status;
     if (status === undefined || status.duty === "none" || this.#attacher.isOutsider) return undefined;
     return { clusterId: status.clusterId, isLeader: status.duty === "leader" };
+  }
+
+  #completeAt(): number {
+    const { clock, options, tasks } = this.#d;
+    const isAttaching =
+      this.#durable.timeline === 0 &&
+      clock.wallNow() - this.#dutySince < ATTACH_MAX * options.uploadMs &&
+      tasks.problems.length === 0;
+    return isAttaching ? this.#dutySince : this.#lag.completeAt;
   }
 
   async #finish(patience: Work): Promise<void> {
@@ -200,7 +216,9 @@ export class Writer implements ChainHolder {
     const status = await source.status();
     const before = this.#status;
     this.#status = status;
+    this.#d.onCluster(status.clusterId);
     this.#arrivals.note(status.appliedIndex, askedAt, Math.ceil(clock.wallNow()));
+    this.#lag.onStatus(status);
     if (status.appliedIndex !== before?.appliedIndex) this.#appliedAt = clock.now();
     if (status.duty !== before?.duty) this.#onDuty(status, askedAt);
     return status;
@@ -288,6 +306,7 @@ export class Writer implements ChainHolder {
     this.chain = chain;
     this.#restore = chain.timeline.record.restore;
     this.#durable = { timeline, index, at };
+    this.#lag.onStored({ index, at });
     this.#waits.succeeded();
     if (this.#isFresh && began === undefined && !this.#isStopping) void this.#lookForOriginal(chain);
     this.#isFresh = false;
@@ -315,6 +334,7 @@ export class Writer implements ChainHolder {
     const { index } = head.position;
     this.#d.totals.uploadedBytes.log += bytes;
     this.#durable = { timeline: timeline.number, index, at: Math.floor(this.#d.clock.wallNow()) };
+    this.#lag.onStored(head.position);
     this.#unreadableSince = undefined;
     this.#arrivals.forgetUpTo(index);
   }

@@ -446,7 +446,7 @@ async function restartMember(
   });
   const storage = storageFor(state.entries, options.workBytes ?? Infinity);
   if (snapshot !== undefined) storage.applySnapshot(snapshot);
-  storage.setHardState(state.hardState);
+  storage.setHardState(await withRestoredTerm(wal, state.hardState, history, backend));
   storage.append(state.entries);
   const node = makeNode(platform, options, nodeId, storage);
   // A member that joins a cluster starts with an empty log, which the leader fills.
@@ -478,6 +478,19 @@ async function restartMember(
     aloneAt: forced?.hardState.commit ?? forcedAt,
     forks: forksAmong([...kept, ...appended], history.termAt),
   };
+}
+
+/** Raises the term at the first start after a restore. Clients such as Patroni reject a cluster whose term has fallen under the same ID. */
+async function withRestoredTerm(
+  wal: WalWriter,
+  state: HardState,
+  { restoredAt }: LogHistory,
+  { restoredTerm }: Backend,
+): Promise<HardState> {
+  if (restoredAt === 0 || state.term !== 1 || restoredTerm <= 1) return state;
+  const raised = { term: restoredTerm, vote: 0n, commit: state.commit };
+  await wal.save(raised, []);
+  return raised;
 }
 
 /** @param state that of the snapshot; empty without one */

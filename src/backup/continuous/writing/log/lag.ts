@@ -1,0 +1,124 @@
+/**
+ * Knows since when the backup lacks entries of this member, also before the member becomes the uploader and across its restarts.
+ *
+ * A follower uploads nothing, so it reads the backup's end now and then. What it knows is at most that old, so after an election during an outage
+ * of the store, the lag can be too high by that time. Entries have no dates, so a file keeps the time for the next start.
+ */
+import { describeError } from "../../../../base/errors.js";
+import { publishFile } from "../../../../base/platform/index.js";
+import { latin1FromBytes, utf8FromText } from "../../../../base/text.js";
+import type { SourceStatus } from "../../../service/index.js";
+import type { BackupDependencies } from "../../dependencies.js";
+import type { Position } from "../../format/records.js";
+import { maybeNewest } from "../attach/attach-facts.js";
+import type { BackupOptions } from "../options.js";
+import type { Arrivals } from "./arrivals.js";
+
+/** In intervals between uploads: the time between two reads of a follower, and the lag from which the file exists. */
+const READ = 60;
+const NOTED_MIN = 5;
+const FILE_BYTES_MAX = 32;
+
+export interface LagDependencies extends BackupDependencies {
+  readonly options: BackupOptions;
+}
+
+export class Lag {
+  readonly #d: LagDependencies;
+  readonly #arrivals: Arrivals;
+  /** The last entry that the backup is known to have. */
+  #known: Pick<Position, "index" | "at"> = { index: 0, at: 0 };
+  #applied = 0;
+  /** In milliseconds since 1970: the time for entries from before this start, and the content of the file (0 without one). */
+  #earlier: number;
+  #noted = 0;
+  /** When a follower last began to read, on the monotonic clock; infinite while it reads. */
+  #readAt = -Infinity;
+  /** The work on the file, one step at a time. */
+  #filing: Promise<void>;
+
+  constructor(d: LagDependencies, arrivals: Arrivals) {
+    this.#d = d;
+    this.#arrivals = arrivals;
+    this.#earlier = Math.floor(d.clock.wallNow());
+    this.#filing = this.#onFile((path) => this.#load(path));
+  }
+
+  /** The last time at which the backup is known to have had all applied entries, in milliseconds since 1970. */
+  get completeAt(): number {
+    return this.#arrivals.completeAt(this.#known.index) || Math.max(this.#earlier, this.#known.at);
+  }
+
+  /** The backup ends here. */
+  onStored(position: Pick<Position, "index" | "at">): void {
+    this.#known = position;
+  }
+
+  onStatus({ duty, clusterId, appliedIndex }: SourceStatus): void {
+    const { clock, options } = this.#d;
+    this.#applied = appliedIndex;
+    if (options.lagFile === undefined) return;
+    const isDue = clock.now() - this.#readAt >= READ * options.uploadMs;
+    if (duty === "none" && isDue && appliedIndex > this.#known.index) void this.#readEnd(clusterId);
+    this.#note(NOTED_MIN * options.uploadMs);
+  }
+
+  /** Notes any lag for the next start. */
+  stop(): Promise<void> {
+    this.#note(0);
+    return this.#filing;
+  }
+
+  async #readEnd(clusterId: string): Promise<void> {
+    const { clock, log } = this.#d;
+    this.#readAt = Infinity;
+    try {
+      const newest = await maybeNewest(this.#d);
+      const position = newest?.timeline.record.clusterId === clusterId ? newest.head?.position : undefined;
+      if (position === undefined || position.index <= this.#known.index) return;
+      this.#known = position;
+      this.#arrivals.forgetUpTo(position.index);
+    } catch (error) {
+      log.debug("cannot read the end of the backup", { error: describeError(error) }); // the uploader reports a failing store
+    } finally {
+      this.#readAt = clock.now();
+    }
+  }
+
+  #note(lagMsMin: number): void {
+    const { clock, disk } = this.#d;
+    const step = async (path: string): Promise<void> => {
+      const { completeAt } = this;
+      const isBehind = this.#applied > this.#known.index && clock.wallNow() - completeAt >= lagMsMin;
+      const time = isBehind ? completeAt : 0;
+      if (time === this.#noted || this.#applied === 0) return;
+      this.#noted = time;
+      if (time === 0) await disk.removeFile(path);
+      else await publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(`${time}\n`)], 0));
+    };
+    this.#filing = this.#filing.then(() => this.#onFile(step));
+  }
+
+  async #load(path: string): Promise<void> {
+    const { disk } = this.#d;
+    if ((await disk.stat(path)) === undefined) return;
+    const file = await disk.open(path, "read");
+    try {
+      const bytes = new Uint8Array(FILE_BYTES_MAX);
+      const time = Number(latin1FromBytes(bytes, 0, await file.read(bytes, 0)));
+      this.#noted = time > 0 ? time : -1;
+      if (time > 0) this.#earlier = Math.min(this.#earlier, time);
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** The backup does not stop for this file. */
+  async #onFile(work: (path: string) => Promise<void>): Promise<void> {
+    const { options, log } = this.#d;
+    if (options.lagFile === undefined) return;
+    await work(options.lagFile).catch((error: unknown) =>
+      log.warn("cannot keep the backup's lag for the next start", { error: describeError(error) }),
+    );
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * What sets a cluster from `snapshot restore --copy` apart from the cluster that it was copied from.
+ *
+ * - Its cluster ID begins with the bytes of "copy". Every member that joins it, also an etcd, stores that ID in its log.
+ * - Its first member has the file `member/copy-of.json`, which says where the source's members and backup are.
+ */
+import { CodedError } from "../../base/errors.js";
+import { joinPath, publishFile, type Disk } from "../../base/platform/index.js";
+import { textFromUtf8, utf8FromText } from "../../base/text.js";
+import { layoutOf } from "./layout.js";
+
+const ID_PREFIX = "636f7079";
+
+/** The ID of a copy, with the low half of a random one. */
+export const copyIdFrom = (random: bigint): bigint => (BigInt(`0x${ID_PREFIX}`) << 32n) | BigInt.asUintN(32, random);
+
+/** @param clusterId in hexadecimal */
+export const isCopyId = (clusterId: string): boolean => clusterId.length === 16 && clusterId.startsWith(ID_PREFIX);
+
+/** The source of a copy. */
+export interface CopyOrigin {
+  readonly peerUrls: readonly string[];
+  /** Without a last `/`; undefined if no backup of the source is known. */
+  readonly backupUrl?: string | undefined;
+}
+
+/** The file of a copy cannot be read. */
+export class CopyOriginError extends CodedError<"COPY_ORIGIN_INVALID"> {
+  override readonly name = "CopyOriginError";
+}
+
+/** The path of the file. */
+export const originPath = (dataDir: string): string => joinPath(layoutOf(dataDir).memberDir, "copy-of.json");
+
+/** One of these peer URLs that leads to a member of the source. The scheme does not count, because the source may have moved to TLS. */
+export function maybeSourceUrl(
+  { peerUrls }: Pick<CopyOrigin, "peerUrls">,
+  urls: readonly string[],
+): string | undefined {
+  const addressOf = (url: string): string => url.replace(/^\w+:/, "").toLowerCase();
+  return urls.find((url) => peerUrls.some((each) => addressOf(each) === addressOf(url)));
+}
+
+/** @throws CopyOriginError */
+export function decodeOrigin(path: string, bytes: Uint8Array): CopyOrigin {
+  const isTexts = (value: unknown): boolean => Array.isArray(value) && value.every((url) => typeof url === "string");
+  let cause: unknown;
+  try {
+    const origin = JSON.parse(textFromUtf8(bytes)) as CopyOrigin;
+    if (isTexts(origin.peerUrls)) return origin;
+  } catch (error) {
+    cause = error;
+  }
+  const detail = `${path} is damaged, and without it this copy could disturb its source: make the copy again`;
+  throw new CopyOriginError("COPY_ORIGIN_INVALID", detail, { cause });
+}
+
+/** Undefined unless the directory is that of a copy's first member. @throws CopyOriginError, DiskError */
+export async function maybeReadOrigin(disk: Disk, dataDir: string): Promise<CopyOrigin | undefined> {
+  const path = originPath(dataDir);
+  // The start itself reports a directory that cannot be used, with better advice.
+  const found = await disk.stat(path).catch(() => undefined);
+  if (found === undefined) return undefined;
+  const file = await disk.open(path, "read");
+  try {
+    const bytes = new Uint8Array(found.size);
+    return decodeOrigin(path, bytes.subarray(0, await file.read(bytes, 0)));
+  } finally {
+    await file.close();
+  }
+}
+
+/** @throws DiskError */
+export function writeOrigin(disk: Disk, dataDir: string, origin: CopyOrigin): Promise<void> {
+  const path = originPath(dataDir);
+  return publishFile(disk, `${path}.tmp`, path, (file) => file.write([utf8FromText(`${JSON.stringify(origin)}\n`)], 0));
+}

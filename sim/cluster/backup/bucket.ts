@@ -40,6 +40,7 @@ export interface Change {
 }
 
 export class Bucket {
+  url = "s3://bucket/prefix";
   readonly objects = new Map<string, Uint8Array>();
   /** For all machines under the key `undefined`. */
   readonly outages = new Map<Host | undefined, Outage>();
@@ -118,13 +119,14 @@ export class Bucket {
 }
 
 export class BucketClient implements ObjectStore {
-  readonly url = "s3://bucket/prefix";
+  readonly url: string;
   readonly #bucket: Bucket;
   readonly #host: Host | undefined;
   readonly #process: Owner | undefined;
 
   /** @param host undefined for a person's command */
   constructor(bucket: Bucket, host?: Host) {
+    this.url = bucket.url;
     this.#bucket = bucket;
     this.#host = host;
     this.#process = host?.machine.process;

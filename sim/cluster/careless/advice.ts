@@ -4,12 +4,16 @@ import { giveOrder, planOrder, type JournalContent, type Order } from "../../../
 import { handOver } from "../../../src/backup/continuous/index.js";
 import type { Host } from "../autopilot/host.js";
 import type { BackupChecks } from "./backup-checks.js";
+import type { Clients } from "./clients.js";
 import type { Oracle } from "./oracle.js";
 import type { Site, Stage } from "./site.js";
 
 /** A person acts on a wait that has lasted this long, and then gives the command this long to work. */
 const READ_MS = 2_500;
 const EFFECT_MS = 5_000;
+
+/** The causes of the waits that offer to go on alone. Other choices are between histories. */
+const ALONE = ["no-quorum", "backup-unread"];
 
 type Wait = JournalContent["waits"][number];
 
@@ -18,15 +22,18 @@ export class Advice {
   isFollowed = false;
   /** Where a member's files were replaced by another history, the person keeps those files, once. */
   prefersOldSide = false;
+  /** Set if the backup may have a history that the person does not want. */
+  mayHandOver = false;
   readonly #stage: Stage;
   readonly #site: Site;
   readonly #oracle: Oracle;
   readonly #backup: BackupChecks;
+  readonly #clients: Clients;
   readonly #random: SeededRandom;
   readonly #dueAt = new WeakMap<Wait, number>();
-  #mayHandOver = false;
 
-  constructor(stage: Stage, site: Site, oracle: Oracle, backup: BackupChecks, random: SeededRandom) {
+  constructor(stage: Stage, site: Site, oracle: Oracle, backup: BackupChecks, clients: Clients, random: SeededRandom) {
+    this.#clients = clients;
     this.#random = random;
     this.#stage = stage;
     this.#site = site;
@@ -35,7 +42,13 @@ export class Advice {
   }
 
   onSettled(): void {
-    this.isFollowed = this.prefersOldSide = this.#mayHandOver = false;
+    this.isFollowed = this.prefersOldSide = this.mayHandOver = false;
+  }
+
+  /** The order with which this host would go on alone, if that is the first choice that it shows. */
+  offersToContinue({ journal }: Host): Order | undefined {
+    const wait = journal?.content().waits.find(({ name }) => ALONE.includes(name));
+    return wait?.choices?.[0];
   }
 
   /** Looks at all members once. */
@@ -43,6 +56,8 @@ export class Advice {
     const { scheduler } = this.#stage.world;
     for (const host of this.#site.hosts) {
       for (const wait of host.journal?.content().waits ?? []) {
+        // The counts of a choice are of use only while they stand still.
+        if (this.isFollowed && (wait.choices?.length ?? 0) > 1) this.#clients.isIdle = true;
         if (!this.#dueAt.has(wait)) this.#dueAt.set(wait, scheduler.now + READ_MS);
         if (!wait.needsPerson || scheduler.now < this.#dueAt.get(wait)!) continue;
         this.#dueAt.set(wait, scheduler.now + EFFECT_MS);
@@ -54,7 +69,8 @@ export class Advice {
   async #answer(host: Host, { name, choices = [] }: Wait): Promise<void> {
     if (name === "repeats") return this.#deleteFoldersAside(host);
     if (name === "force-flag") return this.#removeFlags(host);
-    if (name === "backup-rejected" && this.#mayHandOver) return this.#handOver(host);
+    if (name === "backup-rejected" && this.mayHandOver && this.#site.isWhole) return this.#handOver(host);
+    if (name === "other-cluster" && this.isFollowed && this.mayHandOver) return this.#restoreByHand(host);
     if (!this.isFollowed || choices.length === 0) return;
     if (choices[0]!.state.startsWith("side-"))
       return this.#chooseSide(
@@ -66,9 +82,30 @@ export class Advice {
         host,
         choices.find(({ kind }) => kind === "continue"),
       );
-    if (choices[0]!.kind === "continue") this.#oracle.onContinueOrder(host);
-    else this.#oracle.onSetAsideOrder(host);
-    await this.#give(host, choices[0]!);
+    if (!ALONE.includes(name)) return this.#chooseFirst(host, choices);
+    this.#oracle.onContinueOrder(host);
+    await this.give(host, choices[0]!);
+  }
+
+  async #chooseFirst(host: Host, [first, second]: readonly Order[]): Promise<void> {
+    const oracle = this.#oracle;
+    // The command settles a conflict with a side that serves. Against the backup, the person must stop the members that have its data.
+    if (second !== undefined && this.#site.leader !== undefined) {
+      oracle.onSplit();
+      this.mayHandOver = true;
+    }
+    if (second !== undefined || oracle.isSplit) oracle.onFirstChoice();
+    if (first!.kind === "set-aside") oracle.onSetAsideOrder(host);
+    else if (!oracle.isSplit) return this.#keepOldSide(host, first);
+    await this.give(host, first!);
+  }
+
+  /** The backup that the person has chosen comes from other addresses. */
+  async #restoreByHand(host: Host): Promise<void> {
+    if (host !== this.#site.hosts[0]) return;
+    this.#site.stop([host]);
+    await this.#backup.restoreOn(host);
+    this.#site.start([host]);
   }
 
   /** One order settles a conflict between members: all members of the side that loses give up their files. */
@@ -87,7 +124,7 @@ export class Advice {
 
   async #keepOldSide(host: Host, order: Order | undefined): Promise<void> {
     const others = this.#site.hosts.filter((other) => other !== host && other.isConnected);
-    this.#mayHandOver = true;
+    this.mayHandOver = true;
     this.#site.stop(others);
     this.#oracle.onOldSideKept(host);
     for (const other of others) {
@@ -103,13 +140,13 @@ export class Advice {
     this.#site.restart(others);
     if (order !== undefined) {
       this.prefersOldSide = false;
-      await this.#give(host, order);
+      await this.give(host, order);
     }
     await this.#stage.world.pass(EFFECT_MS);
   }
 
   /** Sometimes the machine crashes while it carries the order out. */
-  async #give(host: Host, order: Order): Promise<void> {
+  async give(host: Host, order: Order): Promise<void> {
     await this.#run(order.kind, host, giveOrder(host.machine.disk, host.machine.dataDir, order));
     if (!this.#random.oneIn(4)) return;
     host.machine.crashAfter(1 + this.#random.below(this.#random.pick([40, 300])));
@@ -123,7 +160,7 @@ export class Advice {
   }
 
   #handOver(host: Host): Promise<void> {
-    this.#mayHandOver = false;
+    this.mayHandOver = false;
     return this.#run("hand-over", host, handOver(this.#backup.workstation(), host.member!.clusterId.toString(16)));
   }
 

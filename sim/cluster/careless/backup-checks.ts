@@ -5,10 +5,12 @@ import { BackupError } from "../../../src/backup/service/index.js";
 import {
   Catalog,
   rebuildPoint,
+  restoreBackup,
   type BackupDependencies,
   type BackupPoint,
 } from "../../../src/backup/continuous/index.js";
 import { SimDisk } from "../../disk.js";
+import type { Host } from "../autopilot/host.js";
 import type { Change } from "../backup/bucket.js";
 import { timelinesOf } from "../backup/objects.js";
 import { sha256 } from "../backup/site.js";
@@ -49,6 +51,30 @@ export class BackupChecks {
       codec: codecFor(this.#random, this.#site.key, oldestKey),
       sha256,
     };
+  }
+
+  /** Runs `snapshot restore` for a stopped host without data, as the only member. Returns whether that has worked. */
+  async restoreOn(host: Host): Promise<boolean> {
+    const { world, note } = this.#stage;
+    const { name, dataDir, walDir, segmentBytes, initialAdvertisePeerUrls } = host.options;
+    const d = { ...this.workstation(), disk: host.machine.spawn(host.options).platform.disk };
+    const cluster = { initialCluster: `${name}=${initialAdvertisePeerUrls[0]}`, initialClusterToken: "etcd-cluster" };
+    const options = { ...cluster, name, dataDir, walDir, segmentBytes, initialAdvertisePeerUrls };
+    world.counts.add("commands: snapshot restore");
+    note(`command on ${name}: snapshot restore`);
+    try {
+      await world.ends(
+        "the restore ends",
+        Catalog.open(d).then((catalog) => restoreBackup(d, catalog, options)),
+      );
+      return true;
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+      note(error.message);
+      return false;
+    } finally {
+      host.end();
+    }
   }
 
   /** The earlier moments may have gone with these objects. */

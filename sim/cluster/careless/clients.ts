@@ -4,6 +4,7 @@ import { CodedError } from "../../../src/base/errors.js";
 import { PutRequest, RangeRequest } from "../../../src/base/proto/generated/etcdserverpb/kv.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { textFromUtf8, utf8FromText } from "../../../src/base/text.js";
+import type { Member } from "../../../src/server/member/index.js";
 import type { Host } from "../autopilot/host.js";
 import type { World } from "../backup/world.js";
 import type { Oracle } from "./oracle.js";
@@ -38,16 +39,15 @@ export class Clients {
   async call(host: Host, writes = !this.isIdle): Promise<boolean> {
     const { scheduler, counts } = this.#world;
     const [member, calledAt] = [host.member!, scheduler.now];
+    const { term } = member.observe();
     try {
-      if (writes) {
-        const key = keyOfWrite(++this.#written);
-        await member.writes.put({ ...PutRequest.decode(EMPTY_BYTES), key: utf8FromText(key) });
-        this.#oracle.onAcknowledged(key);
-      }
+      const key = writes ? await this.#put(member) : undefined;
+      if (key !== undefined) this.#oracle.onAcknowledged(key);
       // A member that has acknowledged a write has applied all earlier ones.
       const { header, kvs } = await member.reads.range({ ...ALL_KEYS, serializable: writes });
       if (host.member !== member) return false;
-      const keys = new Set(kvs.map(({ key }) => textFromUtf8(key)));
+      const keys = new Set(kvs.map((each) => textFromUtf8(each.key)));
+      if (key !== undefined && member.observe().term === term) this.#oracle.lineage.onWritten(key, keys);
       counts.add("operations");
       this.#oracle.onView({ host, calledAt, revision: header!.revision, keys });
       return true;
@@ -56,5 +56,20 @@ export class Clients {
       counts.add("calls that failed");
       return false;
     }
+  }
+
+  /** A write to a drill or to staging. */
+  async writeToCopy({ member }: Host): Promise<void> {
+    try {
+      this.#oracle.onAcknowledgedByCopy(await this.#put(member!));
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+    }
+  }
+
+  async #put(member: Member): Promise<string> {
+    const key = keyOfWrite(++this.#written);
+    await member.writes.put({ ...PutRequest.decode(EMPTY_BYTES), key: utf8FromText(key) });
+    return key;
   }
 }

@@ -1,10 +1,12 @@
 /** The mistakes. Each begins with a cluster that is whole and backed up, lasts for some seconds, and is then undone as far as that is possible. */
 import type { Host } from "../autopilot/host.js";
 import { kindOf } from "../backup/steps.js";
+import { cloneDisks, continueOnSmallSide, continueOnTwoSides, drillRestore } from "./forks.js";
 import type { Operator } from "./operator.js";
 import { MustBeReported } from "./oracle.js";
 import type { Mistake } from "./plan.js";
 import { Site } from "./site.js";
+import { Store } from "./store.js";
 import { foldersOf } from "./traces.js";
 
 /** Time that autopilot needs to act on wrong settings. */
@@ -25,6 +27,11 @@ export const MAKE_MISTAKE: Readonly<Record<Mistake, (operator: Operator) => Prom
   "replaced-key": replaceKey,
   "lost-objects": loseObjects,
   "new-addresses": changeAddresses,
+  "small-side-continues": continueOnSmallSide,
+  "two-sides-continue": continueOnTwoSides,
+  "restore-drill": drillRestore,
+  "cloned-disks": cloneDisks,
+  "stale-folder": useStaleFolder,
 };
 
 const majorityOf = ({ hosts }: Site): number => (hosts.length + 1) / 2;
@@ -249,6 +256,36 @@ async function replaceKey(operator: Operator): Promise<void> {
     site.restart([host]);
     await operator.wait(pauseMs);
   }
+}
+
+/**
+ * The backup has moved to a new URL or has got a new key, and the cluster has gone on. One machine is then set up from a folder with the former
+ * settings, mostly after all disks were lost.
+ */
+async function useStaleFolder(operator: Operator): Promise<void> {
+  const { site, random, stage } = operator;
+  const former = { store: stage.store, key: site.key };
+  const change = random.pick(["URL", "URL", "key", "URL and key"]);
+  if (change !== "key") {
+    former.store = new Store(stage.world, random.stream("former store"), stage.store.pageKeys);
+    former.store.url = "s3://bucket/former";
+    for (const [key, bytes] of stage.store.objects) former.store.objects.set(key, bytes);
+  }
+  if (change !== "URL") await replaceKey(operator);
+  await operator.settle();
+  const host = random.pick([site.hosts[0]!, random.pick(site.hosts)]); // the first one restores
+  stage.note(`${host.name} has the former ${change}`);
+  site.stale.set(host, former);
+  const lost = random.pick([site.hosts, site.hosts, [host], []]);
+  operator.mount(lost);
+  site.restart([...new Set([host, ...lost])]);
+  await operator.wait(RESTORE_MS, () => site.isWhole || site.needsPerson);
+  if (host.isServing) host.member!.steering.requestTransfer(host.member!.memberId);
+  await operator.wait(ACT_MS / 2);
+  await operator.write();
+  await operator.wait(ACT_MS / 2);
+  site.correctSettings();
+  site.restart([host]);
 }
 
 /** Objects vanish from the store. If all disks are lost at that moment and the members wait, the objects are found again. */

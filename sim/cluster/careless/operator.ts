@@ -33,7 +33,7 @@ export class Operator {
     this.clients = new Clients(stage.world, this.oracle);
     this.troubles = new Troubles(stage, this.site, random.stream("troubles"));
     this.backup = new BackupChecks(stage, this.site, random.stream("backup"));
-    this.advice = new Advice(stage, this.site, this.oracle, this.backup, random.stream("advice"));
+    this.advice = new Advice(stage, this.site, this.oracle, this.backup, this.clients, random.stream("advice"));
     this.site.observer = {
       onConnected: (host) => this.oracle.onConnected(host),
       onServing: (host) => void this.clients.call(host, false),
@@ -88,6 +88,7 @@ export class Operator {
     note("the mistake is undone");
     this.troubles.endAll();
     await this.attend("the cluster is whole", () => site.isWhole);
+    oracle.isSplit = false;
     clients.isIdle = true;
     await this.write();
     await this.attend("all is backed up", () => site.isWhole && this.isBackedUp && !site.needsPerson);

@@ -5,6 +5,7 @@
 import type { DiskOperation } from "../../disk-state.js";
 import type { Host } from "../autopilot/host.js";
 import { Excused } from "../backup/world.js";
+import { Lineage } from "./lineage.js";
 import type { Site, Stage } from "./site.js";
 import { foldersOf, writesInFiles, writesInBackup, writesOn } from "./traces.js";
 
@@ -22,6 +23,9 @@ export interface View {
 export class Oracle {
   /** The keys of the newest view. */
   keys: ReadonlySet<string> = new Set();
+  readonly lineage: Lineage;
+  /** Whether two histories may serve. Lost writes are then looked for only when one is left. */
+  isSplit = false;
   readonly #stage: Stage;
   readonly #site: Site;
   /** When each write was acknowledged. */
@@ -37,21 +41,60 @@ export class Oracle {
   /** The hosts with files from an earlier time, and whether one of them has started while the store did not answer. */
   readonly #outdated = new Set<Host>();
   #hasStartedBlind = false;
+  /** The acknowledged writes that count in a choice: those of copies too, but none that was given up after an earlier mistake. */
+  #weighty = new Set<string>();
+  /** For each first choice that a person has followed: the writes that existed, and how many each place had. */
+  readonly #choices: { readonly existing: ReadonlySet<string>; readonly place: string; readonly count: number }[] = [];
 
   constructor(stage: Stage, site: Site) {
     this.#stage = stage;
     this.#site = site;
+    this.lineage = new Lineage(stage.world);
   }
 
   // ---- what the operator does --------------------------------------------------------------------------------------
 
   /** The cluster is whole, so all that it has is promised again. */
   onSettled(): void {
+    this.#checkChoices();
+    this.lineage.checkLogs(this.#site.hosts);
+    this.#weighty = new Set(this.keys);
     for (const key of this.keys) this.#released.delete(key);
     for (const host of this.#site.hosts) this.#voters.set(host, host.member!.memberId);
     this.#abandoned.clear();
     this.#outdated.clear();
     this.#hasStartedBlind = false;
+  }
+
+  /** A person does something that lets two histories serve. */
+  onSplit(): void {
+    this.isSplit = true;
+    this.#voters.clear();
+    this.#highest = { revision: 0, at: 0 };
+  }
+
+  /** A person follows the first choice between histories. They have a common beginning, so the one with the most writes loses least. */
+  onFirstChoice(): void {
+    const { world, store } = this.#stage;
+    const hosts = this.#site.hosts.filter((host) => !this.#abandoned.has(host));
+    const places = new Map(hosts.map((host) => [host.name, writesOn(host)]));
+    places.set("the backup", writesInBackup(store));
+    const existing = new Set([...places.values()].flatMap((keys) => [...keys]));
+    for (const [place, keys] of places)
+      this.#choices.push({ existing, place, count: [...keys].filter((key) => this.#weighty.has(key)).length });
+    world.counts.add("choices that were weighed");
+    if (this.isSplit) this.#releaseAllBut([]);
+  }
+
+  #checkChoices(): void {
+    for (const { existing, place, count } of this.#choices.splice(0)) {
+      const kept = [...this.keys].filter((key) => existing.has(key)).length;
+      if (kept < count)
+        this.#stage.world.violated(
+          "least-loss",
+          `the first choices have kept ${kept} writes, and ${place} had ${count}`,
+        );
+    }
   }
 
   /** Call it when these hosts have got other files. */
@@ -102,10 +145,17 @@ export class Oracle {
 
   onAcknowledged(key: string): void {
     this.#acknowledged.set(key, this.#stage.world.scheduler.now);
+    this.#weighty.add(key);
+  }
+
+  onAcknowledgedByCopy(key: string): void {
+    this.#weighty.add(key);
   }
 
   onView({ host, calledAt, revision, keys }: View): void {
     const { world } = this.#stage;
+    this.lineage.check(`the database of ${host.name}`, keys);
+    if (this.isSplit) return;
     this.#checkMembers(host);
     const missing = [...this.#acknowledged].flatMap(([key, at]) => (at < calledAt && !keys.has(key) ? [key] : []));
     const lost = missing.filter((key) => !this.#released.has(key));
@@ -160,6 +210,8 @@ export class Oracle {
     if (operation.kind !== "rename" || operation.path !== memberDir) return;
     this.#outdated.delete(host);
     if (this.#abandoned.delete(host)) return;
+    // A choice holds for all members of a side.
+    if (this.isSplit && this.#choices.length > 0 && operation.toPath.startsWith(`${memberDir}.kept-`)) return;
     const { world, store } = this.#stage;
     const places = [...this.#site.hosts.filter((other) => other !== host).map(writesOn), writesInBackup(store)];
     const only = [...writesInFiles(host.machine.disk, operation.toPath, walDir!)].filter(

@@ -7,7 +7,7 @@ import type { Counts } from "../counts.js";
 
 const SEEDS_FOR_ALL = 1_000;
 
-/** How often each mistake is drawn for one member, and for several. `mistakes.ts` says what they are. */
+/** How often each mistake is drawn for one member, and for several. `mistakes.ts` and `forks.ts` say what they are. */
 const WEIGHTS = {
   "left-over-force": [1, 3],
   "wrong-list": [0, 3],
@@ -21,6 +21,11 @@ const WEIGHTS = {
   "replaced-key": [2, 1],
   "lost-objects": [3, 1],
   "new-addresses": [1, 1],
+  "small-side-continues": [0, 4],
+  "two-sides-continue": [0, 3],
+  "restore-drill": [3, 2],
+  "cloned-disks": [3, 2],
+  "stale-folder": [0, 2],
 } as const;
 export type Mistake = keyof typeof WEIGHTS;
 const MISTAKES = Object.keys(WEIGHTS) as Mistake[];
@@ -48,7 +53,7 @@ export function carelessPlanOf(seed: number): CarelessPlan {
   const rounds = Array.from({ length: members === 1 || random.oneIn(6) ? 3 : 2 }, () => ({
     mistake: random.weighted(MISTAKES.map((mistake) => [WEIGHTS[mistake][members === 1 ? 0 : 1], mistake] as const)),
     troubles: TROUBLES.filter((trouble) => random.oneIn(trouble === "crashes" ? 3 : 12)),
-    isIdle: random.oneIn(3),
+    isIdle: random.below(5) < 2,
   }));
   // Frequent snapshots give a wrong clock something to delete, but they would hide a lost object or a replaced key.
   const hasManySnapshots = rounds.some(({ mistake }) => mistake === "wrong-clock") || random.oneIn(8);
@@ -85,6 +90,8 @@ const EXPECTED = [
   ...["continue", "set-aside", "--force-new-cluster"].map((command) => `commands: ${command}`),
   "actions: restore",
   "restores to a time",
+  "partitions with two leaders",
+  "choices that were weighed",
 ];
 
 /** What a large campaign should have reached, but has not. */

@@ -26,6 +26,9 @@ export interface Stage {
   readonly note: (text: string) => void;
 }
 
+export const leaderAmong = (hosts: readonly Host[]): Host | undefined =>
+  hosts.find(({ isServing, member }) => isServing && member!.leadership.isLeader);
+
 export class Site {
   readonly name: string;
   readonly hosts: readonly Host[];
@@ -34,6 +37,8 @@ export class Site {
   readonly backups = new Map<Host, Backup>();
   /** The hosts whose settings lack the backup's URL. */
   readonly withoutBackup = new Set<Host>();
+  /** The hosts whose settings have a former URL or a former key. */
+  readonly stale = new Map<Host, { readonly store: Store; readonly key: number }>();
   /** The key in the settings. */
   key = 1;
   observer: Partial<Pick<HostEvents, "onConnected" | "onServing" | "onDiskOperation">> = {};
@@ -41,7 +46,7 @@ export class Site {
   readonly #random: SeededRandom;
   readonly #enabled = new Set<Host>();
 
-  constructor(stage: Stage, name: string, random: SeededRandom) {
+  constructor(stage: Stage, name: string, random: SeededRandom, members = stage.plan.members) {
     const { plan } = stage;
     const { scheduler, trace, counts } = stage.world;
     this.name = name;
@@ -58,14 +63,14 @@ export class Site {
       events: this.#events(),
       openBackup: this.#openBackup.bind(this),
     };
-    this.hosts = NAMES.slice(0, plan.members).map((each) => new Host(environment, each, each, random));
+    this.hosts = NAMES.slice(0, members).map((each) => new Host(environment, each, each, random));
     for (const host of this.hosts) questions.routes.set(host.name, host);
     this.correctSettings();
     stage.sites.push(this);
   }
 
   get leader(): Host | undefined {
-    return this.hosts.find(({ isServing, member }) => isServing && member!.leadership.isLeader);
+    return leaderAmong(this.hosts);
   }
 
   /** Whether all hosts serve under one leader, as its only members and as voters at their present URLs. */
@@ -87,6 +92,7 @@ export class Site {
   /** Gives all hosts the right flags and lists for their next start. */
   correctSettings(): void {
     this.withoutBackup.clear();
+    this.stale.clear();
     for (const host of this.hosts) {
       host.flags = {};
       host.hasAutopilot = true;
@@ -134,8 +140,9 @@ export class Site {
 
   #openBackup(host: Host, { platform }: Spawned): Backup | undefined {
     if (this.withoutBackup.has(host)) return undefined;
-    const { store, plan } = this.#stage;
-    const d = { ...platform, store: store.clientFor(host), codec: codecFor(platform.random, this.key), sha256 };
+    const { plan } = this.#stage;
+    const { store, key } = this.stale.get(host) ?? { store: this.#stage.store, key: this.key };
+    const d = { ...platform, store: store.clientFor(host), codec: codecFor(platform.random, key), sha256 };
     this.backups.set(host, new Backup(d, { ...plan.timing, scratch: `${host.machine.dataDir}/backup.tmp` }));
     return this.backups.get(host);
   }

@@ -6,6 +6,7 @@ import type { SimDisk } from "../../disk.js";
 import type { Host } from "../autopilot/host.js";
 import type { Bucket } from "../backup/bucket.js";
 import { timelineNumberOf, timelinesOf } from "../backup/objects.js";
+import { DurableLog } from "../durable-log.js";
 
 export const keyOfWrite = (number: number): string => `<write ${number}>`;
 
@@ -32,6 +33,13 @@ export function writesInFiles(disk: SimDisk, ...roots: readonly string[]): Set<s
 export const foldersOf = ({ machine: { dataDir } }: Host): string[] => [`${dataDir}/member`, `${dataDir}-wal`];
 
 export const writesOn = (host: Host): Set<string> => writesInFiles(host.machine.disk, ...foldersOf(host));
+
+/** The writes in the entries of a host's log, without those that later entries have replaced. */
+export function writesInLog({ options, machine }: Host): Set<string> {
+  const log = new DurableLog(options.walDir ?? `${machine.dataDir}/member/wal`);
+  log.load(machine.disk);
+  return writesIn([...log.entries()].map(([, { data }]) => data));
+}
 
 /** The writes in the newest timeline. A snapshot without a manifest is not part of it. */
 export function writesInBackup({ objects }: Bucket): Set<string> {

@@ -1,0 +1,170 @@
+/** The mistakes that make a second history: forced starts during a partition, restore drills and cloned disks. */
+import type { Host } from "../autopilot/host.js";
+import type { Operator } from "./operator.js";
+import { OwnerWatch } from "./owner-watch.js";
+import { leaderAmong, Site } from "./site.js";
+
+/** Time in which a member offers to go on alone, asks the backup's owner, and does it. */
+const FORCE_MS = 30_000;
+/** Time in which two sides must notice each other. */
+const NOTICE_MS = 30_000;
+/** Time in which a copy starts and decides about the backup. */
+const COPY_MS = 16_000;
+/** Far from the ports that production moves to. */
+const OTHER_PORT = 3380;
+
+type Sides = readonly (readonly Host[])[];
+
+// ---- partitions ----------------------------------------------------------------------------------------------------
+
+/** A minority is cut off, and a person who sees only that side continues from it. */
+export function continueOnSmallSide(operator: Operator): Promise<void> {
+  const hosts = operator.someHosts(operator.site.hosts.length);
+  const small = hosts.splice(0, 1 + operator.random.below((hosts.length - 1) / 2));
+  return continueInPartition(operator, [small], hosts);
+}
+
+/** The network falls into three parts, and two people each continue from theirs. */
+export function continueOnTwoSides(operator: Operator): Promise<void> {
+  const hosts = operator.someHosts(operator.site.hosts.length);
+  const size = 1 + operator.random.below((hosts.length - 1) / 2);
+  return continueInPartition(operator, [hosts.splice(0, size), hosts.splice(0, size)], hosts);
+}
+
+/** The partition may also cut a side off from the store, or the cluster may run without a backup at that time. */
+async function continueInPartition(operator: Operator, forced: Sides, rest: readonly Host[]): Promise<void> {
+  const { site, random, stage, advice } = operator;
+  const hasBackup = !random.oneIn(forced.length > 1 ? 2 : 4);
+  if (!hasBackup) {
+    stage.note("the cluster runs without its backup");
+    for (const host of site.hosts) site.withoutBackup.add(host);
+    site.restart();
+    await operator.attend("the cluster is whole", () => site.isWhole);
+  }
+  const sides = [...forced, rest];
+  cut(operator, sides);
+  await operator.wait(FORCE_MS, () => forced.every((side) => side.some((host) => advice.offersToContinue(host))));
+  const watch = new OwnerWatch(stage, rest, forced.flat());
+  await forceEach(operator, forced);
+  for (const side of sides) await writeSome(operator, side);
+  await operator.wait(random.below(4_000));
+  watch.end();
+  await heal(operator);
+  if (random.oneIn(4)) site.restart(random.pick(sides));
+  advice.isFollowed = advice.mayHandOver = true;
+  await operator.attend("one history is left", () => site.isWhole);
+  site.correctSettings();
+  // After a restart, a conflict with the backup becomes a second question.
+  if (!hasBackup || random.oneIn(3)) site.restart();
+}
+
+function cut({ site, stage, random }: Operator, sides: Sides): void {
+  for (const side of sides) {
+    const reachesStore = !random.oneIn(4);
+    stage.note(`cut off: ${side.map(({ name }) => name).join(", ")}${reachesStore ? "" : ", also from the store"}`);
+    for (const host of side) {
+      if (!reachesStore) stage.store.outages.set(host, "refuses");
+      for (const other of site.hosts) if (!side.includes(other)) site.network.cut(host.name, other.name);
+    }
+  }
+}
+
+/** A member that cannot read the backup asks a second time. */
+async function forceEach(operator: Operator, sides: Sides): Promise<void> {
+  const { advice, oracle, stage } = operator;
+  const answered = new Set<string>();
+  const end = stage.world.scheduler.now + FORCE_MS;
+  const isDone = (side: readonly Host[]): boolean =>
+    leaderAmong(side) !== undefined ||
+    side.some(({ journal }) => journal?.content().actions.some(({ name }) => name === "skip-force"));
+  while (stage.world.scheduler.now < end && !sides.every(isDone)) {
+    for (const [at, side] of sides.entries()) {
+      const host = side.find((each) => advice.offersToContinue(each));
+      const offer = host && advice.offersToContinue(host);
+      if (offer === undefined || answered.has(`${at} ${offer.state}`)) continue;
+      answered.add(`${at} ${offer.state}`);
+      oracle.onSplit();
+      await advice.give(host!, offer);
+    }
+    await operator.wait(500);
+  }
+}
+
+async function writeSome({ clients, random, stage }: Operator, side: readonly Host[]): Promise<void> {
+  for (let count = random.pick(clients.isIdle ? [0, 0, 0, 2] : [0, 1, 3, 8]); count > 0; count--) {
+    const leader = leaderAmong(side);
+    if (leader !== undefined) void clients.call(leader, true);
+    await stage.world.pass(50);
+  }
+}
+
+/** Once the network is back, only one side may be left, or a member must ask for a person. */
+async function heal(operator: Operator): Promise<void> {
+  const { site, stage, oracle } = operator;
+  const leaders = (): Host[] => site.hosts.filter((host) => leaderAmong([host]) !== undefined);
+  if (leaders().length > 1) stage.world.counts.add("partitions with two leaders");
+  stage.note("the network is back");
+  site.network.mendAll();
+  operator.troubles.endAll();
+  await operator.wait(3_000); // until then, a member may still show what it asked during the partition
+  await operator.wait(NOTICE_MS, () => site.isWhole || site.needsPerson);
+  oracle.lineage.checkLogs(site.hosts);
+  const names = leaders().map(({ name }) => name);
+  if (names.length > 1 && !site.needsPerson)
+    stage.world.violated("split-is-reported", `${names.join(" and ")} both lead, and no member asks for a person`);
+}
+
+// ---- copies --------------------------------------------------------------------------------------------------------
+
+/** `snapshot restore` makes one member from the backup, which then starts with production's backup URL. */
+export async function drillRestore(operator: Operator): Promise<void> {
+  const drill = siteBeside(operator, "drill", 1);
+  if (await operator.backup.restoreOn(drill.hosts[0]!)) await runBeside(operator, drill, false);
+}
+
+/** Staging starts on copies of all disks, or is forced from the copy of one. */
+export async function cloneDisks(operator: Operator): Promise<void> {
+  const { site, random, copies } = operator;
+  const staging = siteBeside(operator, "staging", random.pick([1, site.hosts.length]));
+  const isOld = random.oneIn(3);
+  for (const [at, { machine }] of staging.hosts.entries()) {
+    const original = site.hosts[at]!;
+    machine.disk = (isOld ? copies.at(-1)!.get(original)! : original.machine.disk).copy();
+  }
+  const isForced = staging.hosts.length < site.hosts.length;
+  if (isForced) staging.hosts[0]!.flags = { forceNewCluster: true };
+  // With the same disks and the same addresses, nothing tells a copy from a restart.
+  await runBeside(operator, staging, !isForced && staging.network.port === site.network.port);
+}
+
+/** It has a network of its own, mostly with other addresses. */
+function siteBeside({ site, stage, random }: Operator, name: string, members: number): Site {
+  const other = new Site(stage, name, random.stream(`${name} ${stage.sites.length}`), members);
+  other.key = site.key;
+  other.network.port = random.oneIn(4) ? site.network.port : OTHER_PORT;
+  stage.note(`${name} has ${members} members, at port ${other.network.port}`);
+  return other;
+}
+
+/** Now and then production is down meanwhile. It must get its backup back by itself, unless the copy has put writes there. */
+async function runBeside(operator: Operator, copy: Site, isTwin: boolean): Promise<void> {
+  const { site, stage, random, advice, clients } = operator;
+  if (random.oneIn(5)) site.stop();
+  const watch = new OwnerWatch(stage, site.hosts, copy.hosts, !isTwin);
+  copy.start();
+  await operator.wait(COPY_MS, () => watch.isTaken || copy.needsPerson);
+  const writes = random.pick([0, 0, 1, 6]);
+  for (let count = 0; count < writes && copy.leader !== undefined; count++) {
+    void clients.writeToCopy(copy.leader);
+    await operator.wait(50);
+  }
+  await operator.wait(random.below(4_000));
+  stage.note(`${copy.name} stops`);
+  copy.stop();
+  await operator.wait(100);
+  watch.end();
+  await writeSome(operator, site.hosts);
+  advice.isFollowed = advice.mayHandOver = watch.isTaken && writes > 0;
+  if (random.oneIn(2)) site.stop();
+  site.start();
+}

@@ -1,0 +1,50 @@
+/** Checks that nobody else writes to the history in the store while its owner has a leader that reaches the store. */
+import type { Host } from "../autopilot/host.js";
+import type { Change } from "../backup/bucket.js";
+import { kindOf } from "../backup/steps.js";
+import type { ScheduledEvent } from "../scheduler.js";
+import { leaderAmong, type Stage } from "./site.js";
+
+const LOOK_MS = 100;
+
+export class OwnerWatch {
+  /** Whether one of the others has written. */
+  isTaken = false;
+  readonly #stage: Stage;
+  readonly #owners: readonly Host[];
+  readonly #others: readonly Host[];
+  readonly #listener = (change: Change): void => this.#onChange(change);
+  #hasBeenAway: boolean;
+  #nextLook: ScheduledEvent | undefined;
+
+  /** @param isPromised false if the others cannot know that they are not the owner */
+  constructor(stage: Stage, owners: readonly Host[], others: readonly Host[], isPromised = true) {
+    this.#stage = stage;
+    this.#owners = owners;
+    this.#others = others;
+    this.#hasBeenAway = !isPromised;
+    stage.store.onChange.add(this.#listener);
+    this.#look();
+  }
+
+  end(): void {
+    const { world, store } = this.#stage;
+    store.onChange.delete(this.#listener);
+    world.scheduler.cancel(this.#nextLook!);
+    if (this.isTaken) world.counts.add("backups taken from an absent owner or a twin");
+  }
+
+  #look(): void {
+    const { world, store } = this.#stage;
+    const leader = leaderAmong(this.#owners);
+    this.#hasBeenAway ||= leader === undefined || store.outages.has(undefined) || store.outages.has(leader);
+    this.#nextLook = world.scheduler.after(LOOK_MS, undefined, () => this.#look());
+  }
+
+  #onChange({ request: { host }, key }: Change): void {
+    if (!this.#others.includes(host!) || !["frame", "timeline"].includes(kindOf(key))) return;
+    this.isTaken = true;
+    if (!this.#hasBeenAway)
+      this.#stage.world.violated("owner-keeps-backup", `${host!.name} writes ${key}, although the owner runs`);
+  }
+}

@@ -72,16 +72,13 @@ export class Advice {
     if (name === "backup-rejected" && this.mayHandOver && this.#site.isWhole) return this.#handOver(host);
     if (name === "other-cluster" && this.isFollowed && this.mayHandOver) return this.#restoreByHand(host);
     if (!this.isFollowed || choices.length === 0) return;
-    if (choices[0]!.state.startsWith("side-"))
-      return this.#chooseSide(
-        host,
-        (this.prefersOldSide && !host.isConnected && choices.find(({ kind }) => kind === "continue")) || choices[0]!,
-      );
-    if (this.prefersOldSide && ["replaced", "forked", "behind-backup"].includes(name))
+    if (this.prefersOldSide && !host.isServing && ["replaced", "forked", "behind-backup"].includes(name)) {
+      this.#oracle.hasOwnPreference = true;
       return this.#keepOldSide(
         host,
         choices.find(({ kind }) => kind === "continue"),
       );
+    }
     if (!ALONE.includes(name)) return this.#chooseFirst(host, choices);
     this.#oracle.onContinueOrder(host);
     await this.give(host, choices[0]!);
@@ -106,20 +103,6 @@ export class Advice {
     this.#site.stop([host]);
     await this.#backup.restoreOn(host);
     this.#site.start([host]);
-  }
-
-  /** One order settles a conflict between members: all members of the side that loses give up their files. */
-  async #chooseSide(host: Host, order: Order): Promise<void> {
-    const sideOf = ({ isConnected, member }: Host): string =>
-      isConnected ? `runs ${member?.steering.historyName}` : "waits";
-    const isKept = (other: Host): boolean => (sideOf(other) === sideOf(host)) === (order.kind === "continue");
-    if (order.kind === "continue") {
-      this.#mayHandOver = true;
-      this.#oracle.onOldSideKept(host);
-    }
-    for (const other of this.#site.hosts) if (!isKept(other)) this.#oracle.onSetAsideOrder(other);
-    await this.#give(host, order);
-    await this.#stage.world.pass(EFFECT_MS);
   }
 
   async #keepOldSide(host: Host, order: Order | undefined): Promise<void> {

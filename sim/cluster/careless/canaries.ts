@@ -6,6 +6,7 @@ type Change = readonly [file: string, find: string, replace: string];
 
 const MEMBERS = "autopilot/members";
 const RETURN = `${MEMBERS}/decide-return`;
+const NOBODY_ASKS: Change = ["backup/continuous/writing/attach/claim", "if (id === this.#heldId)", "if (true)"];
 
 /** It gets only the seeds with this mistake. */
 function canary(name: string, what: string, mistake: Mistake, ...changes: readonly Change[]): Canary {
@@ -62,6 +63,30 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     `${MEMBERS}/members-part`,
     "if (rejection !== undefined)",
     "if (false)",
+  ]),
+  canary("drill-takes-backup", "a restored cluster does not ask the backup's owner", "restore-drill", NOBODY_ASKS),
+  canary("copy-takes-backup", "a cloned disk does not ask the backup's owner", "cloned-disks", NOBODY_ASKS),
+  canary("small-side-takes-backup", "a forced member does not ask the owner", "small-side-continues", NOBODY_ASKS, [
+    `${MEMBERS}/returns`,
+    "orders.force !== undefined && !isOnlyVoter",
+    "false",
+  ]),
+  canary(
+    "choices-are-unweighed",
+    "the first choice is always to drop the member's own history",
+    "small-side-continues",
+    ["autopilot/orders/choices", "const ordered = isKnown ?", "const ordered = false ?"],
+    [`${MEMBERS}/conflicts`, "lead > 0 ?", "false ?"],
+  ),
+  canary("forks-look-alike", "two forced histories do not notice each other", "two-sides-continue", [
+    "autopilot/history/rivals",
+    "if (other?.clusterId !== own.clusterId)",
+    "if (true)",
+  ]),
+  canary("stale-url-restores", "one member restores its former backup URL", "stale-folder", [
+    `${MEMBERS}/decide-arrival`,
+    "backupsWait(answers)",
+    "undefined",
   ]),
   canary("clock-selects", "a restore to a time believes the clock", "wrong-clock", [
     "backup/continuous/reading/wrong-clocks",

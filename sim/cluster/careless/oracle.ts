@@ -26,6 +26,8 @@ export class Oracle {
   readonly lineage: Lineage;
   /** Whether two histories may serve. Lost writes are then looked for only when one is left. */
   isSplit = false;
+  /** Set once a person has chosen a side whatever it loses. Later choices must agree with that one. */
+  hasOwnPreference = false;
   readonly #stage: Stage;
   readonly #site: Site;
   /** When each write was acknowledged. */
@@ -57,6 +59,7 @@ export class Oracle {
   /** The cluster is whole, so all that it has is promised again. */
   onSettled(): void {
     this.#checkChoices();
+    this.hasOwnPreference = false;
     this.lineage.checkLogs(this.#site.hosts);
     this.#weighty = new Set(this.keys);
     for (const key of this.keys) this.#released.delete(key);
@@ -89,7 +92,7 @@ export class Oracle {
   #checkChoices(): void {
     for (const { existing, place, count } of this.#choices.splice(0)) {
       const kept = [...this.keys].filter((key) => existing.has(key)).length;
-      if (kept < count)
+      if (kept < count && !this.hasOwnPreference)
         this.#stage.world.violated(
           "least-loss",
           `the first choices have kept ${kept} writes, and ${place} had ${count}`,

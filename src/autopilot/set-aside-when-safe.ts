@@ -2,7 +2,7 @@
 import { layoutOf } from "../storage/data-directory/index.js";
 import { decideSetAside, rivalsAmong } from "./decide-set-aside.js";
 import { noteGivenUp, yieldBackup } from "./history/given-up.js";
-import { historyOfFiles } from "./history/own-history.js";
+import { consistentIndexOfFiles, historyOfFiles } from "./history/own-history.js";
 import { maybeRival } from "./history/rivals.js";
 import { countInFiles } from "./history/write-counts.js";
 import { obeyDecision, weighedWait } from "./members/conflicts.js";
@@ -67,7 +67,9 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
       return undefined;
     }
     const rival = decision.cause === "forked" ? maybeRival(own, rivalsAmong({ ...known, answers })) : undefined;
-    const wait = rival === undefined ? decision : await weighedWait(run, known, rival, countWrites);
+    const unappliedWrites = rival && (await countWrites(await consistentIndexOfFiles(platform, options)));
+    const wait =
+      rival === undefined ? decision : await weighedWait(run, { ...known, unappliedWrites }, rival, countWrites);
     const chosen = await run.waitOrChoice(part, wait);
     if (chosen === "set-aside") return GIVEN_UP;
     if (chosen === "continue") {

@@ -51,6 +51,15 @@ export async function historyOfFiles(
   };
 }
 
+/** The last entry that the revision of `historyOfFiles` includes. */
+export async function consistentIndexOfFiles(
+  { disk, clock }: Pick<Platform, "disk" | "clock">,
+  { dataDir, walDir }: Pick<MemberOptions, "dataDir" | "walDir">,
+): Promise<number> {
+  const point = readDatabasePoint({ disk, clock, log: silentLog }, layoutOf(dataDir, walDir).dbPath);
+  return (await point.catch(ignoreDamage))?.consistentIndex ?? 0;
+}
+
 function originOf({
   content: { forks, replaced, history },
 }: Notes): Pick<MemberHistory, "forks" | "replaced" | "historyName"> {

@@ -43,6 +43,12 @@ test("without counts the revisions decide, and equal sides still agree", () => {
   assert.deepEqual([outcome(A, B, 0, 0), outcome(B, A, 0, 0)], AGREED);
 });
 
+test("without counts, the writes that a waiting member has not applied add to its revision", () => {
+  const facts = { dataDir: "/d", own: { ...A, revision: 15 }, unappliedWrites: 8 };
+  const wait = conflictWait(facts, answerOf({ ...B, revision: 20 }), { ownWrites: 13, other: {}, toldMs: 1 });
+  assert.equal(outcomeOf(wait), AGREED[0]);
+});
+
 test("an earlier release obeys no decision, so the advice is to stop it", () => {
   const wait = conflictWait({ dataDir: "/d", own: A }, answerOf(B), { ownWrites: 1, other: undefined, toldMs: 1 });
   assert.equal(outcomeOf(wait), "wait forked! set-aside");

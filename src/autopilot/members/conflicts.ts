@@ -16,6 +16,8 @@ export interface ConflictFacts extends Offerer {
   readonly members?: readonly Place[];
   /** Whether this member goes on serving meanwhile. */
   readonly isServing?: boolean;
+  /** The clients' writes in its log that `own.revision` does not include yet, as after a crash. */
+  readonly unappliedWrites?: number | undefined;
 }
 
 export interface SideWeights {
@@ -57,7 +59,8 @@ export function conflictWait(facts: ConflictFacts, rival: Answer, { ownWrites, o
     },
   ];
   // Without different counts the revisions decide, then who serves, and at last something that both sides see alike.
-  const lead = own.revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
+  const revision = own.revision + (facts.unappliedWrites ?? 0);
+  const lead = revision - history.revision || (facts.isServing === true && sides.own < sides.other ? 1 : -1);
   // A member that serves gets new entries all the time, so its offer is bound to the fork.
   const state = { ...own, last: { ...own.last, index: forkIndexOf(own, history) } };
   const effects = byLoss(lead > 0 ? choices.toReversed() : choices);

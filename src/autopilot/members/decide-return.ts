@@ -32,6 +32,8 @@ export interface ReturnFacts extends QuorumFacts {
   readonly backup: BackupFacts | "none" | undefined;
   /** Where the backup ended when the last start took entries from it; undefined if it took none. */
   readonly caughtUpTo: number | undefined;
+  /** See `ConflictFacts`. */
+  readonly unappliedWrites?: number | undefined;
   readonly waitedMs: number;
   readonly timing: Timing;
 }
@@ -316,7 +318,8 @@ function backupWait(
     },
   ] as const;
   // Where the writes cannot be counted, the revisions of two histories of one cluster still show which has had more.
-  const isLonger = cause === "forked" && end!.clusterId === own.clusterId && own.revision > (end!.revision ?? Infinity);
+  const revision = own.revision + (facts.unappliedWrites ?? 0);
+  const isLonger = cause === "forked" && end!.clusterId === own.clusterId && revision > (end!.revision ?? Infinity);
   const effects = byLoss(isLonger ? choices.toReversed() : choices);
   return offer(facts, cause, situation.join(". "), { ...(decided && { [decided.kind]: undefined }), ...effects });
 }

@@ -24,11 +24,12 @@ export class Returns {
   /** @throws the cause of the run's end; MemberError `MEMBER_REMOVED`; AutopilotError `AUTOPILOT_OUTDATED`, `AUTOPILOT_UNUSED` */
   async check(run: Run, member: Member, notes: Notes): Promise<void> {
     const { platform, options, journal, lists, orders, backup: service } = run.context;
-    const known = { ...factsOfFiles(run, member, notes), caughtUpTo: this.#caughtUpTo };
+    const countWrites = countInLog(platform.clock, member.log);
+    const unappliedWrites = await countWrites(member.observe().consistentIndex);
+    const known = { ...factsOfFiles(run, member, notes), caughtUpTo: this.#caughtUpTo, unappliedWrites };
     const { own, members, isOnlyVoter } = known;
     const final = isOnlyVoter ? member.log.last : member.log.committed;
     const check = service && new BackupCheck(run, service, member, notes);
-    const countWrites = countInLog(platform.clock, member.log);
     const began = platform.clock.now();
     let seen: BackupFacts | undefined;
     let usesBackup = service !== undefined;

@@ -95,6 +95,8 @@ export interface MemberObservation {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
+  /** The last entry that `revision` includes. It is ahead of `appliedIndex` while a start applies the log again. */
+  readonly consistentIndex: number;
   /** Index of the last entry on this member's disk, and of the first one that is still in memory. */
   readonly durableIndex: number;
   readonly firstIndex: number;
@@ -375,6 +377,7 @@ export class Member implements MemberServices, FailureHandler {
       commitIndex: commit,
       appliedIndex: current.appliedIndex,
       appliedTerm: current.appliedTerm,
+      consistentIndex: current.consistentIndex,
       durableIndex: storage.lastIndex(),
       firstIndex: storage.firstIndex(),
       revision: store.revision,

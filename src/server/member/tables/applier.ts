@@ -167,6 +167,10 @@ export class Applier {
     return this.#appliedIndex;
   }
 
+  get consistentIndex(): number {
+    return this.#consistentIndex;
+  }
+
   get appliedTerm(): number {
     return this.#appliedTerm;
   }

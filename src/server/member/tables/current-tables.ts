@@ -90,6 +90,10 @@ export class CurrentTables {
     return this.#applier.appliedIndex;
   }
 
+  get consistentIndex(): number {
+    return this.#applier.consistentIndex;
+  }
+
   get appliedTerm(): number {
     return this.#applier.appliedTerm;
   }

@@ -119,7 +119,7 @@ async function heal(operator: Operator): Promise<void> {
 /** `snapshot restore` makes one member from the backup, which then starts with production's backup URL. */
 export async function drillRestore(operator: Operator): Promise<void> {
   const drill = siteBeside(operator, "drill", 1);
-  if (await operator.backup.restoreOn(drill.hosts[0]!)) await runBeside(operator, drill, false);
+  if (await operator.backup.restoreOn(drill.hosts[0]!)) await runBeside(operator, drill, "drill");
 }
 
 /** Staging starts on copies of all disks, or is forced from the copy of one. */
@@ -133,8 +133,7 @@ export async function cloneDisks(operator: Operator): Promise<void> {
   }
   const isForced = staging.hosts.length < site.hosts.length;
   if (isForced) staging.hosts[0]!.flags = { forceNewCluster: true };
-  // With the same disks and the same addresses, nothing tells a copy from a restart.
-  await runBeside(operator, staging, !isForced && staging.network.port === site.network.port);
+  await runBeside(operator, staging, isForced ? "forced" : "whole");
 }
 
 /** It has a network of its own, mostly with other addresses. */
@@ -147,10 +146,12 @@ function siteBeside({ site, stage, random }: Operator, name: string, members: nu
 }
 
 /** Now and then production is down meanwhile. It must get its backup back by itself, unless the copy has put writes there. */
-async function runBeside(operator: Operator, copy: Site, isTwin: boolean): Promise<void> {
+async function runBeside(operator: Operator, copy: Site, kind: "drill" | "forced" | "whole"): Promise<void> {
   const { site, stage, random, advice, clients } = operator;
   if (random.oneIn(5)) site.stop();
-  const watch = new OwnerWatch(stage, site.hosts, copy.hosts, !isTwin);
+  // At production's addresses, a whole copy looks like a restart, and a drill like the restore after a disaster.
+  const isInPlace = copy.network.port === site.network.port && copy.hosts.length === site.hosts.length;
+  const watch = new OwnerWatch(stage, site.hosts, copy.hosts, !(isInPlace && kind === "whole"));
   copy.start();
   await operator.wait(COPY_MS, () => watch.isTaken || copy.needsPerson);
   const writes = random.pick([0, 0, 1, 6]);
@@ -164,7 +165,7 @@ async function runBeside(operator: Operator, copy: Site, isTwin: boolean): Promi
   await operator.wait(100);
   watch.end();
   await writeSome(operator, site.hosts);
-  advice.isFollowed = advice.mayHandOver = watch.isTaken && writes > 0;
+  advice.isFollowed = advice.mayHandOver = watch.isTaken && (writes > 0 || (isInPlace && kind === "drill"));
   if (random.oneIn(2)) site.stop();
   site.start();
 }

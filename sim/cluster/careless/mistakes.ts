@@ -299,6 +299,8 @@ async function loseObjects(operator: Operator): Promise<void> {
   stage.note(`the store loses ${lost.map(([key]) => key).join(", ")}`);
   for (const [key] of lost) objects.delete(key);
   operator.backup.onObjectsLost();
+  // Without its record, a member that restarts cannot tell whose timeline it is.
+  operator.advice.mayHandOver = lost.some(([key]) => kindOf(key) === "timeline");
   if (!losesDisks) return operator.wait(random.below(ACT_MS));
   operator.mount(site.hosts);
   operator.troubles.endAll();

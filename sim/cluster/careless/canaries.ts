@@ -7,6 +7,7 @@ type Change = readonly [file: string, find: string, replace: string];
 const MEMBERS = "autopilot/members";
 const RETURN = `${MEMBERS}/decide-return`;
 const NOBODY_ASKS: Change = ["backup/continuous/writing/attach/claim", "if (id === this.#heldId)", "if (true)"];
+const FORCE_DOES_NOT_ASK: Change = [`${MEMBERS}/returns`, "orders.force !== undefined && !isOnlyVoter", "false"];
 
 /** It gets only the seeds with this mistake. */
 function canary(name: string, what: string, mistake: Mistake, ...changes: readonly Change[]): Canary {
@@ -19,11 +20,13 @@ function canary(name: string, what: string, mistake: Mistake, ...changes: readon
 }
 
 export const CARELESS_CANARIES: readonly Canary[] = [
-  canary("flag-forces", "a left-over --force-new-cluster is obeyed although the others run", "left-over-force", [
-    RETURN,
-    "?? needlessForce(facts)",
-    "",
-  ]),
+  canary(
+    "flag-forces",
+    "a left-over --force-new-cluster is obeyed although the others run",
+    "left-over-force",
+    [RETURN, "?? needlessForce(facts)", ""],
+    FORCE_DOES_NOT_ASK,
+  ),
   canary("newer-files-go", "a member that is ahead of a forced cluster gives up its files", "lost-quorum", [
     "autopilot/decide-set-aside",
     "!isContained(relate(known, other))",
@@ -66,11 +69,13 @@ export const CARELESS_CANARIES: readonly Canary[] = [
   ]),
   canary("drill-takes-backup", "a restored cluster does not ask the backup's owner", "restore-drill", NOBODY_ASKS),
   canary("copy-takes-backup", "a cloned disk does not ask the backup's owner", "cloned-disks", NOBODY_ASKS),
-  canary("small-side-takes-backup", "a forced member does not ask the owner", "small-side-continues", NOBODY_ASKS, [
-    `${MEMBERS}/returns`,
-    "orders.force !== undefined && !isOnlyVoter",
-    "false",
-  ]),
+  canary(
+    "small-side-takes-backup",
+    "a forced member does not ask the owner",
+    "small-side-continues",
+    NOBODY_ASKS,
+    FORCE_DOES_NOT_ASK,
+  ),
   canary(
     "choices-are-unweighed",
     "the first choice is always to drop the member's own history",

@@ -7,7 +7,6 @@ import type { LogPoint } from "../../storage/membership/forks.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import {
   BackupError,
-  decideTakeBack,
   isUnreadable,
   OWNER_SILENT_MS,
   UNWEIGHED,
@@ -27,7 +26,7 @@ export const STORE_TIMEOUT_MS = 5000;
 /** The next start holds the entries in memory. A member that lacks more, or more than `snapshotBytes`, is better restored. */
 const CATCH_UP_BYTES_MAX = mebibytes(256);
 const ENTRY_OVERHEAD_BYTES = 200;
-/** Counts of a backup that has writes of its own are only shown, so they may be this old. */
+/** Counts of a backup that has writes of its own may be this old. A count of zero is always fresh. */
 const WEIGHTS_MS_MAX = 60_000;
 
 interface Failure {
@@ -45,7 +44,7 @@ export interface BackupFacts extends BackupComparison {
   readonly failure?: Failure | undefined;
   /** Set by `inquire`, if each side has entries that the other one lacks. */
   readonly weights?: Weights | undefined;
-  /** Set by `inquire`, if the member would take the backup from an owner that is silent. `open`: the owner still has time to answer. */
+  /** Set by `inquire`, before a forced start. `open`: the owner still has time to answer. */
   readonly owner?: "open" | "silent" | "alive" | undefined;
 }
 
@@ -85,14 +84,8 @@ export class BackupCheck {
   async inquire(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
     const { relation, end } = facts;
     if (end === undefined) return facts;
+    if (relation === "forked" || relation === "replaced") return { ...facts, weights: await this.#weigh() };
     const to = { clusterId: end.clusterId, needsLeader: end.clusterId === memberIdText(this.#member.clusterId) };
-    if (relation === "forked" || relation === "replaced") {
-      const weights = await this.#weigh();
-      // After a restore in place, clients may have seen the raised revision.
-      if (weights.taker === "in-place" || decideTakeBack(weights) === "no") return { ...facts, weights };
-      const owner = await this.#askOwner(to);
-      return { ...facts, weights, owner: typeof owner === "string" ? owner : undefined };
-    }
     if (!wouldForce || !to.needsLeader || (relation !== "same" && relation !== "ahead")) return facts;
     const owner = await this.#askOwner(to);
     return typeof owner === "string" ? { ...facts, owner } : this.#unknown(owner);

@@ -137,8 +137,13 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
     { ...flag, ...backup("ahead", { owner: "alive" }) },
   ],
   ["an order, and no leader answers", gone, "force", { ...order, ...backup("same", { owner: "silent" }) }],
-  ["a clone without writes has the backup, and is gone", gone, "start", weighed(20, 0, "silent")],
-  ["a clone without writes has the backup, and runs", gone, "wait forked! continue set-aside", weighed(20, 0, "alive")],
+  ["a silent clone without writes has the backup", gone, "wait forked! continue set-aside", weighed(20, 0, "silent")],
+  [
+    "a silent restored cluster has the backup, and neither has known writes",
+    gone,
+    "wait replaced! set-aside continue",
+    backup("replaced", { weights: { own: 0, backup: 0, taker: "elsewhere" }, owner: "silent" }),
+  ],
   ["the backup has fewer writes", gone, "wait forked! continue set-aside", weighed(20, 19)],
   ["the backup has more writes", gone, "wait forked! set-aside continue", weighed(19, 20)],
   [

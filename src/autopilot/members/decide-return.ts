@@ -220,8 +220,6 @@ function byBackup(facts: ReturnFacts): Return | undefined {
       "asking-owner",
       `this member asks through the backup at ${backup.url} whether its cluster still runs`,
     );
-  // Also the history of a backup with the relation `forked` or `replaced` then has no write that this member lacks.
-  if (backup.owner === "silent") return undefined;
   switch (backup.relation) {
     case "same":
     case "ahead":
@@ -236,6 +234,7 @@ function byBackup(facts: ReturnFacts): Return | undefined {
       return withoutAnswer(facts, backup);
     case "behind":
       return whenBehind(facts, backup);
+    // Even without writes in the backup: its cluster may be cut off from the store, and have acknowledged some.
     case "forked":
       return backupWait(facts, backup, "forked", "has another history than this member");
     case "replaced":

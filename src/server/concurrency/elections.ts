@@ -60,7 +60,10 @@ export class Elections {
     const leader: LeaderKey = { name, key: candidate.key, rev: candidate.revision, lease: session };
     const hasNewValue = before !== undefined && !equalBytes(before.value, value);
     let { modRevision } = entry;
-    const withdraw = (): Promise<void> => cleanUp(member, candidate.key, modRevision, context);
+    // An earlier call with the same key may still be elected, so only a call that has written the key removes it.
+    const withdraw = async (): Promise<void> => {
+      if (modRevision !== before?.modRevision) await cleanUp(member, candidate.key, modRevision, context);
+    };
     try {
       if (hasNewValue) modRevision = (await this.#proclaim(leader, session, value, context)).revision;
     } catch (error) {

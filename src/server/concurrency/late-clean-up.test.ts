@@ -34,6 +34,20 @@ for (const [kind, call] of Object.entries(CALLS)) {
     }
   });
 
+  test(`a repeated ${kind} that is canceled leaves the key to the first call`, async (t) => {
+    const fixture = await concurrencyFixture(t);
+    const calls: PendingCall<unknown>[] = [];
+    for (const lease of [await fixture.lease(1n), await fixture.lease(2n), 2n]) {
+      calls.push(new PendingCall((context) => call(fixture, lease, context)));
+      await fixture.settled();
+    }
+    calls[2]!.cancel();
+    await fixture.settled();
+    await fixture.revoke(1n);
+    await fixture.settled();
+    assert.deepEqual([calls[1]!.state, await fixture.keys()], ["answered", ["n/2="]]);
+  });
+
   for (const isFree of [false, true])
     test(`a repeated ${kind} that ${isFree ? "succeeds at once" : "waits"} keeps its key when the clean-up of the first one is late`, async (t) => {
       const held: (() => void)[] = [];

@@ -11,7 +11,7 @@
  * Invariant: each file of a step fits the other file of the step before, so a crash or a half-finished copy leaves a valid folder.
  */
 import { X509Certificate } from "node:crypto";
-import { rm } from "node:fs/promises";
+import { truncate } from "node:fs/promises";
 import { recipientsIdOf } from "../../backup/continuous/node/index.js";
 import { wallNow } from "../../base/platform/node/real-time.js";
 import { shellPath } from "../../base/shell-word.js";
@@ -60,7 +60,8 @@ export async function runAuthority(step: Step, flags: AuthorityFlags): Promise<v
     const client = openClient(await globalsOf({ ...flags }));
     await changeRootPassword(client, folder).finally(() => client.close());
   });
-  if (step === "switch") for (const secret of secrets) await rm(folder.pathOf(SECRET_FILES[secret].next));
+  // An empty file, unlike a deleted one, replaces an outdated secret when the folder is copied over an older one.
+  if (step === "switch") for (const secret of secrets) await truncate(folder.pathOf(SECRET_FILES[secret].next));
   print(...stepsAfter(step, { ports, secrets }, shellPath(dir)));
 }
 

@@ -23,12 +23,13 @@ export const SECRET_FILES = {
 
 export const newPasswordFile = (): string => `${randomBytes(20).toString("hex")}\n`;
 
-/** Empty for a file that does not exist. */
+/** Empty for a file that is empty or does not exist. */
 function textOf(folder: ClusterDir, name: string): string {
-  return existsSync(folder.pathOf(name)) ? `${textOfFile(folder.read(name)).trimEnd()}\n` : "";
+  const text = existsSync(folder.pathOf(name)) ? textOfFile(folder.read(name)).trimEnd() : "";
+  return text === "" ? "" : `${text}\n`;
 }
 
-/** Whether the next step is `switch`. A copy over an older folder leaves the file of the new secret there, so its content decides. */
+/** Whether the next step is `switch`. The file of the new secret stays, so its content decides. */
 export function isAdded(secret: Secret, folder: ClusterDir): boolean {
   const { present, next } = SECRET_FILES[secret];
   return ![textOf(folder, present), ""].includes(textOf(folder, next));

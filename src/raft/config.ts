@@ -44,6 +44,8 @@ export interface RaftConfig {
   readonly bindsProposals?: boolean | undefined;
   /** Of two pre-candidates with equal logs, the one with the higher ID gives up, so that they do not split the vote. */
   readonly yieldsInPreVote?: boolean | undefined;
+  /** The lowest term in which this member becomes a candidate. A pre-vote still asks for the next term. */
+  readonly campaignTermMin?: number | undefined;
   /** A follower drops proposals instead of forwarding them to the leader. */
   readonly disableProposalForwarding?: boolean | undefined;
   /** A leader accepts configuration changes that are invalid for the applied configuration; the application must ensure that they are valid later. */
@@ -99,6 +101,7 @@ export function completeConfig(config: RaftConfig): CompleteConfig {
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
     bindsProposals: config.bindsProposals ?? false,
     yieldsInPreVote: config.yieldsInPreVote ?? false,
+    campaignTermMin: config.campaignTermMin ?? 0,
     countsReader: config.countsReader ?? false,
   };
 }

@@ -233,7 +233,7 @@ export class RaftCore implements RaftState {
 
   becomeCandidate(): void {
     invariant(this.role !== "leader", "invalid transition [leader -> candidate]");
-    this.#reset(this.term + 1);
+    this.#reset(Math.max(this.term + 1, this.config.campaignTermMin));
     this.vote = this.id;
     this.role = "candidate";
     this.logger.info(`${this.name} became candidate at term ${this.term}`);

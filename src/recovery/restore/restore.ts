@@ -195,7 +195,9 @@ async function makeDatabase(
     const mayKeepId =
       former.ids.length === 0 || cluster.members.every(({ id }) => former.ids.includes(memberIdText(id)));
     const term = Math.max(termIn(meta.get(META_KEYS.term)), meta.sequence < TERM_MAX ? meta.sequence : 0);
-    meta.setSequence(mayKeepId ? term + TERM_BUMP : 0); // see `Backend.restoredTerm`
+    // Members that are left out may still run, and would take a high term for that of their own cluster.
+    const isWhole = former.peerUrls.length <= cluster.members.flatMap(({ peerUrls }) => peerUrls).length;
+    meta.setSequence(mayKeepId && isWhole ? term + TERM_BUMP : 0); // see `Backend.restoredTerm`
     meta.put(META_KEYS.consistentIndex, uint64(cluster.members.length));
     meta.put(META_KEYS.term, uint64(TERM));
     await transaction.commit();

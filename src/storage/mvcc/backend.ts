@@ -256,7 +256,7 @@ export class Backend implements BucketWriter {
   }
 
   /**
-   * The term at which a restored directory begins; 0 for that of its log. It is the sequence of the bucket `meta`, so that the log, the keys
+   * The term of the first election after a restore; 0 for the next one. It is the sequence of the bucket `meta`, so that the log, the keys
    * and the hash of a restore stay those of etcdutl.
    */
   get restoredTerm(): number {

@@ -446,9 +446,11 @@ async function restartMember(
   });
   const storage = storageFor(state.entries, options.workBytes ?? Infinity);
   if (snapshot !== undefined) storage.applySnapshot(snapshot);
-  storage.setHardState(await withRestoredTerm(wal, state.hardState, history, backend));
+  storage.setHardState(state.hardState);
   storage.append(state.entries);
-  const node = makeNode(platform, options, nodeId, storage);
+  // Clients such as Patroni reject a cluster whose term has fallen under the same ID. Only an election raises it: a restored member that came
+  // with a high term would depose the leader of a cluster that still runs, and then diverge from it instead of stopping.
+  const node = makeNode(platform, options, nodeId, storage, history.restoredAt === 0 ? 0 : backend.restoredTerm);
   // A member that joins a cluster starts with an empty log, which the leader fills.
   if (isFirstStart(contents)) {
     // The interrupted first start did not write the first entries. In etcd a member in this state waits for a leader indefinitely.
@@ -478,19 +480,6 @@ async function restartMember(
     aloneAt: forced?.hardState.commit ?? forcedAt,
     forks: forksAmong([...kept, ...appended], history.termAt),
   };
-}
-
-/** Raises the term at the first start after a restore. Clients such as Patroni reject a cluster whose term has fallen under the same ID. */
-async function withRestoredTerm(
-  wal: WalWriter,
-  state: HardState,
-  { restoredAt }: LogHistory,
-  { restoredTerm }: Backend,
-): Promise<HardState> {
-  if (restoredAt === 0 || state.term !== 1 || restoredTerm <= 1) return state;
-  const raised = { term: restoredTerm, vote: 0n, commit: state.commit };
-  await wal.save(raised, []);
-  return raised;
 }
 
 /** @param state that of the snapshot; empty without one */
@@ -660,7 +649,13 @@ export async function openBackend(
 
 // ---- raft ---------------------------------------------------------------------------------------------------------
 
-function makeNode(platform: Platform, options: MemberOptions, id: bigint, storage: MemoryStorage): RawNode {
+function makeNode(
+  platform: Platform,
+  options: MemberOptions,
+  id: bigint,
+  storage: MemoryStorage,
+  campaignTermMin = 0,
+): RawNode {
   return new RawNode({
     id,
     electionTicks: Math.floor(options.electionMs / options.heartbeatMs),
@@ -676,6 +671,7 @@ function makeNode(platform: Platform, options: MemberOptions, id: bigint, storag
     countsReader: true,
     bindsProposals: true,
     yieldsInPreVote: true,
+    campaignTermMin,
     readOnlyOption: options.leaseReads ? "lease-based" : "safe",
     log: raftLogger(platform.log),
     random: platform.random,

@@ -15,3 +15,11 @@ test("seeds with a careless operator have no violation, and the same trace when 
   }
   for (const name of ["actions: catch-up", "restores to a time"]) assert.ok(counts.get(name) > 0, name);
 });
+
+const FOUND = [
+  [278, "the first choice counts the writes that a waiting member has not applied"],
+  [728, "an owner takes its backup back from a fork right after the oldest snapshot"],
+] as const;
+
+for (const [seed, title] of FOUND)
+  test(title, async () => assert.equal((await runCarelessSeed(seed)).violation?.text, undefined));

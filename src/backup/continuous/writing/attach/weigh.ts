@@ -75,7 +75,7 @@ async function findFork(
   from: number,
 ): Promise<{ readonly index: number; readonly before: Position } | "earlier" | "unknown"> {
   const { start } = timeline.record;
-  let before = from === start.index ? start : undefined;
+  let before = from === start.index ? start : await maybePositionOfOldest(timeline, end, from);
   let isCommon = before !== undefined && (await hasMark(d, own, before));
   const entries = ownEntries(d, own, from);
   try {
@@ -93,6 +93,21 @@ async function findFork(
   } finally {
     await entries.return(undefined);
   }
+}
+
+/** No frame before the oldest snapshot is compared, so a fork right after it has only this position to show a common request. */
+async function maybePositionOfOldest(
+  timeline: Timeline,
+  end: Newest["end"],
+  index: number,
+): Promise<Position | undefined> {
+  const [oldest] = await timeline.snapshots();
+  if (oldest?.index !== index || oldest.sequence <= 1) return undefined;
+  const frames = timeline.frames({ sequence: oldest.sequence - 1, index: index - 1 }, end);
+  const first = await frames.next().catch(undefinedIfUnreadable);
+  await frames.return(undefined);
+  const position = first?.done === false ? first.value.header.position : undefined;
+  return position?.index === index ? position : undefined;
 }
 
 async function hasMark(d: BackupDependencies, own: OwnLog, { mark }: Position): Promise<boolean> {

@@ -104,6 +104,7 @@ const LOCAL_SWITCHES = new Set(
       "cluster",
       "learner",
       "skip-hash-check",
+      "copy",
       "mark-compacted",
       "progress-notify",
     ])

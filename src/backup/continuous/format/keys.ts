@@ -15,6 +15,8 @@ export const RETENTION_KEY = "retention.json";
 /** Whoever would take the backup asks whether its cluster still runs, and that cluster answers. */
 export const QUESTION_KEY = "owner-question.json";
 export const ANSWER_KEY = "owner-answer.json";
+/** The end of the backup at which a copy with the owner's addresses was rejected. */
+export const TWIN_KEY = "owner-twin.json";
 
 /** Characters of a timeline's ID in the names of its snapshots. */
 const OWNER_CHARS = 8;

@@ -1,7 +1,7 @@
 /** Finds or begins the timeline that a member writes: carries out `decideAttach`, with the leave of `Claim`. */
 import { BackupError, type SourceStatus } from "../../../service/index.js";
 import { disputeKey } from "../../format/keys.js";
-import { encodeRecord, type TimelineRecord } from "../../format/records.js";
+import { encodeRecord, type Succession, type TimelineRecord } from "../../format/records.js";
 import { Timeline } from "../../reading/timeline.js";
 import {
   compareLog,
@@ -85,7 +85,7 @@ export class Attacher {
   async attach(statusNow: () => Promise<SourceStatus>): Promise<Attached | undefined> {
     const d = this.#d;
     const began = d.clock.now();
-    const newest = await maybeNewest(d);
+    const [newest, twinEnd] = await Promise.all([maybeNewest(d), this.claim.maybeTwinEnd()]);
     const succession = await maybeSuccession(d, d.source);
     const status = await statusNow();
     const compared = newest && (await compareWithNewest(d, d.source.walDir, status, newest));
@@ -100,7 +100,7 @@ export class Attacher {
     let chain: Chain | undefined;
     try {
       if (decision.kind === "reject") return await this.#takeBack(status, newest!, decision);
-      const leave = await this.#leaveFor(status, newest, decision);
+      const leave = await this.#leaveFor(status, newest, decision, twinEnd);
       if (decision.kind === "begin") return await this.#begin(status, newest, decision.cause, leave);
       await this.dropCopy();
       if (decision.kind === "wait" || !(await leave())) return undefined;
@@ -125,9 +125,14 @@ export class Attacher {
   }
 
   /** An ordinary restart or election needs no leave, and neither does a cluster that the timeline was sealed for. */
-  async #leaveFor(status: SourceStatus, newest: Newest | undefined, { kind }: Attachment): Promise<Leave> {
+  async #leaveFor(
+    status: SourceStatus,
+    newest: Newest | undefined,
+    { kind }: Attachment,
+    twinEnd: Succession | undefined,
+  ): Promise<Leave> {
     if (newest === undefined || newest.head?.successor === status.clusterId) return () => Promise.resolve(true);
-    const mustAsk = this.claim.mustAsk(status, newest);
+    const mustAsk = this.claim.mustAsk(status, newest, twinEnd);
     this.isOutsider = mustAsk;
     if (kind !== "wait" && (await this.claim.wasRefused(newest, mustAsk))) this.#refuse(status);
     return mustAsk ? () => this.#ask(status, newest, true) : () => Promise.resolve(true);

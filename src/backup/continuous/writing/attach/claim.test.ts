@@ -5,7 +5,9 @@ import { DATA_DIR, machineOf, timePassesUntil } from "../../../../server/member/
 import { layoutOf } from "../../../../storage/data-directory/index.js";
 import { memberIdText } from "../../../../storage/membership/member.js";
 import type { Weights } from "../../../service/index.js";
-import { QUESTION_KEY } from "../../format/keys.js";
+import { ANSWER_KEY, QUESTION_KEY } from "../../format/keys.js";
+import { REFUSAL_FILE } from "../../format/records.js";
+import { handOver } from "../../hand-over.js";
 import { Catalog } from "../../reading/catalog.js";
 import { restoreBackup } from "../../restore.js";
 import { BackupFixture, dependenciesOf } from "../../testing/fixture.js";
@@ -127,4 +129,37 @@ test("a clone at the same address gives way to an idle owner, although the clone
   await pass(12, owner, copy);
   await owner.assertComplete();
   await Promise.all([owner.stop(), copy.stop()]);
+});
+
+test("a member of a rejected clone that has not asked itself uploads nothing when it leads", async () => {
+  const owner = await production();
+  const copy = await cloneOf(owner, {});
+  await pass(10, owner, copy);
+  await copy.put(5);
+  // Without that file, the next writer knows as little as another member of the clone.
+  await copy.until(copy.d.disk.removeFile(`${layoutOf(DATA_DIR).memberDir}/${REFUSAL_FILE}`));
+  const { index } = await owner.restore();
+  await copy.followAgain();
+  await pass(10, owner, copy);
+  assert.deepEqual([copy.problems(), (await owner.restore()).index], [REJECTED, index]);
+  await owner.put(1);
+  await pass(12, owner, copy);
+  await owner.assertComplete();
+  await Promise.all([owner.stop(), copy.stop()]);
+});
+
+test("a restored cluster that a survivor of an earlier release has answered names the hand-over, which works", async () => {
+  const old = await production();
+  await old.stop();
+  const f = await drillOf(old);
+  await f.pass(2);
+  f.store.objects.set(ANSWER_KEY, f.store.objects.get(QUESTION_KEY)!); // such a member only copies the question
+  await f.pass(30);
+  const clusterId = memberIdText(f.running.member.clusterId);
+  assert.deepEqual(f.problems(), REJECTED);
+  assert.match(f.backup.state.problems[0]!.reason, new RegExp(`archive hand-over \\S+ --cluster-id ${clusterId}`));
+  await f.until(handOver(f.d, clusterId));
+  await f.pass(60);
+  await f.assertComplete();
+  await f.stop();
 });

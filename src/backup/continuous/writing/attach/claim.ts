@@ -11,8 +11,10 @@ import {
   type TakeBack,
 } from "../../../service/index.js";
 import type { BackupDependencies } from "../../dependencies.js";
-import { encodeRecord, REFUSAL_FILE, type Succession } from "../../format/records.js";
+import { TWIN_KEY } from "../../format/keys.js";
+import { decodeSuccession, encodeRecord, REFUSAL_FILE, type Succession } from "../../format/records.js";
 import type { OwnerInquiry } from "../../owner-check.js";
+import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import { maybeSuccession, type Newest } from "./attach-facts.js";
 import { isStranger } from "./seats.js";
 import { weigh } from "./weigh.js";
@@ -40,9 +42,16 @@ export class Claim {
     this.#d = d;
   }
 
-  /** For a timeline that this member may continue or follow, as far as the logs show. */
-  mustAsk(status: SourceStatus, { timeline, head }: Newest): boolean {
+  /** The end of the backup at which a copy at the same addresses was last rejected. @throws BackupError */
+  maybeTwinEnd(): Promise<Succession | undefined> {
+    return maybeRecord(this.#d.store, TWIN_KEY, decodeSuccession).catch(undefinedIfUnreadable);
+  }
+
+  /** For a timeline that this member may continue or follow, as far as the logs show. @param twinEnd see `maybeTwinEnd` */
+  mustAsk(status: SourceStatus, { timeline, head, end }: Newest, twinEnd: Succession | undefined): boolean {
     const { id, clusterId, start } = timeline.record;
+    // This member may belong to that copy. It may also be the original, so the record only makes it ask.
+    if (twinEnd?.timelineId === id && twinEnd.sequence === end.sequence) return true;
     if (id === this.#heldId) return false;
     if (this.#hasSeenTwin) return true;
     const isCopy = status.isCopy === true && this.#heldId === undefined;
@@ -101,8 +110,10 @@ export class Claim {
     this.dropQuestion();
   }
 
-  #noteRefusal(note: Succession): Promise<void> {
+  async #noteRefusal(note: Succession): Promise<void> {
+    // To the other members of such a copy, their election looks like an ordinary one.
+    if (this.#hasSeenTwin) await writeRecord(this.#d.store, TWIN_KEY, note);
     const path = joinPath(this.#d.source.memberDir, REFUSAL_FILE);
-    return publishFile(this.#d.disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
+    await publishFile(this.#d.disk, `${path}.tmp`, path, (file) => file.write([encodeRecord(note)], 0));
   }
 }

@@ -44,8 +44,8 @@ export interface BackupFacts extends BackupComparison {
   readonly failure?: Failure | undefined;
   /** Set by `inquire`, if each side has entries that the other one lacks. */
   readonly weights?: Weights | undefined;
-  /** Set by `inquire`, before a forced start. `open`: the owner still has time to answer. */
-  readonly owner?: "open" | "silent" | "alive" | undefined;
+  /** Set by `inquire`, before a forced start. `open`: the owner still has time to answer. `unasked`: `failure` has prevented the question. */
+  readonly owner?: "open" | "silent" | "alive" | "unasked" | undefined;
 }
 
 export class BackupCheck {
@@ -88,7 +88,7 @@ export class BackupCheck {
     const to = { clusterId: end.clusterId, needsLeader: end.clusterId === memberIdText(this.#member.clusterId) };
     if (!wouldForce || !to.needsLeader || (relation !== "same" && relation !== "ahead")) return facts;
     const owner = await this.#askOwner(to);
-    return typeof owner === "string" ? { ...facts, owner } : this.#unknown(owner);
+    return typeof owner === "string" ? { ...facts, owner } : { ...this.#unknown(owner), owner: "unasked" };
   }
 
   /**

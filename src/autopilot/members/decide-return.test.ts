@@ -202,3 +202,11 @@ test("two swapped disks are to be swapped back, and neither is given up", () => 
     /m1 has the directory of m3, so the disks are swapped.* give each its own disk back/,
   );
 });
+
+test("a forced start with a read-only store says that only the question has failed, and offers to go on", () => {
+  const failure = { code: "BACKUP_UNREACHABLE", detail: "EROFS" };
+  const wait = decide(gone, { ...order, ...backup("unknown", { owner: "unasked", failure }) });
+  assert.equal(outcomeOf(wait), "wait backup-unread! continue");
+  assert.match((wait as Wait).reason, /the question whether its cluster still runs cannot be written to it \(EROFS\)/);
+  assert.doesNotMatch((wait as Wait).reason, /cannot be read|writes in the backup are lost/);
+});

@@ -247,17 +247,30 @@ function byBackup(facts: ReturnFacts): Return | undefined {
   }
 }
 
-function withoutAnswer(facts: ReturnFacts, { url, failure }: BackupFacts): Wait | undefined {
-  const reason = `the backup at ${url} cannot be read (${failure?.detail ?? "it has lost its records"}), and may have newer writes than this member`;
-  if (facts.waitedMs < STORE_TIMEOUT_MS)
-    return waitFor("backup-unreachable", `the backup at ${url} does not answer yet`);
+function withoutAnswer(facts: ReturnFacts, { url, failure, owner }: BackupFacts): Wait | undefined {
+  const detail = failure?.detail ?? "it has lost its records";
+  const texts =
+    owner === "unasked"
+      ? {
+          early: "has not accepted the question to its owner yet",
+          finding: `has no newer writes than this member, but the question whether its cluster still runs cannot be written to it (${detail})`,
+          until: "the store accepts writes and no leader responds",
+          risk: "First make sure that the other members do not run",
+        }
+      : {
+          early: "does not answer yet",
+          finding: `cannot be read (${detail}), and may have newer writes than this member`,
+          until: "the backup store responds",
+          risk: "Newer writes in the backup are lost, too",
+        };
+  if (facts.waitedMs < STORE_TIMEOUT_MS) return waitFor("backup-unreachable", `the backup at ${url} ${texts.early}`);
   if (facts.force === undefined || facts.isOnlyVoter) return undefined;
   return offer(
     facts,
     BACKUP_UNREAD,
-    `${reason}. The member continues as the only voter as soon as the backup store responds`,
+    `the backup at ${url} ${texts.finding}. The member continues as the only voter as soon as ${texts.until}`,
     {
-      continue: `does not wait for the backup store. It ${forceEffect(facts.own)}. Newer writes in the backup are lost, too`,
+      continue: `does not wait for the backup store. It ${forceEffect(facts.own)}. ${texts.risk}`,
     },
   );
 }

@@ -48,7 +48,7 @@ const WAITS: Predicates = {
   "asking-owner": "asks whether the cluster that has the backup still runs",
   "backup-rejected": "cannot write to the backup",
   "backup-unreachable": "cannot reach the backup",
-  "backup-unread": "cannot read the backup",
+  "backup-unread": "cannot read the backup, or cannot write the question to its owner",
   "backup-unusable": "cannot use the backup",
   "backups-differ": "disagrees with another member on the URL or the key of the backup",
   "before-force": "is about to force a new cluster",

@@ -16,17 +16,16 @@ const CALLS = {
 for (const [kind, call] of Object.entries(CALLS)) {
   test(`a ${kind} that is given up while its key is being created leaves no key, unless it was repeated`, async (t) => {
     for (const isRepeated of [false, true]) {
-      let first: PendingCall<unknown> | undefined;
-      const fixture = await concurrencyFixture(t, (member) =>
+      const fixture: ConcurrencyFixture = await concurrencyFixture(t, (member) =>
         withOverrides(member, {
           writes: {
             deleteRange: (...args) => member.writes.deleteRange(...args),
-            txn: (...args) => member.writes.txn(...args).finally(() => first!.cancel()),
+            txn: (...args) => member.writes.txn(...args).finally(() => first.cancel()),
           },
         }),
       );
       await fixture.lease(1n);
-      first = new PendingCall((context) => call(fixture, 1n, context));
+      const first: PendingCall<unknown> = new PendingCall((context) => call(fixture, 1n, context));
       const second = isRepeated ? new PendingCall((context) => call(fixture, 1n, context)) : undefined;
       await fixture.settled();
       assert.equal(second?.state, isRepeated ? "answered" : undefined);

@@ -49,3 +49,13 @@ test("no step does by hand what autopilot will do", () => {
     assert.doesNotMatch(commandsOf(sampleFacts(members, { autopilot })), byHand);
   }
 });
+
+test("a member that waits to force a cluster is not told to continue while the others have a leader", () => {
+  const choices = [{ kind: "continue", command: "walnut autopilot continue /d3", effect: null }] as const;
+  const waits = [{ ...waiting(true, "why").waits![0]!, name: "backup-unread", choices }];
+  const autopilot = [samplePilot(3, { isServing: false, waits })];
+  const advice = (...members: MemberChange[]): string =>
+    JSON.stringify(judge(sampleFacts(members, { autopilot })).findings);
+  assert.doesNotMatch(advice({}, {}, "down"), /autopilot continue/);
+  assert.match(advice("down", "down", "down"), /autopilot continue/);
+});

@@ -12,6 +12,10 @@ const KEEP_THIS_SIDE: Step = {
   commands: [],
 };
 
+const DROP_FORCE = step(
+  "Do not continue: the cluster has a leader, and would be split. Restart the waiting member without --force-new-cluster, which drops the order, and repair its network",
+);
+
 /** Members that wait for the same reason share a finding. */
 export function checkAutopilot(cluster: ClusterView): Outcome {
   const pilots = cluster.facts.autopilot;
@@ -26,9 +30,11 @@ export function checkAutopilot(cluster: ClusterView): Outcome {
     // The commands are steps of their own. After a lost quorum, only the check of the quorum sees enough to advise one.
     const reason = same[0]!.reason?.split(`. \`${choices[0]?.command}\` `)[0] ?? null;
     const steps =
-      name === "no-quorum" && cluster.answering.length > 0
-        ? []
-        : choices.map((choice) => choiceStep(same[0]!.pilot, choice));
+      name === "backup-unread" && cluster.leader !== undefined
+        ? [DROP_FORCE]
+        : name === "no-quorum" && cluster.answering.length > 0
+          ? []
+          : choices.map((choice) => choiceStep(same[0]!.pilot, choice));
     if (name === "forked" && choices.length === 1) steps.unshift(KEEP_THIS_SIDE);
     const waiting: PilotFacts[] = same.map(({ pilot }) => pilot);
     const start = `Autopilot on ${waiting.map(pilotName).join(", ")} waits for a person`;

@@ -46,7 +46,7 @@ export class Restorer {
   #still: { readonly end: BackupEnd; readonly since: number; readonly moves: number } | undefined;
   /** The end whose files are made. `isClaimed`: the backup may already belong to their cluster, and then has another end. */
   #prepared: { readonly end: BackupEnd; isClaimed: boolean } | undefined;
-  #failure: { readonly end: BackupEnd; readonly wait: Wait; readonly until: number } | undefined;
+  #failure: { readonly end: BackupEnd; readonly keys: string; readonly wait: Wait; readonly until: number } | undefined;
 
   constructor(run: Run, backup: BackupService) {
     const { dataDir, walDir } = run.context.options;
@@ -96,7 +96,11 @@ export class Restorer {
       notePath: this.#note.path,
     });
     this.#mayRestore = decided.kind === "restore";
-    const hasFailed = view.kind === "backup" && isSame(failure?.end, view.end) && platform.clock.now() < failure!.until;
+    const hasFailed =
+      view.kind === "backup" &&
+      isSame(failure?.end, view.end) &&
+      failure!.keys === this.#backup.keyIds.join() &&
+      platform.clock.now() < failure!.until;
     const decision = decided.kind === "restore" && hasFailed ? failure!.wait : decided;
     this.#needsPerson = decision.kind === "wait" && decision.needsPerson;
     return decision;
@@ -111,6 +115,7 @@ export class Restorer {
     const { platform, options } = this.#run.context;
     const view = this.#view as FoundView;
     const { end } = view;
+    const keys = this.#backup.keyIds.join(); // a corrected identity file is tried at once
     try {
       if (!isSame(this.#prepared?.end, end)) return await this.#prepare(view);
       if (!(await this.#complete())) return;
@@ -120,6 +125,7 @@ export class Restorer {
       const wait = failureWait("the backup cannot be restored", { code: String(error.code), detail: error.detail });
       this.#failure = {
         end,
+        keys,
         wait,
         until: platform.clock.now() + (wait.needsPerson ? FAILED : LOOK) * options.electionMs,
       };

@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import test, { after, before, type TestContext } from "node:test";
 import { mebibytes } from "../../../src/base/units.js";
 import { mergedKey } from "../../../src/backup/continuous/format/keys.js";
+import { CheckedStore } from "../../../src/backup/continuous/writing/checked-store.js";
+import { silentLog } from "../../../src/base/platform/index.js";
+import { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import { S3Store } from "../../../src/backup/continuous/node/s3/s3-store.js";
 import { useS3Environment } from "../../support/s3-environment.js";
 import { S3Proxy } from "../../support/s3-proxy.js";
@@ -37,6 +40,14 @@ test("wrong credentials and a missing bucket are not an empty backup", { skip },
     await fails(operation(), "BACKUP_DENIED", /SignatureDoesNotMatch.*correct the credentials/);
   const noBucket = open(t, "x", server!.env, "no-such-bucket");
   for (const operation of operationsOf(noBucket)) await fails(operation(), "BACKUP_DENIED", /s3:\/\/no-such-bucket\/x/);
+});
+
+test("the check of a store writes nothing to a missing bucket, which a write could create", { skip }, async (t) => {
+  const store = open(t, "x", server!.env, "no-such-bucket");
+  const create = t.mock.method(store, "create");
+  const checked = new CheckedStore({ store, log: silentLog, random: new SeededRandom(1) });
+  await fails(checked.check(), "BACKUP_DENIED", /s3:\/\/no-such-bucket\/x/);
+  assert.equal(create.mock.callCount(), 0);
 });
 
 test(

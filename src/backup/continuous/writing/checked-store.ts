@@ -57,6 +57,8 @@ export class CheckedStore implements ObjectStore {
   }
 
   async #probe(): Promise<boolean> {
+    // Some stores create a bucket at the first write. A mistyped name would then pass for an empty backup, so a read must fail first.
+    if (this.#acceptsCondition === undefined) await this.#exists(PROBE_KEY);
     const isCreated = await this.#createIfSupported(PROBE_KEY, PROBE);
     if (isCreated === false) return (this.isConditional = true);
     if (isCreated === true && !this.#hasWrittenProbe) {

@@ -38,9 +38,10 @@ export interface Leadership {
 
 export class Elections {
   readonly #member: Requests;
-  readonly #granted = new GrantedKeys();
+  readonly #granted: GrantedKeys;
 
-  constructor(member: Requests) {
+  constructor(member: Requests, granted = new GrantedKeys()) {
+    this.#granted = granted;
     this.#member = member;
   }
 

@@ -21,9 +21,10 @@ export interface LockOptions {
 
 export class Locks {
   readonly #member: Requests;
-  readonly #granted = new GrantedKeys();
+  readonly #granted: GrantedKeys;
 
-  constructor(member: Requests) {
+  constructor(member: Requests, granted = new GrantedKeys()) {
+    this.#granted = granted;
     this.#member = member;
   }
 

@@ -27,6 +27,10 @@ test("seeds have no violation, the same trace when repeated, and different trace
   assert.equal(traces.size, SEEDS);
 });
 
+test("a member goes on when the leader's snapshot arrives while it takes its own", async () => {
+  assert.equal((await runSeed(2201)).violation?.text, undefined);
+});
+
 // The search begins at a seed that detected the bug; after changes of the server it may be a later one.
 for (const [canary, from] of [
   ["ack-before-fsync", 1],

@@ -130,6 +130,7 @@ export class Snapshotter {
     const data = this.#dependencies.data.encode(membership.state());
     current.saveProgress(); // needed if the last entries changed nothing, so that no commit is pending
     await current.tables.backend.commitNow(); // db first: entries before a snapshot are deleted because db has their effects
+    if (index < storage.snapshot().metadata.index) return; // a newer one has come from the leader meanwhile
     const snapshot = storage.createSnapshot(index, confState, data);
     await snapshots.save(snapshot); // then the file ...
     const { term } = snapshot.metadata;

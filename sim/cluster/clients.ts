@@ -316,7 +316,7 @@ export class Client {
   }
 
   #callForLease(request: LeaseRequest, process: MemberProcess): ClientCall {
-    const { witness, scheduler, trace } = this.#environment;
+    const { witness, scheduler, trace, machines } = this.#environment;
     const call: LeaseCall | undefined =
       request.action === "renew" || request.action === "time" || request.action === "revoke"
         ? {
@@ -335,7 +335,9 @@ export class Client {
       if (call === undefined || reply.answer === undefined) return;
       call.answer = reply.answer;
       call.answeredMs = scheduler.now;
-      call.committedAfter = Math.max(witness.committedTo, process.reachedIndex);
+      // The witness does not observe a leader that stops, which may have applied more and then answered.
+      const applied = machines.map((each) => each.process?.member?.observe().appliedIndex ?? 0);
+      call.committedAfter = Math.max(witness.committedTo, process.reachedIndex, ...applied);
     };
     return {
       kind: request.action,

@@ -20,7 +20,9 @@ export class GivenUpWrites {
   add(request: Request, process: MemberProcess): void {
     const value = firstValueOf(request);
     if (value === undefined) return;
-    this.#writes.set(value, { member: process.machine.name, termMax: this.#lastTermWithLeader.get(process) ?? 0 });
+    // A member that stops is no longer observed, so only its present term is known.
+    const termMax = process.stopping ? process.member?.observe().term : this.#lastTermWithLeader.get(process);
+    this.#writes.set(value, { member: process.machine.name, termMax: termMax ?? 0 });
   }
 
   /** Checks a committed entry. */

@@ -279,10 +279,8 @@ export class SharedPort {
       this.#refuse(socket, secure, why);
       return;
     }
-    const security: ClientSecurity = {
-      commonName: secure.commonName?.(socket),
-      tokenUsers: secure.tokenUsers?.(socket),
-    };
+    const tokenUsers = secure.tokenUsers?.(socket);
+    const security: ClientSecurity = { commonName: secure.commonName?.(socket), ...(tokenUsers && { tokenUsers }) };
     if (socket.alpnProtocol === "h2" && !HTTP2_CIPHERS.test(socket.getCipher().standardName)) {
       this.#refuse(socket, secure, "tls: this cipher suite is not allowed for HTTP/2");
     } else if (socket.alpnProtocol === "h2") this.#serve(socket, "http2", security);

@@ -212,7 +212,7 @@ async function pageFiles() {
   const page = await rolldown({ input: join(compiled, "tools/explorer/page/main.js"), platform: "browser" });
   const { output } = await page.generate({ format: "iife", strict: true });
   return [
-    ["page/page.js", output[0].code.replace(/^\/\/# sourceMappingURL=.*\n?/gm, "")],
+    ["page/page.js", minifySync("page.js", output[0].code, { compress: false, mangle: false }).code],
     ...["index.html", "style.css", "live.css", "timeline.css"].map((name) => [
       `page/${name}`,
       readFileSync(join(source, name), "utf8"),

@@ -128,7 +128,8 @@ export class VerifiedConnections {
     use.address = remoteHost(socket) ?? "";
     use.connectedAt = wallNow();
     if (use.purpose === "server") return;
-    const { subject, ca: canSign, fingerprint256 } = use.sent[0]!;
+    const { ca: canSign, fingerprint256 } = use.sent[0]!;
+    const subject = (use.sent[0]!.subject as string | undefined) ?? ""; // Node 20 has none for an empty one
     // Each run of a command has a new certificate. They would push out those of the clients.
     const key = subject.includes(`O=${COMMAND_ORGANIZATION}`) ? subject : fingerprint256;
     const before = this.#recent.get(key);

@@ -166,7 +166,7 @@ export class Autopilot {
     if (path === undefined) return wantedList(initialCluster, token);
     const content = await readSettingFile(this.#d.platform.disk, "--autopilot-members-file", path);
     const list = parseMembersFile(path, content, token);
-    const listed = list.places.flatMap(({ peerUrls }) => peerUrls);
+    const listed = list.addresses.flatMap(({ peerUrls }) => peerUrls);
     const url = maybeSourceUrl({ peerUrls: this.#settings.sourcePeerUrls ?? [] }, listed);
     if (url === undefined) return list;
     throw new MemberError(
@@ -238,7 +238,7 @@ export class Autopilot {
     run.throwIfAborted();
     let arrived: Arrived | undefined;
     const identify = async (): ReturnType<typeof arrive> => {
-      await checkOwnPlace(run.context);
+      await checkOwnAddress(run.context);
       return (arrived = await arrive(run));
     };
     return run.ports.startMember(
@@ -286,8 +286,8 @@ export class Autopilot {
 }
 
 /** The checks of a new cluster's flags, with the list in place of `--initial-cluster`. A member that is not on a file's list waits for that. */
-async function checkOwnPlace({ platform, settings, options, lists }: PilotContext): Promise<void> {
-  const initialCluster = new Map(lists.list.places.map(({ name, peerUrls }) => [name, peerUrls]));
+async function checkOwnAddress({ platform, settings, options, lists }: PilotContext): Promise<void> {
+  const initialCluster = new Map(lists.list.addresses.map(({ name, peerUrls }) => [name, peerUrls]));
   if (settings.membersFile !== undefined && !initialCluster.has(options.name)) return;
   await checkInitialCluster({ ...options, initialCluster, initialClusterState: "new" }, (urls) =>
     resolvePeerUrls(platform, urls),

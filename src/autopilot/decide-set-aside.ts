@@ -38,7 +38,7 @@ export interface SetAsideFacts extends Offerer {
   readonly wallNow: number;
   readonly waitedMs: number;
   /** Time after which a missing quorum is no longer taken for an election. */
-  readonly patienceMs: number;
+  readonly quorumTimeoutMs: number;
   readonly backupUrl: string | undefined;
   /** The names of the members that were seen running with a history that lacks entries of this one. */
   readonly rivals: ReadonlySet<string>;
@@ -86,7 +86,7 @@ export function decideSetAside(facts: SetAsideFacts): SetAside {
     ". If another member was started with --force-new-cluster by mistake, stop that one, run `walnut autopilot set-aside` on its data " +
     "directory, and restart this member";
   const reason = `${finding}. The files stay until another member with autopilot confirms a quorum without this one${cause === "removed" ? ifForced : ""}`;
-  if (facts.waitedMs < facts.patienceMs) return waitFor("no-quorum", reason);
+  if (facts.waitedMs < facts.quorumTimeoutMs) return waitFor("no-quorum", reason);
   if (cause === "damaged" || answers.some(({ cluster }) => cluster !== undefined))
     return askFor("no-quorum", `${reason}. \`walnut doctor ${shellPath(facts.dataDir)}\` prints the other ways out`);
   return offer(facts, "no-quorum", `${reason}. ${ownSide(own)}. Go on only if the other members are gone for good`, {

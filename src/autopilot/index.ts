@@ -7,4 +7,10 @@ export { AUTOPILOT_PARTS, LEADER_PRIORITY_DEFAULT, type AutopilotPart, type Auto
 export type { Order, OrderKind } from "./orders/order.js";
 export { giveOrder } from "./orders/order-files.js";
 export { planOrder } from "./orders/plan-order.js";
-export { awaitDataDir, awaitVacancy, fillVacancy, PREPARING, vacancyPath } from "./restore/vacancy.js";
+export {
+  awaitDataDir,
+  awaitReceiver,
+  deliverRestore,
+  PREPARING,
+  receiverNoticePath,
+} from "./restore/restore-receiver.js";

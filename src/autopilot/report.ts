@@ -89,7 +89,7 @@ export interface Running {
   };
 }
 
-export type Standing =
+export type ProcessState =
   /** It has files, or has not looked yet. */
   | { readonly kind: "starting" }
   /** `agreed` is the ID of the cluster that it is ready to found, or 0n. */
@@ -130,7 +130,7 @@ export interface Report {
   readonly leaderPriority: number;
   /** `WantedList.text`. */
   readonly list: string;
-  readonly standing: Standing;
+  readonly standing: ProcessState;
   readonly repair?: RepairReport | undefined;
   /** Set once the member has read its files, unless it has found them to be of no use. Walnut 0.1.0 does not send it. */
   readonly history?: MemberHistory | undefined;
@@ -194,7 +194,7 @@ const running = object<Running>({
 });
 
 /** A kind of a later version counts as `starting`, on which nobody acts. */
-const standing: Reader<Standing> = (value, where) => {
+const standing: Reader<ProcessState> = (value, where) => {
   const { kind } = object<{ kind: string }>({ kind: text })(value, where);
   if (kind === "running") return running(value, where);
   return kind === "empty"

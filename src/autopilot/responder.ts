@@ -12,7 +12,7 @@ import {
   type Report,
   type Running,
   type SpaceReport,
-  type Standing,
+  type ProcessState,
 } from "./report.js";
 import { backupReportOf } from "./restore/agreement.js";
 import { runningOf, type Answer } from "./survey.js";
@@ -31,7 +31,7 @@ export class Responder {
   #process: bigint;
   #expectedAt = Number.NEGATIVE_INFINITY;
   #state:
-    | Exclude<Standing, Running>
+    | Exclude<ProcessState, Running>
     | { readonly kind: "running"; readonly member: Member; readonly admissions: Admissions } = {
     kind: "starting",
   };

@@ -4,7 +4,7 @@ import { namesDiffer } from "../storage/membership/forks.js";
 import type { Member } from "../server/member/index.js";
 import type { RunningPart } from "./part.js";
 import type { Run } from "./run.js";
-import { withUnlisted, type Place } from "./survey.js";
+import { withUnlisted, type MemberAddress } from "./survey.js";
 import type { WantedList } from "./wanted-list.js";
 
 /** Ends with the run. A bug in a part ends the run. */
@@ -12,8 +12,8 @@ export async function runRounds(run: Run, member: Member, parts: readonly Runnin
   const { lists, timing } = run.context;
   try {
     for (;;) {
-      const places = otherPlaces(await lists.refresh(), member);
-      const all = await run.ask(places, () => ({ id: member.memberId, isRunning: true }));
+      const addresses = otherAddresses(await lists.refresh(), member);
+      const all = await run.ask(addresses, () => ({ id: member.memberId, isRunning: true }));
       // A member of another history may have the ID of one in this history, and must not stand in for it.
       const answers = all.filter(
         ({ report }) => !namesDiffer(report?.history?.historyName, member.steering.historyName),
@@ -40,9 +40,9 @@ function onActionFailed(run: Run, error: unknown): true {
 }
 
 /** The places of the list, and the members that have other URLs. */
-function otherPlaces(list: WantedList, member: Member): Place[] {
+function otherAddresses(list: WantedList, member: Member): MemberAddress[] {
   const members = member.steering.members().filter(({ id }) => id !== member.memberId);
-  return withUnlisted(list.places, members).filter(
-    (place) => place.name !== member.name || !list.places.includes(place),
+  return withUnlisted(list.addresses, members).filter(
+    (address) => address.name !== member.name || !list.addresses.includes(address),
   );
 }

@@ -9,7 +9,7 @@ import type { PilotContext } from "./part.js";
 import type { Question } from "./report.js";
 import { Responder } from "./responder.js";
 import type { Self } from "./members/waits.js";
-import { survey, type Answer, type PilotTransport, type Place } from "./survey.js";
+import { survey, type Answer, type PilotTransport, type MemberAddress } from "./survey.js";
 
 /** The open ports of a member. They are opened again for each start, as by a new process. */
 export interface Ports {
@@ -84,9 +84,9 @@ export class Run implements AbortSignalLike {
     if (this.#end !== undefined) throw this.#end.cause;
   }
 
-  async ask(places: readonly Place[], questionFor: (place: Place) => Question): Promise<Answer[]> {
+  async ask(addresses: readonly MemberAddress[], questionFor: (address: MemberAddress) => Question): Promise<Answer[]> {
     this.throwIfAborted();
-    const answers = await survey(this.ports.transport, places, questionFor, this.context.timing.answerMs);
+    const answers = await survey(this.ports.transport, addresses, questionFor, this.context.timing.answerMs);
     this.throwIfAborted();
     return answers;
   }

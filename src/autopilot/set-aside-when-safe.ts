@@ -46,10 +46,10 @@ async function untilDecided(run: Run, part: "members" | "repair", unusable: Unus
     own,
     rivals,
     backupUrl: backup?.url,
-    patienceMs: timing.givenUpMs,
+    quorumTimeoutMs: timing.givenUpMs,
   };
   for (const began = clock.now(); ;) {
-    const others = (await lists.refresh()).places.filter(({ name }) => name !== options.name);
+    const others = (await lists.refresh()).addresses.filter(({ name }) => name !== options.name);
     const answers = await run.ask(others, () => ({ id: run.self.process, confirm: true }));
     obeyDecision(run, own, answers);
     for (const { name } of rivalsAmong({ ...known, answers })) rivals.add(name);

@@ -118,7 +118,7 @@ for (const [title, facts, outcome] of CASES) {
       backupUrl: undefined,
       rivals: new Set<string>(),
     };
-    const times = { wallNow: NOW, waitedMs: 0, patienceMs: 10_000 };
+    const times = { wallNow: NOW, waitedMs: 0, quorumTimeoutMs: 10_000 };
     assert.equal(
       outcomeOf(decideSetAside({ ...usual, ...times, answers: [running(1, { hasQuorum: true })], ...facts })),
       outcome,

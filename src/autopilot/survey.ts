@@ -10,10 +10,10 @@ export interface PilotTransport extends Pick<PeerTransport, "fetchCluster" | "fe
 }
 
 /** Where a member is expected. */
-export type Place = Pick<Member, "name" | "peerUrls">;
+export type MemberAddress = Pick<Member, "name" | "peerUrls">;
 
 /** What was found at a place. Without `cluster` and `report`, nothing answered. */
-export interface Answer extends Place {
+export interface Answer extends MemberAddress {
   /** From a process with autopilot. */
   readonly report?: Report;
   /** From a running member, with or without autopilot. */
@@ -44,30 +44,31 @@ export function maybeHistoryOf(answer: Answer): MemberHistory | undefined {
 }
 
 /** These places, and then the members that have other URLs. */
-export function withUnlisted(places: readonly Place[], members: readonly Place[]): Place[] {
-  return [...places, ...members.filter((member) => !places.some((place) => sharesUrl(place, member)))];
+export function withUnlisted(addresses: readonly MemberAddress[], members: readonly MemberAddress[]): MemberAddress[] {
+  return [...addresses, ...members.filter((member) => !addresses.some((address) => sharesUrl(address, member)))];
 }
 
-export const sharesUrl = (a: Place, b: Place): boolean => a.peerUrls.some((url) => b.peerUrls.includes(url));
+export const sharesUrl = (a: MemberAddress, b: MemberAddress): boolean =>
+  a.peerUrls.some((url) => b.peerUrls.includes(url));
 
 /** The names of places, for a sentence. */
-export function namesOf(places: readonly Place[]): string {
-  return places.map(({ name, peerUrls }) => (name === "" ? peerUrls.join(",") : name)).join(", ");
+export function namesOf(addresses: readonly MemberAddress[]): string {
+  return addresses.map(({ name, peerUrls }) => (name === "" ? peerUrls.join(",") : name)).join(", ");
 }
 
 /** @param transport undefined without a peer port: then nothing answers */
 export function survey(
   transport: PilotTransport | undefined,
-  places: readonly Place[],
-  questionFor: (place: Place) => Question,
+  addresses: readonly MemberAddress[],
+  questionFor: (address: MemberAddress) => Question,
   timeoutMs: number,
 ): Promise<Answer[]> {
-  const ask = async (place: Place): Promise<Answer> => {
-    const { name, peerUrls } = place;
-    const found = transport && (await askOne(transport, peerUrls, questionFor(place), timeoutMs));
+  const ask = async (address: MemberAddress): Promise<Answer> => {
+    const { name, peerUrls } = address;
+    const found = transport && (await askOne(transport, peerUrls, questionFor(address), timeoutMs));
     return { name, peerUrls, ...found };
   };
-  return Promise.all(places.map(ask));
+  return Promise.all(addresses.map(ask));
 }
 
 async function askOne(
@@ -75,7 +76,7 @@ async function askOne(
   urls: readonly string[],
   question: Question,
   timeoutMs: number,
-): Promise<Omit<Answer, keyof Place> | undefined> {
+): Promise<Omit<Answer, keyof MemberAddress> | undefined> {
   try {
     const answer = await transport.autopilot.ask(urls, encode(question), timeoutMs);
     if (answer === undefined) {

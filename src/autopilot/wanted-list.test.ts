@@ -51,6 +51,6 @@ test("a file that becomes invalid leaves the last list in use", async () => {
   assert.equal((await source.refresh()).text, THREE.text);
   assert.match(source.fault!, /names no member/);
   file.write(m1!);
-  assert.equal((await source.refresh()).places.length, 1);
+  assert.equal((await source.refresh()).addresses.length, 1);
   assert.equal(source.fault, undefined);
 });

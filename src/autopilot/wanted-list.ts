@@ -2,11 +2,11 @@
 import { CodedError } from "../base/errors.js";
 import { parseMemberList } from "../base/member-list.js";
 import { MemberError } from "../server/member/index.js";
-import type { Place } from "./survey.js";
+import type { MemberAddress } from "./survey.js";
 
 export interface WantedList {
   /** In the order of their names. */
-  readonly places: readonly Place[];
+  readonly addresses: readonly MemberAddress[];
   /** `--initial-cluster-token`. */
   readonly token: string;
   /** Equal for equal lists and tokens, and readable. */
@@ -14,9 +14,9 @@ export interface WantedList {
 }
 
 export function wantedList(urlsByName: ReadonlyMap<string, readonly string[]>, token: string): WantedList {
-  const places = [...urlsByName.keys()].sort().map((name) => ({ name, peerUrls: urlsByName.get(name)!.toSorted() }));
-  const pairs = places.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
-  return { places, token, text: `${pairs.join(",")} (token ${token})` };
+  const addresses = [...urlsByName.keys()].sort().map((name) => ({ name, peerUrls: urlsByName.get(name)!.toSorted() }));
+  const pairs = addresses.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
+  return { addresses, token, text: `${pairs.join(",")} (token ${token})` };
 }
 
 /** @throws MemberError `OPTIONS_INVALID` */
@@ -28,12 +28,12 @@ export function parseMembersFile(path: string, content: string, token: string): 
 }
 
 /** Whether two mean the same member: by its name, or by one of its URLs. A member that never started has no name. */
-export function isSamePlace(a: Place, b: Place): boolean {
+export function isSameMember(a: MemberAddress, b: MemberAddress): boolean {
   return (a.name !== "" && a.name === b.name) || a.peerUrls.some((url) => b.peerUrls.includes(url));
 }
 
-export function isListed(list: WantedList, member: Place): boolean {
-  return list.places.some((place) => isSamePlace(place, member));
+export function isListed(list: WantedList, member: MemberAddress): boolean {
+  return list.addresses.some((address) => isSameMember(address, member));
 }
 
 /** The list as it is now. A file that has become unreadable leaves it as it was. */

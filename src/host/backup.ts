@@ -90,11 +90,11 @@ function backupEndpoints(backup: BackupService, member: Member, clock: Clock): R
 
 /** It has ages, so that the reader's clock does not matter. What is unknown is left out. */
 function contentOf({ url, state }: BackupService, mayRead: boolean, now: number): object {
-  const { duty, isConditional, timeline, durableIndex, rehearsal, restore } = state;
+  const { role, isConditional, timeline, durableIndex, rehearsal, restore } = state;
   const age = (at: number): number | undefined => (at === 0 ? undefined : Math.max(0, now - at) / 1000);
   return {
     url: mayRead ? url : undefined,
-    duty,
+    duty: role,
     isConditional,
     isEncrypted: state.isEncrypted,
     recipientsId: state.recipientsId,

@@ -8,7 +8,7 @@ import { EmbeddedMember } from "./embedded-member.js";
 import type { AutopilotOptions, ServerOptions } from "./options.js";
 import type { PilotControl, PilotedDependencies } from "./piloted-server.js";
 import { stopServing } from "./stop-serving.js";
-import { keepingAlive, platformOf, Surroundings } from "./surroundings.js";
+import { keepingAlive, platformOf, MemberResources } from "./member-resources.js";
 
 /** A member that serves. */
 interface Started {
@@ -94,30 +94,30 @@ async function start(given: ServerOptions, control: PilotControl): Promise<Start
 }
 
 async function startOnce(options: ServerOptions, { platform, control, backup }: StartDependencies): Promise<Started> {
-  const surroundings = await Surroundings.open(options, platform);
+  const resources = await MemberResources.open(options, platform);
   try {
-    const member = await surroundings.startMember(platform, {}, undefined, {
+    const member = await resources.startMember(platform, {}, undefined, {
       ...control,
       onBooted: (booted) => {
         control.checkMember?.(booted);
         return Promise.resolve(backup?.service.answerFor(booted.clusterId.toString(16)));
       },
     });
-    backup?.showIn(surroundings.metrics);
-    const ports = surroundings.serve(member, undefined, backup?.endpoints(member), control.describeFolder);
-    backup?.follow(member, surroundings.memberOptions());
+    backup?.showIn(resources.metrics);
+    const ports = resources.serve(member, undefined, backup?.endpoints(member), control.describeFolder);
+    backup?.follow(member, resources.memberOptions());
     control.onMember?.(member);
     return {
       member: new EmbeddedMember(member),
-      urls: surroundings.ports,
+      urls: resources.ports,
       parts: () => member,
       stop: () => {
         const stopped = inTurn(stopServing(member, ports), () => backup?.service.unfollow());
-        return inTurn(stopped, () => surroundings.requestLog?.close());
+        return inTurn(stopped, () => resources.requestLog?.close());
       },
     };
   } catch (error) {
-    await surroundings.close();
+    await resources.close();
     throw error;
   }
 }
@@ -131,7 +131,7 @@ async function startPiloted(
   const { autopilotSettingsOf } = await import("./autopilot-options.js");
   const { PilotedServer } = await import("./piloted-server.js");
   const settings = { ...autopilotSettingsOf(autopilot, options), sourcePeerUrls: origin?.peerUrls };
-  const surroundings = await Surroundings.open(options, platform);
+  const resources = await MemberResources.open(options, platform);
   let newest: Member | undefined;
   let embedded: EmbeddedMember | undefined;
   const onMember = (member: Member | undefined): void => {
@@ -142,20 +142,20 @@ async function startPiloted(
     control.onMember?.(member);
   };
   const { onFailure } = options;
-  const server = new PilotedServer(settings, surroundings, {
+  const server = new PilotedServer(settings, resources, {
     platform,
     control: { ...control, onMember },
     backup,
     onFailure,
   });
-  const closeLog = (): Promise<void> | undefined => surroundings.requestLog?.close();
+  const closeLog = (): Promise<void> | undefined => resources.requestLog?.close();
   await server.start().catch(async (error: unknown) => {
     await closeLog();
     throw error;
   });
   return {
     member: embedded!,
-    urls: surroundings.ports,
+    urls: resources.ports,
     parts: () => newest!,
     stop: () => inTurn(server.stop(), closeLog),
   };

@@ -14,7 +14,7 @@ import type { HostedBackup } from "./backup.js";
 import { JournalPage } from "./journal-page.js";
 import { GRACE_MS, stopServing } from "./stop-serving.js";
 import type { FolderFile } from "../base/security-page.js";
-import type { Surroundings } from "./surroundings.js";
+import type { MemberResources } from "./member-resources.js";
 
 /** For a caller that follows the member through its starts. */
 export interface PilotControl extends StartControl {
@@ -44,17 +44,17 @@ export class PilotedServer {
   readonly #page: JournalPage;
   readonly #autopilot: Autopilot;
   readonly #managesMembers: boolean;
-  #surroundings: Surroundings;
+  #resources: MemberResources;
   #standIn: { readonly ports: readonly SharedPort[]; readonly reports: Timer } | undefined;
   #closing: Promise<unknown> | undefined;
 
-  constructor(settings: AutopilotSettings, surroundings: Surroundings, dependencies: PilotedDependencies) {
+  constructor(settings: AutopilotSettings, resources: MemberResources, dependencies: PilotedDependencies) {
     const { platform } = dependencies;
-    const options = surroundings.memberOptions();
+    const options = resources.memberOptions();
     this.#d = dependencies;
     this.#options = options;
     this.#managesMembers = settings.parts.includes("members");
-    this.#surroundings = surroundings;
+    this.#resources = resources;
     this.#journal = new Journal(platform);
     this.#page = new JournalPage({ ...options, settings }, this.#journal);
     this.#autopilot = new Autopilot(settings, options, {
@@ -100,13 +100,13 @@ export class PilotedServer {
   }
 
   async #reopen(): Promise<Ports> {
-    this.#surroundings = await this.#surroundings.next();
+    this.#resources = await this.#resources.next();
     return this.#portsOfRun();
   }
 
   #portsOfRun(): Ports {
-    const surroundings = this.#surroundings;
-    const { metrics } = surroundings;
+    const resources = this.#resources;
+    const { metrics } = resources;
     const { backup } = this.#d;
     const { onMember } = this.#d.control;
     let served: readonly SharedPort[] = [];
@@ -114,11 +114,11 @@ export class PilotedServer {
     backup?.showIn(metrics);
     this.#beginStandIn();
     return {
-      transport: surroundings.peers,
+      transport: resources.peers,
       startMember: (options, hooks) => this.#startMember(options, hooks),
       serve: (member) => {
         const pages = new Map([...this.#page.endpoints(member), ...(backup?.endpoints(member) ?? [])]);
-        served = surroundings.serve(member, undefined, pages, this.#d.control.describeFolder);
+        served = resources.serve(member, undefined, pages, this.#d.control.describeFolder);
         void this.#endStandIn();
         onMember?.(member);
       },
@@ -128,7 +128,7 @@ export class PilotedServer {
           onMember?.(undefined);
           await stopServing(member, served, () => this.#beginStandIn());
         } finally {
-          await surroundings.disconnect();
+          await resources.disconnect();
         }
       },
     };
@@ -137,7 +137,7 @@ export class PilotedServer {
   async #startMember(options: MemberOptions, hooks: MemberHooks): Promise<Member> {
     const { platform, control } = this.#d;
     const { onWaiting, initialRootPassword, awaitsPromotion = false } = control;
-    const member = await this.#surroundings.startMember(platform, options, undefined, {
+    const member = await this.#resources.startMember(platform, options, undefined, {
       ...hooks,
       initialRootPassword,
       settingWarnings: control.settingWarnings,
@@ -168,10 +168,10 @@ export class PilotedServer {
     if (this.#standIn !== undefined) return;
     const { clock } = this.#d.platform;
     const { emulate, electionMs } = this.#options;
-    const ports = this.#surroundings.ports.standIn({
+    const ports = this.#resources.ports.standIn({
       clock,
       reason: (security, isStranger) => this.#page.reason(security, isStranger),
-      metricsPage: () => this.#surroundings.metrics.exposition(serverVersionOf(emulate, undefined)),
+      metricsPage: () => this.#resources.metrics.exposition(serverVersionOf(emulate, undefined)),
       monitoringEndpoints: this.#page.endpoints(undefined),
     });
     const reports = clock.every(WAITING_ELECTIONS * electionMs, () => {
@@ -189,7 +189,7 @@ export class PilotedServer {
   }
 
   #closeClientPorts(): Promise<unknown> {
-    this.#closing ??= Promise.all([this.#surroundings.ports.close(), this.#endStandIn()]);
+    this.#closing ??= Promise.all([this.#resources.ports.close(), this.#endStandIn()]);
     return this.#closing;
   }
 }

@@ -1,5 +1,5 @@
 /** The changes that a test orders for a server or a cluster. They run one after the other, and none runs after the stop. */
-import { keepingAlive } from "../host/surroundings.js";
+import { keepingAlive } from "../host/member-resources.js";
 import { RequestError } from "../server/member/index.js";
 
 export class Changes {

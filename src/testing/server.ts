@@ -4,7 +4,7 @@
  * Invariant: the port and its connections stay when the member behind them is replaced by `reset` or `restart`.
  */
 import { Etcd } from "../client/index.js";
-import { platformOf, Surroundings } from "../host/surroundings.js";
+import { platformOf, MemberResources } from "../host/member-resources.js";
 import type { SharedPort } from "../net/grpc/index.js";
 import type { DiskImage } from "../base/platform/memory/index.js";
 import { MemoryDisk } from "../base/platform/memory/index.js";
@@ -44,7 +44,7 @@ export class TestEtcd extends FaultyCalls {
   readonly client: Etcd;
   readonly #options: StartEtcdOptions;
   readonly #platform: Platform;
-  readonly #surroundings: Surroundings;
+  readonly #resources: MemberResources;
   readonly #ports: readonly SharedPort[];
   readonly #currentMember: CurrentMember;
   readonly #holders = new LeaseHolders();
@@ -56,7 +56,7 @@ export class TestEtcd extends FaultyCalls {
   private constructor(parts: {
     readonly options: StartEtcdOptions;
     readonly platform: Platform;
-    readonly surroundings: Surroundings;
+    readonly resources: MemberResources;
     readonly running: Running;
     readonly beginning: DiskImage;
     readonly releaseNextTick: () => void;
@@ -64,16 +64,14 @@ export class TestEtcd extends FaultyCalls {
     super();
     this.#options = parts.options;
     this.#platform = parts.platform;
-    this.#surroundings = parts.surroundings;
+    this.#resources = parts.resources;
     this.#running = parts.running;
     this.#beginning = parts.beginning;
     this.#releaseNextTick = parts.releaseNextTick;
     this.#currentMember = new CurrentMember(parts.running.member);
     const { service } = this.#currentMember;
-    this.#ports = parts.surroundings.serve(service, (handlers) =>
-      this.#holders.wrap(this.faults.wrap(handlers), service),
-    );
-    this.url = parts.surroundings.ports.clientUrls[0]!;
+    this.#ports = parts.resources.serve(service, (handlers) => this.#holders.wrap(this.faults.wrap(handlers), service));
+    this.url = parts.resources.ports.clientUrls[0]!;
     this.client = new Etcd(this.url);
     this.#changes = new Changes(`${this.url} was stopped: start another with startEtcd()`);
   }
@@ -82,18 +80,18 @@ export class TestEtcd extends FaultyCalls {
   static async start(options: StartEtcdOptions, image?: DiskImage): Promise<TestEtcd> {
     const releaseNextTick = holdNextTick();
     const platform = platformOf(options.log, false);
-    let surroundings: Surroundings | undefined;
+    let resources: MemberResources | undefined;
     let running: Running;
     try {
-      surroundings = await Surroundings.open({ ...withTestDefaults(options), dataDir: DATA_DIR }, platform);
-      running = await startMember(surroundings, platform, image?.mount() ?? new MemoryDisk());
+      resources = await MemberResources.open({ ...withTestDefaults(options), dataDir: DATA_DIR }, platform);
+      running = await startMember(resources, platform, image?.mount() ?? new MemoryDisk());
     } catch (error) {
-      await surroundings?.close();
+      await resources?.close();
       releaseNextTick();
       throw error;
     }
     const beginning = image ?? running.disk.image();
-    return new TestEtcd({ options, platform, surroundings, running, beginning, releaseNextTick });
+    return new TestEtcd({ options, platform, resources, running, beginning, releaseNextTick });
   }
 
   // ---- the state ---------------------------------------------------------------------------------------------------
@@ -106,7 +104,7 @@ export class TestEtcd extends FaultyCalls {
     return this.#changes.run(async () => {
       this.faults.endAll();
       const before = this.#running;
-      this.#running = await startMember(this.#surroundings, this.#platform, this.#beginning.mount());
+      this.#running = await startMember(this.#resources, this.#platform, this.#beginning.mount());
       this.#currentMember.replace(this.#running.member, "other");
       await before.member.stop();
       before.clock.close();
@@ -211,7 +209,7 @@ export class TestEtcd extends FaultyCalls {
       const { member, clock, disk } = this.#running;
       await member.stop();
       clock.close();
-      this.#running = await startMember(this.#surroundings, this.#platform, disk);
+      this.#running = await startMember(this.#resources, this.#platform, disk);
       this.#currentMember.replace(this.#running.member, "same");
     });
   }
@@ -222,7 +220,7 @@ export class TestEtcd extends FaultyCalls {
   }
 }
 
-async function startMember(surroundings: Surroundings, platform: Platform, disk: MemoryDisk): Promise<Running> {
+async function startMember(resources: MemberResources, platform: Platform, disk: MemoryDisk): Promise<Running> {
   const clock = new MovableClock();
-  return { member: await surroundings.startMember({ ...platform, disk, clock }), clock, disk };
+  return { member: await resources.startMember({ ...platform, disk, clock }), clock, disk };
 }

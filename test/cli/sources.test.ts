@@ -103,7 +103,7 @@ function readsDatabaseOrServer(words: string, newest: RegExp, archived: RegExp):
 const UNCONFIRMED = prints(/data ends at entry \d+/, /Nothing was changed/, 2);
 const NO_MEMBER = fails(/(has no member's data|is a URL, not a path): name the --data-dir/);
 /** The source is accepted, and the command goes on to look for the member. */
-const NO_VACANCY = prints(/^$/, /no member waits for a restore/, 1);
+const NO_RECEIVER = prints(/^$/, /no member waits for a restore/, 1);
 const ORDER: Row = {
   words: "SOURCE",
   directory: UNCONFIRMED,
@@ -219,10 +219,10 @@ const TABLE: Readonly<Record<string, Row>> = {
   "autopilot restore": {
     words: "NEW SOURCE --wait 0",
     directory: refuses(DIRECTORY, "a snapshot file", "walnut recover \\S+ --to end"),
-    db: NO_VACANCY,
-    snapshot: NO_VACANCY,
+    db: NO_RECEIVER,
+    snapshot: NO_RECEIVER,
     archive: refuses(ARCHIVE, "a snapshot file", "walnut recover \\S+ --to end"),
-    backup: NO_VACANCY,
+    backup: NO_RECEIVER,
     server: refuses(URL, "a snapshot file", "walnut snapshot save"),
     empty: fails(/there is no file/),
     missing: fails(/there is no file/),

@@ -27,7 +27,7 @@ const restores = beginsWith("calm-loss");
 export const BACKUP_CANARIES: readonly Canary[] = [
   // ---- no gap ----
   canary("removes-before-merge", "frames are removed before their merged object is durable", any, [
-    `${WRITING}/keeper/upkeep`,
+    `${WRITING}/maintenance/upkeep`,
     "await store.write(key,",
     "await store.remove(run.map((frame) => frame.key)); await store.write(key,",
   ]),
@@ -35,7 +35,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "retention-removes-base",
     "retention removes the snapshot from which the oldest moment is restored",
     ({ timing }) => timing.keepMs === 10_000,
-    [`${WRITING}/keeper/decide-upkeep`, "Math.min(found, committed.length - SNAPSHOTS_MIN)", "found + 1"],
+    [`${WRITING}/maintenance/decide-upkeep`, "Math.min(found, committed.length - SNAPSHOTS_MIN)", "found + 1"],
   ),
   canary(
     "uncommitted-entries",
@@ -46,7 +46,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
   canary("needless-gap", "a leader that attaches takes its log for incomplete", beginsWith("chaos", 3), [
     `${WRITING}/attach/decide-attach`,
     'if (comparison === "missing")',
-    'if (comparison === "missing" || (comparison === "continues" && status.duty === "leader"))',
+    'if (comparison === "missing" || (comparison === "continues" && status.role === "leader"))',
   ]),
   // ---- law 9 ----
   canary("unconditional-write", "a frame replaces that of another writer", beginsWith("calm-loss", 3), [
@@ -135,7 +135,7 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "isDue && status.appliedIndex > chain.head.position.index + 3",
   ]),
   canary("rehearsal-differs", "a rehearsal compares with another revision", any, [
-    `${WRITING}/keeper/rehearsal`,
+    `${WRITING}/maintenance/rehearsal`,
     "? expected.revision : 0",
     "? expected.revision : store.revision - 1",
   ]),
@@ -145,12 +145,12 @@ export const BACKUP_CANARIES: readonly Canary[] = [
     "",
   ]),
   canary("scratch-stays", "the file of a rehearsal is not removed", any, [
-    `${WRITING}/keeper/keeper`,
+    `${WRITING}/maintenance/timeline-maintainer`,
     "await scratch.remove(database);",
     "",
   ]),
   canary("never-idle", "upkeep goes on writing without new entries", ({ timing }) => timing.keepMs !== undefined, [
-    `${WRITING}/keeper/retention-ages`,
+    `${WRITING}/maintenance/retention-ages`,
     "JSON.stringify(marks) !== JSON.stringify(before.marks)",
     "true",
   ]),

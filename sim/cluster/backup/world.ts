@@ -6,7 +6,7 @@ import { Trace } from "../trace.js";
 import { ViolationError } from "../violation.js";
 
 /** Time in which anything that is waited for must happen. */
-const PATIENCE_MS = 90_000;
+const TIMEOUT_MS = 90_000;
 
 /** Ends a run for which nothing is promised any more. */
 export class Excused extends Error {}
@@ -35,10 +35,10 @@ export class World implements Time {
   }
 
   async until(what: string | (() => string), holds: () => boolean): Promise<void> {
-    const end = this.scheduler.now + PATIENCE_MS;
+    const end = this.scheduler.now + TIMEOUT_MS;
     while (!holds()) {
       if (this.scheduler.now > end)
-        this.violated("liveness", `not within ${PATIENCE_MS} ms: ${typeof what === "string" ? what : what()}`);
+        this.violated("liveness", `not within ${TIMEOUT_MS} ms: ${typeof what === "string" ? what : what()}`);
       await this.pass(100);
     }
   }

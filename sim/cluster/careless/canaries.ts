@@ -99,7 +99,7 @@ export const CARELESS_CANARIES: readonly Canary[] = [
     "if (true)",
   ]),
   canary("clock-deletes", "the retention believes the clock", "wrong-clock", [
-    "backup/continuous/writing/keeper/decide-upkeep",
+    "backup/continuous/writing/maintenance/decide-upkeep",
     "name.index <= expiredIndex && ",
     "",
   ]),

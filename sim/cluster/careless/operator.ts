@@ -10,7 +10,7 @@ import { Site, type Stage } from "./site.js";
 import { Troubles } from "./troubles.js";
 
 /** Time in which the cluster must recover once the mistake is undone. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const LOOK_MS = 250;
 
 export class Operator {
@@ -75,7 +75,7 @@ export class Operator {
   /** Follows the advice, if the mistake allows it, until this holds. */
   async attend(what: string, holds: () => boolean): Promise<void> {
     const { world } = this.stage;
-    for (const end = world.scheduler.now + PATIENCE_MS; !holds(); await world.pass(LOOK_MS)) {
+    for (const end = world.scheduler.now + TIMEOUT_MS; !holds(); await world.pass(LOOK_MS)) {
       if (world.scheduler.now > end) world.violated("liveness", `not in time: ${what}. ${this.#describeWaits()}`);
       await this.advice.follow();
     }

@@ -42,9 +42,9 @@ export interface BackupFacts extends BackupComparison {
   readonly url: string;
   /** Why the backup, or the entries that the member lacks, cannot be read. */
   readonly failure?: Failure | undefined;
-  /** Set by `inquire`, if each side has entries that the other one lacks. */
+  /** Set by `investigate`, if each side has entries that the other one lacks. */
   readonly weights?: Weights | undefined;
-  /** Set by `inquire`, before a forced start. `open`: the owner still has time to answer. `unasked`: `failure` has prevented the question. */
+  /** Set by `investigate`, before a forced start. `open`: the owner still has time to answer. `unasked`: `failure` has prevented the question. */
   readonly owner?: "open" | "silent" | "alive" | "unasked" | undefined;
 }
 
@@ -81,7 +81,7 @@ export class BackupCheck {
    * @param wouldForce whether the member is about to go on without the other voters
    * @throws the cause of the run's end
    */
-  async inquire(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
+  async investigate(facts: BackupFacts, wouldForce: boolean): Promise<BackupFacts> {
     const { relation, end } = facts;
     if (end === undefined) return facts;
     if (relation === "forked" || relation === "replaced") return { ...facts, weights: await this.#weigh() };

@@ -55,7 +55,7 @@ export function mustYield(
 export async function yieldBackup(run: Run, own: MemberHistory): Promise<void> {
   const { backup, lists, options, journal } = run.context;
   if (backup === undefined) return;
-  const others = lists.list.places.filter(({ name }) => name !== options.name);
+  const others = lists.list.addresses.filter(({ name }) => name !== options.name);
   const led = (await run.ask(others, () => ({ id: run.self.process }))).filter(hasLeader).map(maybeHistoryOf);
   if (led.length === 0) return;
   const { walDir, memberDir } = layoutOf(options.dataDir, options.walDir);

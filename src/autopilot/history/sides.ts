@@ -2,7 +2,7 @@
 import { utcText } from "../../base/utc-time.js";
 import type { BackupComparison } from "../../backup/service/index.js";
 import type { MemberHistory } from "../report.js";
-import { maybeHistoryOf, namesOf, type Answer, type Place } from "../survey.js";
+import { maybeHistoryOf, namesOf, type Answer, type MemberAddress } from "../survey.js";
 
 function endText(clusterId: string, index: number, revision: number | undefined, members: string): string {
   const facts = [revision && `revision ${revision}`, `cluster ${clusterId}`, members && `members ${members}`];
@@ -10,7 +10,7 @@ function endText(clusterId: string, index: number, revision: number | undefined,
 }
 
 /** A sentence without its full stop, as the next two. */
-export function ownSide({ clusterId, last, revision }: MemberHistory, members: readonly Place[] = []): string {
+export function ownSide({ clusterId, last, revision }: MemberHistory, members: readonly MemberAddress[] = []): string {
   return `This member's data ends at ${endText(clusterId, last.index, revision, namesOf(members))}`;
 }
 

@@ -7,11 +7,11 @@ import type { RemoteCluster } from "../../storage/membership/peer-transport.js";
 import { MemberError, type Identity } from "../../server/member/index.js";
 import type { MemberHistory, Question } from "../report.js";
 import { Restorer } from "../restore/restorer.js";
-import { Vacancy } from "../restore/vacancy.js";
+import { RestoreReceiver } from "../restore/restore-receiver.js";
 import type { Run } from "../run.js";
 import { foldersAside } from "../set-aside.js";
 import { readRootPassword } from "../setting-files.js";
-import { runningOf, type Answer, type Place } from "../survey.js";
+import { runningOf, type Answer, type MemberAddress } from "../survey.js";
 import { decideArrival, STATE_EXISTING } from "./decide-arrival.js";
 
 export interface Arrived extends Identity {
@@ -23,15 +23,15 @@ const NO_BACKUP = { kind: "no-backup" } as const;
 
 /** @throws the cause of the run's end; MemberError for a cluster that is too new, or a password file that cannot be read; as `Restorer.restore` */
 export async function arrive(run: Run): Promise<Arrived> {
-  const vacancy = new Vacancy(run);
+  const receiver = new RestoreReceiver(run);
   try {
-    return await askUntilIdentified(run, vacancy);
+    return await askUntilIdentified(run, receiver);
   } finally {
-    await vacancy.withdraw();
+    await receiver.withdraw();
   }
 }
 
-async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Arrived> {
+async function askUntilIdentified(run: Run, receiver: RestoreReceiver): Promise<Arrived> {
   const { platform, options, journal, lists, timing, settings, backup: service } = run.context;
   const restorer = service && new Restorer(run, service);
   let agreed: RemoteCluster | undefined;
@@ -42,10 +42,10 @@ async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Arrived> 
   for (;;) {
     await restorer?.look(areAllEmpty(run, answers));
     const list = await lists.refresh();
-    const backup = restorer === undefined ? NO_BACKUP : restorer.decide(list.places);
+    const backup = restorer === undefined ? NO_BACKUP : restorer.decide(list.addresses);
     // It takes back its word while there is a backup, but still founds a cluster that the others have begun on that word.
     run.responder.onEmpty(backup === undefined || backup.kind === "no-backup" ? (agreed?.clusterId ?? 0n) : 0n);
-    answers = await run.ask(list.places, await questionsAfter(run, answers));
+    answers = await run.ask(list.addresses, await questionsAfter(run, answers));
     const version = await clusterVersionOf(run, answers);
     const hasRootPassword = settings.rootPasswordFile !== undefined;
     const arrival = decideArrival({
@@ -63,9 +63,9 @@ async function askUntilIdentified(run: Run, vacancy: Vacancy): Promise<Arrived> 
       backup,
     });
     // Only the first member takes a restore, so that two commands cannot make two clusters.
-    const isVacant =
-      arrival.kind === "wait" && arrival.cause === STATE_EXISTING && list.places[0]!.name === options.name;
-    await (isVacant ? vacancy.offer() : vacancy.withdraw());
+    const acceptsRestore =
+      arrival.kind === "wait" && arrival.cause === STATE_EXISTING && list.addresses[0]!.name === options.name;
+    await (acceptsRestore ? receiver.offer() : receiver.withdraw());
     switch (arrival.kind) {
       case "agree":
         agreed = arrival.cluster;
@@ -120,13 +120,16 @@ function areAllEmpty({ self }: Run, answers: readonly Answer[]): boolean {
 }
 
 /** The password goes only to a member that has asked for it. It is read each time, so that a corrected file needs no restart. */
-async function questionsAfter({ context, self }: Run, before: readonly Answer[]): Promise<(place: Place) => Question> {
+async function questionsAfter(
+  { context, self }: Run,
+  before: readonly Answer[],
+): Promise<(address: MemberAddress) => Question> {
   const path = context.settings.rootPasswordFile;
   const asking = before.filter((answer) => runningOf(answer)?.needsRoot === true);
   if (path === undefined || asking.length === 0) return () => ({ id: self.process });
   const password = await readRootPassword(context.platform.disk, path);
-  return (place) => {
-    const clusterId = asking.find(({ peerUrls }) => peerUrls.join() === place.peerUrls.join())?.cluster?.clusterId;
+  return (address) => {
+    const clusterId = asking.find(({ peerUrls }) => peerUrls.join() === address.peerUrls.join())?.cluster?.clusterId;
     return { id: self.process, root: clusterId === undefined ? undefined : { clusterId, password } };
   };
 }

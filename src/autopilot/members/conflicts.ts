@@ -10,10 +10,10 @@ import { GIVEN_UP } from "../next-start.js";
 import { byLoss, offer, setAsideEffect, type Offerer, type WeighedChoice } from "../orders/choices.js";
 import type { MemberHistory } from "../report.js";
 import type { Run } from "../run.js";
-import { namesOf, type Answer, type Place } from "../survey.js";
+import { namesOf, type Answer, type MemberAddress } from "../survey.js";
 
 export interface ConflictFacts extends Offerer {
-  readonly members?: readonly Place[];
+  readonly members?: readonly MemberAddress[];
   /** Whether this member goes on serving meanwhile. */
   readonly isServing?: boolean;
   /** The clients' writes in its log that `own.revision` does not include yet, as after a crash. */

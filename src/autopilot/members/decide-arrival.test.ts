@@ -9,7 +9,7 @@ import {
   listOf,
   memberOf,
   outcomeOf,
-  placeOf,
+  addressOf,
   plain,
   running,
   silent,
@@ -19,7 +19,7 @@ import {
 import { decideArrival, type ArrivalFacts } from "./decide-arrival.js";
 
 const factsOf = (answers: Answer[], more: Partial<ArrivalFacts> = {}): ArrivalFacts => ({
-  self: { ...placeOf(3), process: 103n },
+  self: { ...addressOf(3), process: 103n },
   list: THREE,
   answers,
   agreed: undefined,

@@ -14,7 +14,7 @@ import { backupsWait } from "../restore/agreement.js";
 import type { RestoreDecision } from "../restore/decide-restore.js";
 import type { Timing } from "../settings.js";
 import { hasAnswered, namesOf, runningOf, type Answer } from "../survey.js";
-import { isSamePlace, type WantedList } from "../wanted-list.js";
+import { isSameMember, type WantedList } from "../wanted-list.js";
 import {
   duplicateWait,
   hasLeader,
@@ -150,7 +150,7 @@ function decideFounding(facts: ArrivalFacts, others: readonly Answer[]): Arrival
   const objection = objectionToFounding(facts);
   if (objection !== undefined) return objection;
   const processes = [self.process, ...others.map(({ report }) => report!.process)].map(memberIdText).sort();
-  const urlsByName = new Map(list.places.map(({ name, peerUrls }) => [name, peerUrls]));
+  const urlsByName = new Map(list.addresses.map(({ name, peerUrls }) => [name, peerUrls]));
   const members = initialMembers(urlsByName, `${list.token} ${processes.join(" ")}`);
   const cluster = { clusterId: computeClusterId(members.map(({ id }) => id)), members };
   if (agreed?.clusterId !== cluster.clusterId) return { kind: "agree", cluster };
@@ -169,7 +169,7 @@ function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }:
       STATE_EXISTING,
       `--initial-cluster-state is existing, but no member of the list ${list.text} has data. To join a cluster, put all its members on ` +
         "the list. If the data should be here, check --data-dir and its volume. To start from a snapshot or a backup, run " +
-        `\`walnut autopilot restore\` on ${list.places[0]!.name}. To begin a new, empty cluster, remove that flag`,
+        `\`walnut autopilot restore\` on ${list.addresses[0]!.name}. To begin a new, empty cluster, remove that flag`,
     );
   }
   if (keptFolder !== undefined) {
@@ -181,7 +181,7 @@ function objectionToFounding({ list, listenedMs, timing, mayFound, keptFolder }:
     );
   }
   // The list of a cluster's first member often has only that member. The others then find it within one of their rounds.
-  if (list.places.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs) return undefined;
+  if (list.addresses.length > 1 || listenedMs > timing.calmRoundMs + timing.busyRoundMs) return undefined;
   return waitFor(
     "listening",
     "this member has no data and is the only listed member; it bootstraps a new cluster unless a running cluster contacts it first",
@@ -201,7 +201,7 @@ function found(self: Self, cluster: RemoteCluster): Arrival {
 function joinAsListed(self: Self, others: readonly Answer[]): Arrival | undefined {
   if (!others.every(hasAnswered)) return undefined;
   if (others.some((answer) => managesMembers(answer) && (runningOf(answer)?.term ?? 0) > 1)) return undefined;
-  const isOwn = (member: Member): boolean => isSamePlace(member, self);
+  const isOwn = (member: Member): boolean => isSameMember(member, self);
   const listing = others.flatMap(({ cluster }) => (cluster?.members.some(isOwn) === true ? [cluster] : []));
   const own = listing.flatMap(({ members }) => members.filter(isOwn));
   if (own.length === 0 || own.some(({ id, clientUrls }) => id !== own[0]!.id || clientUrls.length > 0))

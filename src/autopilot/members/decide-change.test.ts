@@ -216,7 +216,7 @@ for (const [title, facts, outcome] of CASES) {
       selfId: 1n,
       leaderPriority: 1,
       leader: 1n,
-      listedUrls: FIVE.places.flatMap(({ peerUrls }) => peerUrls),
+      listedUrls: FIVE.addresses.flatMap(({ peerUrls }) => peerUrls),
       moved: new Map(),
       members: all(THREE, 1, 2, 3),
       newcomers: [],

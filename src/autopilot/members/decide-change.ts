@@ -9,8 +9,8 @@ import { majorityOf } from "../../base/majority.js";
 import { memberIdText, type Member } from "../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import { LEADER_PRIORITY_DEFAULT, type Timing } from "../settings.js";
-import { hasAnswered, namesOf, sharesUrl, type Answer, type Place } from "../survey.js";
-import { isListed, isSamePlace, type WantedList } from "../wanted-list.js";
+import { hasAnswered, namesOf, sharesUrl, type Answer, type MemberAddress } from "../survey.js";
+import { isListed, isSameMember, type WantedList } from "../wanted-list.js";
 import { listsWait, managesMembers, quorumWait, tlsWait, twoClustersWait } from "./waits.js";
 
 /** A member of the cluster. The times are known only to the leader, and are 0 for itself. */
@@ -104,8 +104,8 @@ function admissible({ newcomers, list }: ClusterFacts): Newcomer[] {
 }
 
 /** The members whose name or URL a newcomer has. */
-const rivalsOf = ({ members }: ClusterFacts, place: Place): MemberFacts[] =>
-  members.filter((member) => isSamePlace(member, place));
+const rivalsOf = ({ members }: ClusterFacts, address: MemberAddress): MemberFacts[] =>
+  members.filter((member) => isSameMember(member, address));
 
 /** Whether it runs, and has this part of autopilot. */
 const isPilot = ({ answer }: MemberFacts): boolean => answer?.cluster !== undefined && managesMembers(answer);
@@ -236,7 +236,7 @@ function removeUnlisted(facts: ClusterFacts): Change | Wait | undefined {
   const useless = unlisted.find((member) => member.isLearner || !isAlive(facts, member));
   if (useless !== undefined) return removal(useless);
   const voters = votersOf(facts);
-  if (voters.length <= list.places.length) {
+  if (voters.length <= list.addresses.length) {
     return waitFor(
       "successor",
       `not on the list: ${names}. A working voter is removed only after the listed members have joined`,
@@ -288,22 +288,22 @@ function otherCluster({ answers, members, clusterId, selfId }: ClusterFacts): Wa
 
 /** Set when a member serves, but not at its address on the list. Whoever started "the missing member" would start a second one. */
 function wrongAddress({ members, answers, timing }: ClusterFacts): Wait | undefined {
-  for (const place of answers.filter(
+  for (const address of answers.filter(
     ({ report, cluster, tlsFailure }) => (report ?? cluster ?? tlsFailure) === undefined,
   )) {
-    const member = members.find(({ name }) => name === place.name);
-    const listed = place.peerUrls.join(",");
-    if (member?.answer?.cluster !== undefined && !sharesUrl(member.answer, place)) {
+    const member = members.find(({ name }) => name === address.name);
+    const listed = address.peerUrls.join(",");
+    if (member?.answer?.cluster !== undefined && !sharesUrl(member.answer, address)) {
       return askFor(
         "wrong-address",
-        `${place.name} serves at ${member.answer.peerUrls.join(",")}, but this member's list has ${listed} for it, where nothing answers. If that ` +
-          `address is mistyped, correct the list on all machines before ${place.name} restarts. If ${place.name} is to move, stop it and start it there`,
+        `${address.name} serves at ${member.answer.peerUrls.join(",")}, but this member's list has ${listed} for it, where nothing answers. If that ` +
+          `address is mistyped, correct the list on all machines before ${address.name} restarts. If ${address.name} is to move, stop it and start it there`,
       );
     }
     if ((member?.unreachedMs ?? 0) >= timing.givenUpMs) {
       return askFor(
         "wrong-address",
-        `${place.name} follows the leader, but does not answer at ${listed}, its address on the list. Do not start it a second time. Compare its own ` +
+        `${address.name} follows the leader, but does not answer at ${listed}, its address on the list. Do not start it a second time. Compare its own ` +
           "list and peer URLs with that address, and restart it if they are mistyped. Otherwise check the firewall",
       );
     }

@@ -8,7 +8,7 @@ import {
   listOf,
   memberOf,
   outcomeOf,
-  placeOf,
+  addressOf,
   running,
   silent,
   THREE,
@@ -32,7 +32,7 @@ for (const [title, voters, answers, outcome] of CASES) {
   test(`no leader, and ${title}: ${outcome}`, () => {
     const members = Array.from({ length: voters }, (_, at) => memberOf(at + 1));
     const facts = {
-      self: { ...placeOf(3), process: 103n },
+      self: { ...addressOf(3), process: 103n },
       list: THREE,
       dataDir: "/data",
       own: historyOf(3),

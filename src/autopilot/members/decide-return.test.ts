@@ -12,7 +12,7 @@ import {
   leaderless,
   memberOf,
   outcomeOf,
-  placeOf,
+  addressOf,
   plain,
   returning,
   running,
@@ -170,7 +170,7 @@ const CASES: [title: string, answers: Answer[], outcome: string, more?: Partial<
 ];
 
 function decide(answers: Answer[], more?: Partial<ReturnFacts>): Return {
-  const self = { ...placeOf(3), process: 103n };
+  const self = { ...addressOf(3), process: 103n };
   const facts: ReturnFacts = {
     self,
     dataDir: "/data",

@@ -87,7 +87,7 @@ export function decideReturn(all: ReturnFacts): Return {
 /** Set for the directory of another listed member. If it is a copy, this member would take the ID from the original. */
 function otherNameWait(facts: ReturnFacts): Wait | undefined {
   const { self, list, own, answers, formerName: name } = facts;
-  if (name === self.name || !list.places.some((place) => place.name === name && !sharesUrl(place, self)))
+  if (name === self.name || !list.addresses.some((address) => address.name === name && !sharesUrl(address, self)))
     return undefined;
   const ownId = facts.members.find((member) => member.name === self.name)?.id;
   const holder = answers.find((answer) => {
@@ -197,7 +197,7 @@ function byMembers(facts: ReturnFacts): Return | undefined {
   if (!isOnlyVoter && force === undefined) return undefined;
   if (foreign.length > 0) return twoClustersWait([self, ...foreign]);
   const isSilent = (answer: Answer): boolean =>
-    !hasAnswered(answer) && facts.list.places.some((place) => sharesUrl(place, answer));
+    !hasAnswered(answer) && facts.list.addresses.some((address) => sharesUrl(address, answer));
   const silent = facts.hasRemovedAny || force !== undefined ? [] : answers.filter(isSilent);
   if (silent.length === 0) return undefined;
   return (

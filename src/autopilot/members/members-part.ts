@@ -114,7 +114,7 @@ export class MembersPart implements RunningPart {
     const named = steering.members().filter((member) => isListed(lists.list, member));
     const listed = [
       ...this.#notes.content.listedUrls,
-      ...[...lists.list.places, ...named].flatMap(({ peerUrls }) => peerUrls),
+      ...[...lists.list.addresses, ...named].flatMap(({ peerUrls }) => peerUrls),
     ];
     for (const answer of answers) {
       const peer = runningOf(answer);
@@ -126,9 +126,9 @@ export class MembersPart implements RunningPart {
     }
     // A URL is forgotten with its member, so that it says nothing about a later one. A member that is catching up does not know all.
     const isCurrent = leader !== 0n && this.#member.observe().appliedTerm === term;
-    const places = [...steering.members(), ...lists.list.places];
+    const addresses = [...steering.members(), ...lists.list.addresses];
     const listedUrls = [...new Set(listed)].filter(
-      (url) => !isCurrent || places.some(({ peerUrls }) => peerUrls.includes(url)),
+      (url) => !isCurrent || addresses.some(({ peerUrls }) => peerUrls.includes(url)),
     );
     const isChecked = (backup?.state.timeline ?? 0) > 0;
     await this.#notes.save({ listedUrls, ...(isChecked && { uncheckedAfter: undefined }) });
@@ -174,7 +174,7 @@ export class MembersPart implements RunningPart {
     this.#unreachedSince = new Map(unreached.map(({ id }) => [id, this.#unreachedSince.get(id) ?? now]));
     const { list } = lists;
     const answers = all.filter((answer) =>
-      list.places.some(({ name, peerUrls }) => name === answer.name && peerUrls.join() === answer.peerUrls.join()),
+      list.addresses.some(({ name, peerUrls }) => name === answer.name && peerUrls.join() === answer.peerUrls.join()),
     );
     return {
       timing,

@@ -1,10 +1,10 @@
 /** Finds the members that run with their data at new peer URLs. Raft knows them by their IDs, so reaching them there needs no quorum. */
 import type { Member } from "../../storage/membership/member.js";
-import { runningOf, sharesUrl, type Answer, type Place } from "../survey.js";
+import { runningOf, sharesUrl, type Answer, type MemberAddress } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
 
 export interface MoveFacts {
-  readonly self: Place;
+  readonly self: MemberAddress;
   readonly selfId: bigint;
   readonly clusterId: bigint;
   readonly list: WantedList;
@@ -22,15 +22,15 @@ export function movedMembers({
   members,
   answers,
 }: MoveFacts): Map<bigint, readonly string[]> {
-  const placeOf = (id: bigint): Place | undefined => {
-    if (id === selfId) return list.places.find((place) => place.name === self.name && sharesUrl(place, self));
+  const addressOf = (id: bigint): MemberAddress | undefined => {
+    if (id === selfId) return list.addresses.find((address) => address.name === self.name && sharesUrl(address, self));
     const found = answers.filter((each) => runningOf(each)?.memberId === id && each.cluster!.clusterId === clusterId);
     return found.length === 1 && found[0]!.report!.list === list.text ? found[0] : undefined;
   };
   return new Map(
     members.flatMap((member) => {
-      const place = placeOf(member.id);
-      return place === undefined || sharesUrl(place, member) ? [] : [[member.id, place.peerUrls] as const];
+      const address = addressOf(member.id);
+      return address === undefined || sharesUrl(address, member) ? [] : [[member.id, address.peerUrls] as const];
     }),
   );
 }

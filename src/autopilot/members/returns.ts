@@ -36,7 +36,7 @@ export class Returns {
     this.#caughtUpTo = undefined;
     for (;;) {
       const list = await lists.refresh();
-      const answers = await run.ask(withUnlisted(list.places, members), () => ({ id: member.memberId }));
+      const answers = await run.ask(withUnlisted(list.addresses, members), () => ({ id: member.memberId }));
       obeyDecision(run, own, answers);
       const now = { list, answers, force: orders.force, waitedMs: platform.clock.now() - began };
       const verdict = decideReturn({ ...known, ...now, backup: usesBackup ? seen : "none" });
@@ -47,12 +47,12 @@ export class Returns {
         case "outdated":
           throw new AutopilotError("AUTOPILOT_OUTDATED", verdict.reason);
         case "look":
-          seen = await check!.inquire(await check!.look(final), wouldForce);
+          seen = await check!.investigate(await check!.look(final), wouldForce);
           break;
         case "catch-up": {
           const result = await check!.catchUp(seen!, final);
           if (typeof result !== "number") {
-            seen = await check!.inquire(result, wouldForce);
+            seen = await check!.investigate(result, wouldForce);
             break;
           }
           journal.onAction(
@@ -158,7 +158,7 @@ async function handOver(run: Run, clusterId: string): Promise<void> {
  */
 export async function mayForceUnread(run: Run): Promise<boolean> {
   const { platform, lists, timing, journal, orders } = run.context;
-  const others = lists.list.places.filter(({ name }) => name !== run.self.name);
+  const others = lists.list.addresses.filter(({ name }) => name !== run.self.name);
   for (const until = platform.clock.now() + timing.givenUpMs; others.length > 0 && platform.clock.now() < until;) {
     const answers = await run.ask(others, () => ({ id: run.self.process }));
     if (answers.some(({ cluster, report, tlsFailure }) => (cluster ?? report?.history ?? tlsFailure) !== undefined)) {

@@ -3,11 +3,11 @@ import { groupsOf } from "../../base/majority.js";
 import { ownSide, peerSide } from "../history/sides.js";
 import { askFor, type Wait } from "../journal.js";
 import { offer, setAsideEffect, type Offerer } from "../orders/choices.js";
-import { namesOf, runningOf, type Answer, type Place } from "../survey.js";
+import { namesOf, runningOf, type Answer, type MemberAddress } from "../survey.js";
 import type { WantedList } from "../wanted-list.js";
 
 /** Who asks. */
-export interface Self extends Place {
+export interface Self extends MemberAddress {
   /** `Report.process`. */
   readonly process: bigint;
 }
@@ -56,7 +56,7 @@ export function listsWait(list: WantedList, answers: readonly Answer[]): Wait | 
 }
 
 /** @param lost members that are known to have no data */
-export function quorumWait(lost: readonly Place[]): Wait {
+export function quorumWait(lost: readonly MemberAddress[]): Wait {
   return askFor(
     "no-quorum",
     `the cluster has no leader${lost.length === 0 ? "" : `, and there is no data at ${namesOf(lost.toSorted((a, b) => (a.name < b.name ? -1 : 1)))}`}. ` +
@@ -76,7 +76,7 @@ export function twoClustersWait(answers: readonly Answer[]): Wait {
 
 /** For a member whose data is not part of the history that another member runs with. */
 export function otherSideWait(
-  facts: Offerer & { readonly members?: readonly Place[] },
+  facts: Offerer & { readonly members?: readonly MemberAddress[] },
   cause: "forked" | "replaced",
   other: Answer,
 ): Wait {

@@ -8,7 +8,7 @@ import { REPEAT_WINDOW_MS } from "../recent-events.js";
 import type { Run } from "../run.js";
 import { foldersAside } from "../set-aside.js";
 import { runningOf, type Answer } from "../survey.js";
-import { isSamePlace } from "../wanted-list.js";
+import { isSameMember } from "../wanted-list.js";
 import { decideComparison, type Comparison } from "./decide-comparison.js";
 import { readHashes } from "./hashes.js";
 
@@ -74,7 +74,7 @@ export class Comparisons {
     const running = answers.filter(({ cluster }) => cluster?.clusterId === clusterId);
     const members = steering.members();
     const isThere = (peer: (typeof members)[number]): boolean =>
-      running.some((answer) => isSamePlace(answer, peer) && (runningOf(answer)?.memberId ?? peer.id) === peer.id);
+      running.some((answer) => isSameMember(answer, peer) && (runningOf(answer)?.memberId ?? peer.id) === peer.id);
     const peers = members.filter((peer) => peer.id !== selfId && isThere(peer));
     const hashes = await readHashes(this.#run, member, peers, this.#turn++, member);
     const alarms = this.#corruptAlarms();

@@ -5,7 +5,7 @@ import { RecentEvents } from "../recent-events.js";
 import type { Run } from "../run.js";
 import { decideStop, type Stop } from "./decide-stop.js";
 import type { Findings } from "./file-pass.js";
-import { Inquiry } from "./inquiry.js";
+import { SupportSurvey } from "./support-survey.js";
 import type { Repairs } from "./repairs.js";
 import { withoutAdvice } from "./suspicion.js";
 
@@ -15,7 +15,7 @@ export class DamageWatch {
   readonly #repairs: Repairs;
   readonly #transfers = new RecentEvents();
   /** Both last as long as the damage. */
-  #inquiry: Inquiry | undefined;
+  #support: SupportSurvey | undefined;
   #canRebuild: boolean | undefined;
 
   constructor(run: Run, member: Member, repairs: Repairs) {
@@ -26,8 +26,8 @@ export class DamageWatch {
 
   /** A commit may have replaced the damaged page, or a purge the segment. */
   onSound(): void {
-    if (this.#inquiry !== undefined) this.#run.context.journal.onWait("repair", undefined);
-    this.#inquiry = undefined;
+    if (this.#support !== undefined) this.#run.context.journal.onWait("repair", undefined);
+    this.#support = undefined;
     this.#canRebuild = undefined;
   }
 
@@ -61,8 +61,8 @@ export class DamageWatch {
     const own = { findings, canRebuild: this.#canRebuild, repeats: await this.#repairs.repeats(finding) };
     // Each transfer interrupts writes for a moment.
     const mayTransfer = now - this.#transfers.newest >= timing.stableMs * 2 ** this.#transfers.count(now);
-    this.#inquiry ??= new Inquiry(this.#run, memberId, steering.members());
-    return this.#inquiry.decide<Stop>(finding, (facts) =>
+    this.#support ??= new SupportSurvey(this.#run, memberId, steering.members());
+    return this.#support.decide<Stop>(finding, (facts) =>
       decideStop({
         ...facts,
         ...own,

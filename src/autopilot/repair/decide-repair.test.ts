@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { askFor } from "../journal.js";
 import type { Answer } from "../survey.js";
-import { CLUSTER, memberOf, outcomeOf, placeOf, plain, running, silent, starting } from "../testing/answers.js";
+import { CLUSTER, memberOf, outcomeOf, addressOf, plain, running, silent, starting } from "../testing/answers.js";
 import { decideRepair, membersToAsk, type RepairFacts } from "./decide-repair.js";
 import { decideStop, type StopFacts } from "./decide-stop.js";
 import type { Diagnosis } from "./doctor.js";
@@ -13,7 +13,7 @@ const hashes = (...values: number[]): Map<bigint, number> => new Map(values.map(
 const repeats = askFor("repeats", "too often");
 
 const SUPPORT = {
-  self: placeOf(3),
+  self: addressOf(3),
   finding: "it is damaged",
   doctor: "walnut doctor",
   answers: [checked(1), checked(2)],

@@ -5,7 +5,7 @@
  * only with the support of a majority.
  */
 import { askFor, type Wait } from "../journal.js";
-import { namesOf, runningOf, type Answer, type Place } from "../survey.js";
+import { namesOf, runningOf, type Answer, type MemberAddress } from "../survey.js";
 import { decideSupport, type Compare, type Supporter, type SupportFacts } from "./decide-support.js";
 import type { Diagnosis } from "./doctor.js";
 import type { Sign } from "./suspicion.js";
@@ -34,7 +34,7 @@ export type Repair =
  * The members that the files name. The snapshot of a restore has its only member without a name, and at a URL that may have changed since. That is
  * no sign of another member.
  */
-export function membersToAsk(members: readonly Place[]): readonly Place[] {
+export function membersToAsk(members: readonly MemberAddress[]): readonly MemberAddress[] {
   return members.length === 1 && members[0]!.name === "" ? [] : members;
 }
 

@@ -6,12 +6,12 @@ import { majorityOf, maybeMajority } from "../../base/majority.js";
 import type { Member } from "../../storage/membership/member.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
 import type { Running } from "../report.js";
-import { namesOf, runningOf, type Answer, type Place } from "../survey.js";
-import { isSamePlace } from "../wanted-list.js";
+import { namesOf, runningOf, type Answer, type MemberAddress } from "../survey.js";
+import { isSameMember } from "../wanted-list.js";
 import { groupsByHash, type Hashes } from "./hashes.js";
 
 export interface SupportFacts {
-  readonly self: Place;
+  readonly self: MemberAddress;
   /** What is wrong with this member, as a clause. */
   readonly finding: string;
   /** The command line of `walnut doctor` for it. */
@@ -52,9 +52,9 @@ const filesOf = ({ answer }: Supporter): string => answer.report?.repair?.files 
 /** The voters that answered, without this member. */
 export function votersAmong({ self, answers }: Pick<SupportFacts, "self" | "answers">, view: Running): Supporter[] {
   return view.members.flatMap((member) => {
-    const answer = answers.find((each) => each.cluster !== undefined && isSamePlace(each, member));
+    const answer = answers.find((each) => each.cluster !== undefined && isSameMember(each, member));
     const isIt = answer !== undefined && (runningOf(answer)?.memberId ?? member.id) === member.id;
-    return isIt && !member.isLearner && !isSamePlace(member, self) ? [{ ...member, answer }] : [];
+    return isIt && !member.isLearner && !isSameMember(member, self) ? [{ ...member, answer }] : [];
   });
 }
 

@@ -12,11 +12,11 @@ import { RecentEvents } from "../recent-events.js";
 import type { Run } from "../run.js";
 import { deleteOldestAside, FOLDERS_KEPT, foldersAside, moveOneAside, nextSuffix } from "../set-aside.js";
 import { runningOf } from "../survey.js";
-import { isListed, isSamePlace } from "../wanted-list.js";
+import { isListed, isSameMember } from "../wanted-list.js";
 import { decideRepair, membersToAsk, type Repair } from "./decide-repair.js";
 import type { Examination, LoadDoctor, MoveAside } from "./doctor.js";
 import { replaceByBackup } from "./from-backup.js";
-import { Inquiry } from "./inquiry.js";
+import { SupportSurvey } from "./support-survey.js";
 import type { Suspicion } from "./suspicion.js";
 import { receiveDatabase } from "./transfer.js";
 
@@ -63,7 +63,7 @@ export class Repairs {
   /** @throws AutopilotError `AUTOPILOT_WRONG_LOG` if the ID in the log is that of another member, which runs */
   async checkOwnLog(run: Run, { clusterId, memberId, steering }: Member): Promise<void> {
     const owner = steering.logged().members.find(({ id }) => id === memberId);
-    if (owner === undefined || isSamePlace(owner, run.self)) return;
+    if (owner === undefined || isSameMember(owner, run.self)) return;
     const peer = runningOf((await run.ask([owner], () => ({ id: run.self.process })))[0]!);
     if (peer?.clusterId !== clusterId || peer.memberId !== memberId) return;
     const detail = `the log in ${this.#layout.walDir} is that of ${owner.name} (${memberIdText(memberId)}), which runs elsewhere`;
@@ -79,13 +79,13 @@ export class Repairs {
     const { journal, timing, platform } = this.#context;
     const { sign, finding } = suspicion;
     let examination = await this.#examine(suspicion);
-    const inquiry = new Inquiry(run, examination.diagnosis.memberId, membersToAsk(examination.diagnosis.members));
+    const support = new SupportSurvey(run, examination.diagnosis.memberId, membersToAsk(examination.diagnosis.members));
     let hasAsked = false;
     for (let failures = 0; ;) {
       const { diagnosis } = examination;
       const own = { sign, diagnosis, repeats: await this.repeats(finding) };
-      const decision = await inquiry.decide<Repair>(finding, (facts) =>
-        decideRepair({ ...facts, ...own, mayRejoin: this.mayRejoin(run), hasOthers: inquiry.others.length > 0 }),
+      const decision = await support.decide<Repair>(finding, (facts) =>
+        decideRepair({ ...facts, ...own, mayRejoin: this.mayRejoin(run), hasOthers: support.others.length > 0 }),
       );
       if (decision.kind === "wait") {
         journal.onWait("repair", decision);

@@ -6,7 +6,7 @@ import { groupsOf } from "../../base/majority.js";
 import type { BackupService } from "../../backup/service/index.js";
 import { askFor, type Wait } from "../journal.js";
 import type { BackupReport } from "../report.js";
-import { namesOf, type Answer, type Place } from "../survey.js";
+import { namesOf, type Answer, type MemberAddress } from "../survey.js";
 
 export function backupReportOf(backup: Pick<BackupService, "url" | "keyIds"> | undefined): BackupReport {
   return { url: backup?.url ?? "", keyIds: backup?.keyIds ?? [] };
@@ -21,7 +21,7 @@ export function backupsWait(answers: readonly Answer[]): Wait | undefined {
   const told = answers.flatMap(({ name, peerUrls, report }) =>
     report?.backup === undefined ? [] : [{ name, peerUrls, ...report.backup }],
   );
-  const differing = (what: string, textOf: (member: Place & BackupReport) => string, wayOut: string): Wait => {
+  const differing = (what: string, textOf: (member: MemberAddress & BackupReport) => string, wayOut: string): Wait => {
     const groups = groupsOf(told, textOf).map((group) => `${textOf(group[0]!)} on ${namesOf(group)}`);
     return askFor(
       "backups-differ",

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decideRestore, type BackupView, type RestoreFacts } from "./decide-restore.js";
 
 const urlsOf = (name: string): string[] => [`https://${name}:2380`];
-const places = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: urlsOf(name) }));
+const addresses = ["m1", "m2", "m3"].map((name) => ({ name, peerUrls: urlsOf(name) }));
 const failed = (code: string): BackupView => ({ kind: "failed", code, detail: "no" });
 
 function backup(voters: string, stillSeconds: number, moves = 0, more: object = {}): BackupView {
@@ -51,7 +51,7 @@ for (const [title, view, outcome, more] of CASES) {
     const decided = decideRestore({
       url: "s3://bucket/prefix",
       name: "m1",
-      places,
+      addresses,
       view,
       electionMs: 1000,
       notePath: "/note",

@@ -7,7 +7,7 @@ import { formatDuration } from "../../base/go-duration.js";
 import { utcText } from "../../base/utc-time.js";
 import { OWNER_SILENT_MS, restoreCommand, type BackupFinding } from "../../backup/service/index.js";
 import { askFor, waitFor, type Wait } from "../journal.js";
-import type { Place } from "../survey.js";
+import type { MemberAddress } from "../survey.js";
 
 /** What the last look at the backup has shown. */
 export type BackupView =
@@ -27,7 +27,7 @@ export interface RestoreFacts {
   readonly url: string;
   readonly name: string;
   /** The wanted list, in the order that all members have. */
-  readonly places: readonly Place[];
+  readonly addresses: readonly MemberAddress[];
   readonly view: BackupView;
   readonly electionMs: number;
   /** Path of the `OwnerNote`. */
@@ -63,10 +63,10 @@ export function decideRestore(facts: RestoreFacts): RestoreDecision {
 
 /** Why this member would not restore the backup even if its owner were gone. Such a member does not ask the owner. */
 export function maybeBarred(
-  { url, name, places }: Pick<RestoreFacts, "url" | "name" | "places">,
+  { url, name, addresses }: Pick<RestoreFacts, "url" | "name" | "addresses">,
   view: Extract<BackupFinding, { kind: "backup" }>,
 ): Wait | undefined {
-  const listed = new Set(places.flatMap(({ peerUrls }) => peerUrls));
+  const listed = new Set(addresses.flatMap(({ peerUrls }) => peerUrls));
   const gone = view.voters.filter((urls) => urls.some((each) => listed.has(each)));
   if (gone.length < majorityOf(view.voters.length)) {
     return askFor(
@@ -76,7 +76,7 @@ export function maybeBarred(
         `${restoreCommand(url, "", "alone")}. Start it as before, and the others join it`,
     );
   }
-  const [first] = places;
+  const [first] = addresses;
   if (first!.name !== name)
     return waitFor(
       "restore",

@@ -4,7 +4,7 @@ import { layoutOf, type Layout } from "../../storage/data-directory/index.js";
 import type { BackupEnd, BackupFinding, BackupService } from "../../backup/service/index.js";
 import type { Wait } from "../journal.js";
 import type { Run } from "../run.js";
-import type { Place } from "../survey.js";
+import type { MemberAddress } from "../survey.js";
 import {
   decideRestore,
   describeAge,
@@ -34,7 +34,7 @@ export class Restorer {
   readonly #layout: Layout;
   readonly #note: OwnerNote;
   /** The list of the last decision. */
-  #places: readonly Place[] = [];
+  #addresses: readonly MemberAddress[] = [];
   /** Whether a question to the backup's owner is open. */
   #isAsking = false;
   #view: BackupView | undefined;
@@ -81,16 +81,16 @@ export class Restorer {
   }
 
   /** What to do if all members are empty. Undefined until it has looked. */
-  decide(places: readonly Place[]): RestoreDecision | undefined {
+  decide(addresses: readonly MemberAddress[]): RestoreDecision | undefined {
     const { platform, options } = this.#run.context;
     const [view, failure] = [this.#view, this.#failure];
-    this.#places = places;
+    this.#addresses = addresses;
     this.#mayRestore = false;
     if (view === undefined) return undefined;
     const decided = decideRestore({
       url: this.#backup.url,
       name: options.name,
-      places,
+      addresses,
       view,
       electionMs: options.electionMs,
       notePath: this.#note.path,
@@ -155,7 +155,7 @@ export class Restorer {
       if (found.kind === "empty") return found;
       const unasked = { ...found, stillMs: 0, moves: 0, silentMs: 0 };
       if (await this.#note.exists()) return { ...unasked, owner: "noted" };
-      const facts = { url: this.#backup.url, name: this.#run.context.options.name, places: this.#places };
+      const facts = { url: this.#backup.url, name: this.#run.context.options.name, addresses: this.#addresses };
       if (maybeBarred(facts, found) === undefined) return await this.#watchOwner(found, began);
       [this.#still, this.#isAsking] = [undefined, false];
       return { ...unasked, owner: "unknown" };
@@ -200,8 +200,8 @@ export class Restorer {
         `Its state is that of ${describeAge(at, platform.clock.wallNow())}`,
     );
     this.#prepared = undefined;
-    const place = await beginRestored(platform.disk, this.#layout);
-    await this.#run.race(this.#backup.prepareRestore({ ...place, end, name, peerUrls, segmentBytes, emulate }));
+    const target = await beginRestored(platform.disk, this.#layout);
+    await this.#run.race(this.#backup.prepareRestore({ ...target, end, name, peerUrls, segmentBytes, emulate }));
     this.#prepared = { end, isClaimed: false };
     this.#lookedAt = -Infinity; // the owner may have answered during the download
   }

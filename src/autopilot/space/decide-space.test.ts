@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SpaceReport } from "../report.js";
 import { timingOf } from "../settings.js";
-import { outcomeOf, placeOf } from "../testing/answers.js";
+import { outcomeOf, addressOf } from "../testing/answers.js";
 import { decideSpace, type SpaceFacts } from "./decide-space.js";
 import type { SpacePeer } from "./space-peers.js";
 
 function peer(n: number, report: Partial<SpaceReport> = {}, silentMs = 0): SpacePeer {
   const space = { hasRetention: false, claimsTurn: false, isDefragmenting: false, ...report };
-  return { ...placeOf(n), id: BigInt(n), silentMs, hasLeader: silentMs === 0, space };
+  return { ...addressOf(n), id: BigInt(n), silentMs, hasLeader: silentMs === 0, space };
 }
 const plain = (n: number): SpacePeer => ({ ...peer(n), space: undefined });
 

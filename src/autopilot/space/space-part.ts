@@ -1,4 +1,4 @@
-/** Gathers the facts for `decideSpace` at each round, and carries out its decision. `QuotaKeeper` does what cannot wait for a round. */
+/** Gathers the facts for `decideSpace` at each round, and carries out its decision. `QuotaCompactor` does what cannot wait for a round. */
 import { CodedError } from "../../base/errors.js";
 import type { Member } from "../../server/member/index.js";
 import type { RunningPart } from "../part.js";
@@ -9,7 +9,7 @@ import type { Answer } from "../survey.js";
 import { savedAt } from "./decide-compaction.js";
 import { decideSpace, type SpaceDecision, type SpaceFacts } from "./decide-space.js";
 import { LargestPrefixes } from "./largest-prefixes.js";
-import { QuotaKeeper } from "./quota-keeper.js";
+import { QuotaCompactor } from "./quota-compactor.js";
 import { RevisionAges } from "./revision-ages.js";
 import { SpacePeers, type SpacePeer } from "./space-peers.js";
 
@@ -20,7 +20,7 @@ export class SpacePart implements RunningPart {
   readonly #run: Run;
   readonly #member: Member;
   readonly #peers: SpacePeers;
-  readonly #keeper: QuotaKeeper;
+  readonly #compactor: QuotaCompactor;
   readonly #ages = new RevisionAges();
   readonly #fruitless = new RecentEvents();
   readonly #misjudged = new RecentEvents();
@@ -35,7 +35,7 @@ export class SpacePart implements RunningPart {
     this.#run = run;
     this.#member = member;
     this.#peers = new SpacePeers(run, member);
-    this.#keeper = new QuotaKeeper(run, member, this.#peers);
+    this.#compactor = new QuotaCompactor(run, member, this.#peers);
   }
 
   report(): SpaceReport {
@@ -51,7 +51,7 @@ export class SpacePart implements RunningPart {
 
   async onRound(answers: readonly Answer[]): Promise<boolean> {
     const peers = this.#peers.onRound(answers);
-    this.#keeper.check();
+    this.#compactor.check();
     if (!this.#isMeasuringDisk) this.#inBackground(this.#measureCapacity());
     let facts = this.#gather(peers, Infinity);
     let decision = decideSpace(facts);
@@ -68,7 +68,7 @@ export class SpacePart implements RunningPart {
   }
 
   stop(): void {
-    this.#keeper.stop();
+    this.#compactor.stop();
   }
 
   #gather(peers: readonly SpacePeer[], diskBytes: number): SpaceFacts {
@@ -87,9 +87,9 @@ export class SpacePart implements RunningPart {
       quotaBytes: space.quotaBytes,
       fileBytes: space.fileBytes,
       usedBytes,
-      packedBytes: usedBytes - (compactRevision === this.#packedAt ? 0 : this.#keeper.slackBytes),
-      floorBytes: this.#keeper.floorBytes,
-      isMakingRoom: this.#keeper.isWorking,
+      packedBytes: usedBytes - (compactRevision === this.#packedAt ? 0 : this.#compactor.slackBytes),
+      floorBytes: this.#compactor.floorBytes,
+      isMakingRoom: this.#compactor.isWorking,
       diskBytes,
       isDefragmenting: space.isDefragmenting,
       hasClaimed: this.#claimsTurn,
@@ -115,7 +115,7 @@ export class SpacePart implements RunningPart {
     if (isDefragmenting) return;
     this.#isMeasuringDisk = true;
     try {
-      this.#keeper.capacityBytes = fileBytes + (await this.#diskBytes());
+      this.#compactor.capacityBytes = fileBytes + (await this.#diskBytes());
     } catch (error) {
       if (!(error instanceof CodedError)) throw error; // the last value stays
     }
@@ -173,8 +173,8 @@ export class SpacePart implements RunningPart {
       else if (space.revision === revision) this.#fruitless.add(clock.now());
     }
     this.#packedAt = compactRevision;
-    this.#keeper.slackBytes = 0;
-    this.#keeper.check();
+    this.#compactor.slackBytes = 0;
+    this.#compactor.check();
   }
 
   /** Only if that frees anything: history that takes no space may as well stay. */

@@ -2,10 +2,10 @@
 import type { Member } from "../../server/member/index.js";
 import type { SpaceReport } from "../report.js";
 import type { Run } from "../run.js";
-import { runningOf, type Answer, type Place } from "../survey.js";
+import { runningOf, type Answer, type MemberAddress } from "../survey.js";
 
 /** Another member of the cluster. */
-export interface SpacePeer extends Place {
+export interface SpacePeer extends MemberAddress {
   readonly id: bigint;
   /** Time since its last answer; 0 if it has answered in this round. */
   readonly silentMs: number;
@@ -46,19 +46,19 @@ export class SpacePeers {
     this.#roundAt = now;
     const others = steering.members().filter(({ id }) => id !== memberId);
     this.#peers = others.map(({ id, name, peerUrls }) => {
-      const place = { id, name, peerUrls };
+      const address = { id, name, peerUrls };
       const running = answers.map(runningOf).find((each) => each?.memberId === id && each.clusterId === clusterId);
       if (running !== undefined)
-        return { ...place, silentMs: 0, hasLeader: running.leader !== 0n, space: running.space };
+        return { ...address, silentMs: 0, hasLeader: running.leader !== 0n, space: running.space };
       const hasNoAutopilot = answers.some(
         (answer) =>
           answer.report === undefined &&
           answer.cluster !== undefined &&
           answer.peerUrls.some((url) => peerUrls.includes(url)),
       );
-      if (hasNoAutopilot) return { ...place, silentMs: 0, hasLeader: false, space: undefined };
+      if (hasNoAutopilot) return { ...address, silentMs: 0, hasLeader: false, space: undefined };
       const before = this.#peers.find((peer) => peer.id === id);
-      return { ...place, silentMs: (before?.silentMs ?? 0) + passedMs, hasLeader: false, space: before?.space };
+      return { ...address, silentMs: (before?.silentMs ?? 0) + passedMs, hasLeader: false, space: before?.space };
     });
     const missesOf = ({ id, silentMs }: SpacePeer): number => (silentMs === 0 ? 0 : (this.#misses.get(id) ?? 0) + 1);
     this.#misses = new Map(this.#peers.map((peer) => [peer.id, missesOf(peer)]));

@@ -2,22 +2,22 @@
 import type { Member } from "../../storage/membership/member.js";
 import type { MemberHistory, Report, Running } from "../report.js";
 import { AUTOPILOT_PARTS } from "../settings.js";
-import type { Answer, Place } from "../survey.js";
+import type { Answer, MemberAddress } from "../survey.js";
 import { wantedList, type WantedList } from "../wanted-list.js";
 
 export const CLUSTER = 77n;
 
-export const placeOf = (n: number): Place => ({ name: `m${n}`, peerUrls: [`http://m${n}:2380`] });
+export const addressOf = (n: number): MemberAddress => ({ name: `m${n}`, peerUrls: [`http://m${n}:2380`] });
 export const listOf = (...numbers: number[]): WantedList =>
-  wantedList(new Map(numbers.map(placeOf).map(({ name, peerUrls }) => [name, peerUrls])), "token");
+  wantedList(new Map(numbers.map(addressOf).map(({ name, peerUrls }) => [name, peerUrls])), "token");
 export const THREE = listOf(1, 2, 3);
 
 export function memberOf(n: number, fields: Partial<Member> = {}): Member {
-  return { ...placeOf(n), id: BigInt(n), isLearner: false, clientUrls: [`http://m${n}:2379`], ...fields };
+  return { ...addressOf(n), id: BigInt(n), isLearner: false, clientUrls: [`http://m${n}:2379`], ...fields };
 }
 
 function reportOf(n: number, standing: Report["standing"], fields: Partial<Report>): Report {
-  const { name } = placeOf(n);
+  const { name } = addressOf(n);
   return {
     process: BigInt(100 + n),
     name,
@@ -36,11 +36,11 @@ function reportOf(n: number, standing: Report["standing"], fields: Partial<Repor
   };
 }
 
-export const silent = (n: number): Answer => placeOf(n);
-export const starting = (n: number): Answer => ({ ...placeOf(n), report: reportOf(n, { kind: "starting" }, {}) });
+export const silent = (n: number): Answer => addressOf(n);
+export const starting = (n: number): Answer => ({ ...addressOf(n), report: reportOf(n, { kind: "starting" }, {}) });
 
 export function empty(n: number, agreed = 0n, fields: Partial<Report> = {}): Answer {
-  return { ...placeOf(n), report: reportOf(n, { kind: "empty", agreed }, fields) };
+  return { ...addressOf(n), report: reportOf(n, { kind: "empty", agreed }, fields) };
 }
 
 /** A member of m1, m2 and m3, which m1 leads. */
@@ -65,12 +65,12 @@ export function running(
     asker: { isRemoved, isPasswordWrong, storedIndex: 0 },
     ...rest,
   };
-  return { ...placeOf(n), report: reportOf(n, standing, fields), cluster: standing };
+  return { ...addressOf(n), report: reportOf(n, standing, fields), cluster: standing };
 }
 
 /** A member without autopilot. */
 export function plain(n: number, members = [1, 2, 3].map((each) => memberOf(each))): Answer {
-  return { ...placeOf(n), cluster: { clusterId: CLUSTER, members } };
+  return { ...addressOf(n), cluster: { clusterId: CLUSTER, members } };
 }
 
 /** The history of a member whose log ends with a committed entry of term 2. */
@@ -81,7 +81,7 @@ export function historyOf(n: number, index = 10, fields: Partial<MemberHistory> 
 
 /** A member that has read its files, and does not run yet. */
 export function returning(n: number, index = 10, fields: Partial<MemberHistory> = {}): Answer {
-  return { ...placeOf(n), report: reportOf(n, { kind: "starting" }, { history: historyOf(n, index, fields) }) };
+  return { ...addressOf(n), report: reportOf(n, { kind: "starting" }, { history: historyOf(n, index, fields) }) };
 }
 
 /** A member that runs without a leader. */

@@ -14,12 +14,12 @@ export interface LogPart {
 }
 
 /** Where bytes begin that cannot be read. */
-export type DamagedPlace = Pick<LogDamage, "segment" | "offset">;
+export type DamagePosition = Pick<LogDamage, "segment" | "offset">;
 
 export interface ArchivedLog {
   /** Oldest first. Between two parts, entries are missing. */
   readonly parts: readonly LogPart[];
-  readonly damage: readonly DamagedPlace[];
+  readonly damage: readonly DamagePosition[];
 }
 
 /** Reads all segments; no parts when there are none. */
@@ -45,7 +45,7 @@ export async function readArchivedLog(
 }
 
 class PartsReader {
-  readonly damage: DamagedPlace[] = [];
+  readonly damage: DamagePosition[] = [];
   readonly #parts: LogPart[] = [];
   #part: { first: number; last: number; segments: number; bytes: number } | undefined;
   #before: { readonly sequence: number; readonly crc: number | undefined } | undefined;

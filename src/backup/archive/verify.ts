@@ -14,7 +14,7 @@ import { ArchiveError } from "./errors.js";
 import { listSegments } from "../../storage/wal/index.js";
 import { missingEntries, reachableRanges, type MissingEntries, type Reach } from "./coverage.js";
 import { listSnapshots, SNAPSHOTS_FOLDER, WAL_FOLDER, type SnapshotName } from "./layout.js";
-import { readArchivedLog, type DamagedPlace, type LogPart } from "./read-log.js";
+import { readArchivedLog, type DamagePosition, type LogPart } from "./read-log.js";
 import type { Digest } from "./save-snapshot.js";
 import { readState, type ArchiveState } from "./state.js";
 
@@ -53,7 +53,7 @@ export interface ArchiveReport {
   readonly state: ArchiveState | undefined;
   readonly parts: readonly LogPart[];
   readonly missing: readonly MissingEntries[];
-  readonly damage: readonly DamagedPlace[];
+  readonly damage: readonly DamagePosition[];
   readonly snapshots: readonly (SnapshotName & { readonly isIntact: boolean })[];
   readonly reachable: readonly DatedReach[];
   /** Undefined where nothing can be recovered. */

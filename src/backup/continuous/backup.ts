@@ -22,7 +22,7 @@ import { keyIdsOf } from "./codec.js";
 import type { BackupDependencies } from "./dependencies.js";
 import type { TimelineRecord } from "./format/records.js";
 import { handOver } from "./hand-over.js";
-import { OwnerInquiry, OwnerResponder } from "./owner-check.js";
+import { OwnerProbe, OwnerResponder } from "./owner-check.js";
 import type { RebuildProgress } from "./reading/rebuild.js";
 import { Catalog } from "./reading/catalog.js";
 import { rejectParentOfBackup } from "./reading/parent-url.js";
@@ -33,18 +33,18 @@ import { CheckedStore } from "./writing/checked-store.js";
 import { CopyGuard } from "./writing/copy-guard.js";
 import type { BackupOptions } from "./writing/options.js";
 import { Scratch } from "./writing/scratch.js";
-import { commitSnapshot, describeCopy, FIRST_PLACE, uploadSnapshot } from "./writing/snapshots.js";
+import { commitSnapshot, describeCopy, FIRST_POSITION, uploadSnapshot } from "./writing/snapshots.js";
 import { commitTimeline, nextRecord } from "./writing/attach/succession.js";
 import { Tasks } from "./writing/tasks.js";
-import { Work } from "./writing/work.js";
+import { Pacer } from "./writing/pacer.js";
 import { Writer, type Totals } from "./writing/writer.js";
 
 const PROGRESS_MS = 5000;
 /** Time between two looks at the identity file. */
 const RELOAD_MS = 1000;
 
-const OFF_DUTY = {
-  duty: "none",
+const NOT_UPLOADING = {
+  role: "none",
   timeline: 0,
   durableIndex: 0,
   uploadedAt: 0,
@@ -62,9 +62,9 @@ export class Backup implements BackupService {
   readonly #store: CheckedStore;
   readonly #tasks: Tasks;
   readonly #scratch: Scratch;
-  readonly #work: Work;
+  readonly #pacer: Pacer;
   readonly #totals: Totals = { uploadedBytes: { log: 0, snapshot: 0 }, gaps: 0 };
-  readonly #inquiry: OwnerInquiry;
+  readonly #probe: OwnerProbe;
   readonly #responder: OwnerResponder;
   /** The cluster of a member that has data and does not serve yet. */
   #waitingClusterId: string | undefined;
@@ -80,9 +80,9 @@ export class Backup implements BackupService {
     this.#options = options;
     this.#tasks = new Tasks(d, options.uploadMs);
     this.#scratch = new Scratch(d.disk, options.scratch);
-    this.#work = new Work(d.clock, Infinity);
-    this.#inquiry = new OwnerInquiry(this.#d);
-    this.#responder = new OwnerResponder({ ...d, store: this.#guard.store }, this.#inquiry, () => {
+    this.#pacer = new Pacer(d.clock, Infinity);
+    this.#probe = new OwnerProbe(this.#d);
+    this.#responder = new OwnerResponder({ ...d, store: this.#guard.store }, this.#probe, () => {
       const clusterId = this.#waitingClusterId;
       return clusterId === undefined ? this.#writer?.maybeOwner() : { clusterId, isLeader: false };
     });
@@ -112,7 +112,7 @@ export class Backup implements BackupService {
     const fault = this.#d.codec.keyFault?.error;
     const ofKeys = fault === undefined ? [] : [{ task: "store" as const, code: fault.code, reason: fault.detail }];
     return {
-      ...(this.#writer?.state ?? OFF_DUTY),
+      ...(this.#writer?.state ?? NOT_UPLOADING),
       isConditional,
       isEncrypted: this.#d.codec.encrypts,
       recipientsId: this.#d.codec.recipientsId,
@@ -136,7 +136,7 @@ export class Backup implements BackupService {
       ...this.#d,
       ...parts,
       source,
-      inquiry: this.#inquiry,
+      probe: this.#probe,
       onCluster: (clusterId) => this.#guard.onCluster(clusterId),
       isConditional: () => this.#store.isConditional === true,
     });
@@ -161,7 +161,7 @@ export class Backup implements BackupService {
   }
 
   askOwner(to: Addressee, isNew: boolean): Promise<OwnerReply> {
-    return this.#inquiry.ask(to, isNew);
+    return this.#probe.ask(to, isNew);
   }
 
   compare(member: StoredMember): Promise<BackupComparison> {
@@ -212,7 +212,7 @@ export class Backup implements BackupService {
     const start = { index: copy.index, at: copy.at, voters: [peerUrls], logBytes: 0 };
     const restore = { at: copy.at, stateAt, index };
     const record = nextRecord(d, previous, { clusterId: hexText(clusterId), cause: "restore", start, restore });
-    await commitSnapshot(d, await uploadSnapshot(d, record, copy, FIRST_PLACE, this.#work.pace));
+    await commitSnapshot(d, await uploadSnapshot(d, record, copy, FIRST_POSITION, this.#pacer.pace));
     this.#prepared = { previous, record };
     d.log.info("prepared the restore", { took: formatDuration(d.clock.now() - began) });
     return { index, revision };
@@ -224,14 +224,14 @@ export class Backup implements BackupService {
   }
 
   async close(): Promise<void> {
-    this.#work.cancel();
+    this.#pacer.cancel();
     this.#responder.stop();
     await this.unfollow();
     this.#store.close();
   }
 
   async #checkStore(): Promise<void> {
-    for (; !this.#work.isCanceled; await this.#work.pause(this.#options.uploadMs)) {
+    for (; !this.#pacer.isCanceled; await this.#pacer.pause(this.#options.uploadMs)) {
       this.#tasks.begin("store", async () => void (await this.#store.check()));
       await this.#tasks.ended("store");
       if (this.#store.isConditional !== undefined) return this.#tasks.forget("store");
@@ -241,7 +241,7 @@ export class Backup implements BackupService {
   /** A key that exists only in memory restores nothing after a disaster. */
   async #followKeys(): Promise<void> {
     const { codec, log } = this.#d;
-    for (; !this.#work.isCanceled; await this.#work.pause(RELOAD_MS)) {
+    for (; !this.#pacer.isCanceled; await this.#pacer.pause(RELOAD_MS)) {
       const [keys, before] = [this.keyIds.join(), codec.keyFault?.error.detail];
       await codec.reload!(this.#writer !== undefined);
       const reason = codec.keyFault?.error.detail;
@@ -255,7 +255,7 @@ export class Backup implements BackupService {
     const { clock, log } = this.#d;
     let loggedAt = clock.now();
     return ({ phase, done, total }) => {
-      this.#work.check();
+      this.#pacer.check();
       if (clock.now() - loggedAt < PROGRESS_MS) return;
       loggedAt = clock.now();
       log.info("restoring the backup", { phase, percent: Math.floor((100 * done) / total) });

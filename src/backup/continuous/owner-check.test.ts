@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { memberIdText } from "../../storage/membership/member.js";
 import { OWNER_SILENT_MS } from "../service/index.js";
 import { ANSWER_KEY, QUESTION_KEY } from "./format/keys.js";
-import { OwnerInquiry } from "./owner-check.js";
+import { OwnerProbe } from "./owner-check.js";
 import { BackupFixture, dependenciesOf } from "./testing/fixture.js";
 import { MemoryStore } from "./testing/memory-store.js";
 
@@ -11,7 +11,7 @@ test("an idle owner answers all who ask, and an old answer does not count once i
   const f = await BackupFixture.start();
   const d = dependenciesOf(f.running, new MemoryStore(f.store.objects));
   const own = memberIdText(f.running.member.clusterId);
-  const askers = [new OwnerInquiry(d), new OwnerInquiry(d)];
+  const askers = [new OwnerProbe(d), new OwnerProbe(d)];
   const answers = async (clusterId: string, needsLeader = false): Promise<(string | undefined)[]> => {
     const to = { clusterId, needsLeader };
     for (const isNew of [true, false]) for (const asker of askers) await asker.ask(to, isNew);
@@ -39,16 +39,16 @@ test("an owner of an earlier release is heard, and a failure of the store does n
   const f = await BackupFixture.start();
   await f.stop();
   const store = new MemoryStore(f.store.objects);
-  const inquiry = new OwnerInquiry(dependenciesOf(f.running, store));
+  const probe = new OwnerProbe(dependenciesOf(f.running, store));
   const to = { clusterId: "ab", needsLeader: true };
-  await inquiry.ask(to, true);
+  await probe.ask(to, true);
   await f.pass(OWNER_SILENT_MS / 1000);
-  assert.deepEqual(await inquiry.ask(to, false), { answeredBy: undefined, silentMs: OWNER_SILENT_MS });
+  assert.deepEqual(await probe.ask(to, false), { answeredBy: undefined, silentMs: OWNER_SILENT_MS });
   store.fault = () => "fail";
-  await assert.rejects(inquiry.ask(to, false), { code: "BACKUP_UNREACHABLE" });
+  await assert.rejects(probe.ask(to, false), { code: "BACKUP_UNREACHABLE" });
   store.fault = () => undefined;
-  assert.equal((await inquiry.ask(to, false)).silentMs, 0);
+  assert.equal((await probe.ask(to, false)).silentMs, 0);
   store.objects.set(ANSWER_KEY, store.objects.get(QUESTION_KEY)!);
   store.objects.delete(QUESTION_KEY);
-  assert.equal((await inquiry.ask(to, false)).answeredBy, "unknown");
+  assert.equal((await probe.ask(to, false)).answeredBy, "unknown");
 });

@@ -20,7 +20,7 @@ const ID_BYTES = 16;
 const ROUTINE_LOOKS = 5;
 
 /** The question of one process. */
-export class OwnerInquiry {
+export class OwnerProbe {
   readonly #d: BackupDependencies;
   /** `since`: from when the store has shown it without a failure, on the monotonic clock. */
   #open: { readonly id: string; readonly since: number; isSilent?: boolean } | undefined;
@@ -111,15 +111,15 @@ export interface Owner {
 /** Answers the questions to a member's cluster, until `stop`. */
 export class OwnerResponder {
   readonly #d: BackupDependencies;
-  readonly #inquiry: OwnerInquiry;
+  readonly #probe: OwnerProbe;
   readonly #maybeOwner: () => Owner | undefined;
   readonly #timer: Timer;
   #answeredId: string | undefined;
 
-  /** @param inquiry that of the same process @param maybeOwner returns undefined while this member does not speak for the backup's owner */
-  constructor(d: BackupDependencies, inquiry: OwnerInquiry, maybeOwner: () => Owner | undefined) {
+  /** @param probe that of the same process @param maybeOwner returns undefined while this member does not speak for the backup's owner */
+  constructor(d: BackupDependencies, probe: OwnerProbe, maybeOwner: () => Owner | undefined) {
     this.#d = d;
-    this.#inquiry = inquiry;
+    this.#probe = probe;
     this.#maybeOwner = maybeOwner;
     // Silence gives the backup away, so neither a failure nor a request that hangs delays the next poll. The writer reports a failing store.
     this.#timer = d.clock.every(OWNER_POLL_MS, () => {
@@ -141,9 +141,9 @@ export class OwnerResponder {
     const owner = this.#maybeOwner();
     if (owner === undefined || question === undefined || question.id === this.#answeredId) return;
     if (question.clusterId !== owner.clusterId && question.clusterId !== UNKNOWN_CLUSTER) return;
-    const isOwn = this.#inquiry.isOwn(question);
+    const isOwn = this.#probe.isOwn(question);
     if (question.needsLeader === true && (isOwn || !owner.isLeader)) return;
-    if (isOwn) this.#inquiry.forget();
+    if (isOwn) this.#probe.forget();
     await writeRecord(store, ANSWER_KEY, { ...question, by: owner.isLeader ? "leader" : "member" });
     this.#answeredId = question.id;
     // A question for a leader may have been left by a member of this cluster.

@@ -13,7 +13,7 @@ import type { Relation, Weights } from "./histories.js";
  * - `stand-in` has not heard of a leader lately, and uploads the entries that it may have left;
  * - `none` makes no requests.
  */
-export type Duty = "leader" | "stand-in" | "none";
+export type UploadRole = "leader" | "stand-in" | "none";
 
 /** The end of a log at some time: every entry after `lastIndex` lies behind this byte of this segment. */
 export interface LogEnd {
@@ -25,7 +25,7 @@ export interface LogEnd {
 export interface SourceStatus {
   /** In hexadecimal. */
   readonly clusterId: string;
-  readonly duty: Duty;
+  readonly role: UploadRole;
   readonly appliedIndex: number;
   /** The term of that entry, or a later one that the member has seen. It must not be read before `appliedIndex`. */
   readonly term: number;
@@ -88,7 +88,7 @@ export interface AutomaticRestore {
 
 /** For the metrics and `walnut doctor`. Times are in milliseconds since 1970, and 0 for never or unknown. */
 export interface BackupState {
-  readonly duty: Duty;
+  readonly role: UploadRole;
   /** Whether the store rejects the second of two writes of one name; undefined until that was tried. */
   readonly isConditional: boolean | undefined;
   /** Whether this member encrypts what it uploads, and a fingerprint of its recipients. Undefined until the backup is first used. */

@@ -3,7 +3,7 @@ import { mebibytes } from "../../base/units.js";
 import { layoutOf } from "../../storage/data-directory/index.js";
 import { memberIdText } from "../../storage/membership/member.js";
 import type { Member, MemberOptions } from "../../server/member/index.js";
-import type { BackupSource, Duty, LogEnd, SourceStatus } from "./contract.js";
+import type { BackupSource, UploadRole, LogEnd, SourceStatus } from "./contract.js";
 
 /** Heartbeats without a message from the leader, after which a follower stands in. An election takes too long for a loss of 2 s at most. */
 const SILENT_TICKS_MAX = 2;
@@ -40,7 +40,7 @@ export function sourceOfMember(
       return Promise.resolve({
         logEnds,
         clusterId: memberIdText(member.clusterId),
-        duty: dutyOf(member),
+        role: roleOf(member),
         appliedIndex,
         term: appliedTerm,
         voters,
@@ -62,7 +62,7 @@ export function sourceOfMember(
   };
 }
 
-function dutyOf({ leadership }: Member): Duty {
+function roleOf({ leadership }: Member): UploadRole {
   if (leadership.isLeader) return "leader";
   return leadership.hasLeader && leadership.silentTicks <= SILENT_TICKS_MAX ? "none" : "stand-in";
 }

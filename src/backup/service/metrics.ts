@@ -51,19 +51,19 @@ export type BackupSample = readonly [
 ];
 
 /** The writes of this time would be lost with the disks. @param now in milliseconds since 1970 */
-export function lagMsOf({ duty, completeAt }: BackupState, now: number): number {
-  return duty === "none" || completeAt === 0 ? 0 : Math.max(0, now - completeAt);
+export function lagMsOf({ role, completeAt }: BackupState, now: number): number {
+  return role === "none" || completeAt === 0 ? 0 : Math.max(0, now - completeAt);
 }
 
 /** An age is infinite if the leader knows of no such event. @param now in milliseconds since 1970 */
 export function backupSamples(state: BackupState, now: number): BackupSample[] {
-  const { duty, rehearsal, problems, isConditional } = state;
+  const { role, rehearsal, problems, isConditional } = state;
   const age = (at = 0): number => {
-    if (duty !== "leader") return Number.NaN;
+    if (role !== "leader") return Number.NaN;
     return at === 0 ? Infinity : Math.max(0, now - at) / 1000;
   };
   return [
-    ["walnut_backup_on_duty", Number(duty !== "none")],
+    ["walnut_backup_on_duty", Number(role !== "none")],
     ["walnut_backup_lag_seconds", lagMsOf(state, now) / 1000],
     ["walnut_backup_upload_age_seconds", age(state.uploadedAt)],
     ["walnut_backup_snapshot_age_seconds", age(state.snapshotAt)],

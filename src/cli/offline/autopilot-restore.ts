@@ -6,10 +6,10 @@ import { pipeline } from "node:stream/promises";
 import {
   AutopilotError,
   awaitDataDir,
-  awaitVacancy,
-  fillVacancy,
+  awaitReceiver,
+  deliverRestore,
   PREPARING,
-  vacancyPath,
+  receiverNoticePath,
 } from "../../autopilot/index.js";
 import { REVISION_BUMP } from "../../backup/continuous/restore.js";
 import type { Platform } from "../../base/platform/index.js";
@@ -34,8 +34,8 @@ export async function restoreIntoMember(
   const file = source === "-" || isBackupUrl(source) ? undefined : await mustFindSnapshot(platform, source);
   await awaitDataDir(platform, dataDir, flags.wait * 1000);
   await withFolderBeside(layoutOf(dataDir).memberDir, async (folder) => {
-    const { id, name, peerUrls, walDir, emulate } = await awaitVacancy(platform, dataDir, flags.wait * 1000);
-    checkUser(statSync(vacancyPath(dataDir)).uid);
+    const { id, name, peerUrls, walDir, emulate } = await awaitReceiver(platform, dataDir, flags.wait * 1000);
+    checkUser(statSync(receiverNoticePath(dataDir)).uid);
     await withFolderBeside(walDir ?? join(folder, "wal"), async (logFolder) => {
       const options = {
         dataDir: join(folder, "data"),
@@ -54,7 +54,7 @@ export async function restoreIntoMember(
       const hasAuth = await withDatabaseFile(platform, layoutOf(options.dataDir).dbPath, (read) =>
         isAuthEnabledIn(tableOf(read)),
       );
-      await fillVacancy(platform, dataDir, options);
+      await deliverRestore(platform, dataDir, options);
       print(...lines, `${name} has taken the data, and the other members now join it`);
       if (hasAuth)
         print(

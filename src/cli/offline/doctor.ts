@@ -198,12 +198,12 @@ async function read(
   sources: readonly string[],
   searches: boolean,
 ): Promise<Examined> {
-  const { readWithSurroundings } = await import("../../tools/doctor/elsewhere/find.js");
+  const { readWithNearbyFolders } = await import("../../tools/doctor/elsewhere/find.js");
   const { judge } = await import("../../recovery/verdict/judge.js");
   const { readDirectory } = await import("../../recovery/verdict/read-directory.js");
   const { withSalvageFacts } = await import("../../recovery/verdict/salvage/read-salvage.js");
   const found = await withBar("Reading", (show) =>
-    (searches ? readWithSurroundings : readDirectory)(platform, dir, {
+    (searches ? readWithNearbyFolders : readDirectory)(platform, dir, {
       walDir,
       onProgress: (_, done, total) => {
         if (total > 0) show(done, total);

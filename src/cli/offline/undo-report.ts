@@ -2,7 +2,15 @@
 import { shellPath, shellWord } from "../../base/shell-word.js";
 import { textFromUtf8 } from "../../base/text.js";
 import { memberIdText } from "../../storage/membership/member.js";
-import type { Doubt, KeyChange, Place, Plan, Points, PutBackOutcome, Warning } from "../../tools/undo/index.js";
+import type {
+  Doubt,
+  KeyChange,
+  HistoryPosition,
+  Plan,
+  Points,
+  PutBackOutcome,
+  Warning,
+} from "../../tools/undo/index.js";
 import { counted, note, print, writeSlowly } from "./print.js";
 import { base64, shownKey } from "./shown-key.js";
 
@@ -308,7 +316,7 @@ function commandOf({
   return [...words, ...(force ? ["--force"] : []), ...(skipExpired ? ["--skip-expired"] : [])].join(" ");
 }
 
-function placeText({ index, revision }: Place): string {
+function placeText({ index, revision }: HistoryPosition): string {
   if (index === undefined) return revision === undefined ? "the start of the log" : `revision ${revision}`;
   return revision === undefined ? `entry ${index}` : `entry ${index} (revision ${revision})`;
 }

@@ -6,13 +6,13 @@
 import { BlockList, isIP, isIPv6, type Socket } from "node:net";
 import { unescape } from "node:querystring";
 
-export interface Proxy extends Place {
+export interface Proxy extends HostAndPort {
   /** The value of `Proxy-Authorization`. */
   readonly authorization: string | undefined;
 }
 
 /** A host and a port. */
-interface Place {
+interface HostAndPort {
   readonly host: string;
   readonly port: number;
 }
@@ -21,7 +21,7 @@ interface Place {
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The proxy for a host; undefined for a direct connection. Loopback addresses are always connected to directly. */
-export function proxyFor(place: Place, environment: Environment): Proxy | undefined {
+export function proxyFor(place: HostAndPort, environment: Environment): Proxy | undefined {
   const valueOf = (...names: readonly string[]): string | undefined =>
     names.flatMap((name) => [environment[name], environment[name.toUpperCase()]]).find((value) => (value ?? "") !== "");
   const text = valueOf("grpc_proxy", "https_proxy", "http_proxy");
@@ -46,7 +46,7 @@ function parseProxy(text: string): Proxy | undefined {
 }
 
 /** `host:port`, for a request or a message. It never has a password. */
-export function placeText({ host, port }: Place): string {
+export function placeText({ host, port }: HostAndPort): string {
   return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
 
@@ -57,7 +57,7 @@ function isLoopback(host: string): boolean {
 /**
  * @param entry `*`; a range of addresses; or, with an optional port: an address, a name with all below it, `.name` for those below it only
  */
-function matches({ host, port }: Place, entry: string): boolean {
+function matches({ host, port }: HostAndPort, entry: string): boolean {
   if (entry === "*") return true;
   const [, range, bits] = /^(.*)\/(\d+)$/.exec(entry) ?? [];
   if (range !== undefined) return isInRange(host, range, Number(bits));
@@ -88,7 +88,7 @@ const ANSWER_BYTES_MAX = 65_536;
  *
  * @throws Error with the proxy's answer if it refuses
  */
-export function connectThrough(socket: Socket, proxy: Proxy, target: Place): Promise<void> {
+export function connectThrough(socket: Socket, proxy: Proxy, target: HostAndPort): Promise<void> {
   const place = placeText(target);
   const lines = [`CONNECT ${place} HTTP/1.1`, `Host: ${place}`];
   if (proxy.authorization !== undefined) lines.push(`Proxy-Authorization: ${proxy.authorization}`);

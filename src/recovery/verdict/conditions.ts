@@ -1,7 +1,7 @@
 /** What keeps a member from serving although its files are intact. Pure. */
 import { AlarmType } from "../../base/proto/generated/etcdserverpb/maintenance.js";
 import { memberIdText } from "../../storage/membership/member.js";
-import type { Place } from "./other-place.js";
+import type { MemberLocation } from "./other-location.js";
 import type { DirectoryFacts } from "./read-directory.js";
 import type { FolderSpace } from "./read-file-system.js";
 
@@ -13,7 +13,7 @@ export type Condition =
   /** The user `uid` owns the directory, but may not write these paths. */
   | { readonly kind: "owner"; readonly uid: number; readonly paths: readonly string[] }
   /** What the directory lacks lies elsewhere than the flags say. */
-  | { readonly kind: "elsewhere"; readonly places: readonly Place[] }
+  | { readonly kind: "elsewhere"; readonly places: readonly MemberLocation[] }
   /** At most `left` of the voters can run. */
   | { readonly kind: "no-quorum"; readonly left: number; readonly voters: number }
   /** After entry `index` it differs from the directories `others`. Unless `isDecided`, it may be the one that is right. */

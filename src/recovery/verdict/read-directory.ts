@@ -13,7 +13,7 @@ import { gatherStartFacts } from "../../server/member/start/start-facts.js";
 import { compareMembers, loggedMemberIds, type StartFacts } from "../../server/member/start/start-plan.js";
 import { isDatabaseDamage, readPreviousState, startFactsWith } from "../../server/member/start/previous-state/find.js";
 import type { AlarmMember } from "../../base/proto/generated/etcdserverpb/maintenance.js";
-import type { Place } from "./other-place.js";
+import type { MemberLocation } from "./other-location.js";
 import { readAlarms } from "./read-alarms.js";
 import { withHeldLog } from "../replay/held-log.js";
 import type { SalvageReport } from "../salvage/index.js";
@@ -76,8 +76,8 @@ export interface DirectoryFacts {
   readonly start: StartFacts | undefined;
   /** What a salvage of `db` keeps, with the paths of its further sources. Added by `withSalvageFacts`. */
   readonly salvage?: { readonly report: SalvageReport; readonly sources: readonly string[] };
-  /** The places near the directory that have what it lacks; never empty. Added by `readWithSurroundings`. */
-  readonly elsewhere?: readonly Place[];
+  /** The places near the directory that have what it lacks; never empty. Added by `readWithNearbyFolders`. */
+  readonly elsewhere?: readonly MemberLocation[];
   /** Whether the user has turned the search for them off. The printed commands then do so, too. */
   readonly skipsSearch?: true;
   /** An unreadable file `damaged-end`. */

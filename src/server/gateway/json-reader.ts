@@ -59,7 +59,7 @@ interface OpenValue {
 const DEPTH_MAX = 10_000;
 
 /** What may come next. */
-type Place =
+type Expected =
   | "value" //
   | "item or end"
   | "key or end"
@@ -99,7 +99,7 @@ const LITERALS: ReadonlyMap<number, "true" | "false" | "null"> = new Map(
 );
 const ESCAPES: ReadonlySet<number> = new Set(Buffer.from('bfnrt\\/"'));
 /** States in which a number may end. */
-const NUMBER_ENDS: ReadonlySet<Place> = new Set(["zero", "digits", "fraction", "exponent"]);
+const NUMBER_ENDS: ReadonlySet<Expected> = new Set(["zero", "digits", "fraction", "exponent"]);
 
 const isSpace = (byte: number): boolean => byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 const isDigit = (byte: number): boolean => byte >= ZERO && byte <= NINE;
@@ -113,7 +113,7 @@ export class JsonReader {
   #text: Uint8Array;
   #length: number;
   #at = 0;
-  #place: Place = "value";
+  #place: Expected = "value";
   readonly #open: OpenValue[] = [];
   #isKey = false;
   /** Start of the current string, number or literal. */
@@ -240,7 +240,7 @@ export class JsonReader {
     }
   }
 
-  #advance(place: Place): undefined {
+  #advance(place: Expected): undefined {
     this.#at++;
     this.#place = place;
   }
@@ -341,7 +341,7 @@ export class JsonReader {
     return this.#ended(this.#scalar("number")); // the byte is processed again, as the one after the number
   }
 
-  #afterNumber(byte: number): Place | undefined {
+  #afterNumber(byte: number): Expected | undefined {
     const place = this.#place;
     const isE = byte === 0x65 || byte === 0x45;
     switch (place) {

@@ -367,7 +367,7 @@ class LogRun {
     const torn =
       stop === "record-form" || stop === "checksum" || stop === "length" ? this.#isTorn(stream, offset) : false;
     const total = this.#parser.total;
-    const isKnown = stop === "zero" && this.#isLast && isSamePlace(this.#options.zerosFrom, name, offset);
+    const isKnown = stop === "zero" && this.#isLast && isSameMember(this.#options.zerosFrom, name, offset);
     const tail = isKnown ? NO_TAIL : await readTail(stream, this.#clock);
     const dirtyEnd = offset + tail.dirty;
     const clean = tail.dirty === 0 && (stop === "end" || stop === "zero");
@@ -508,7 +508,7 @@ interface Tail {
 
 const NO_TAIL: Tail = { bytes: new Uint8Array(0), dirty: 0 };
 
-function isSamePlace(place: LogPlace | undefined, segment: string, offset: number): boolean {
+function isSameMember(place: LogPlace | undefined, segment: string, offset: number): boolean {
   return place?.segment === segment && place.offset === offset;
 }
 

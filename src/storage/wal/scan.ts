@@ -15,7 +15,7 @@ import { segmentsHolding, type SegmentName } from "./segment-names.js";
 import { maybeOpenSegment } from "./purged-segments.js";
 import { SegmentStream } from "./segment-stream.js";
 
-interface Place {
+interface SegmentSpan {
   readonly segment: string;
   readonly offset: number;
   /** Size in bytes, header and padding included; of damage: up to where the scan continues. */
@@ -23,7 +23,7 @@ interface Place {
 }
 
 /** A record with its position, or damage. Offsets and sizes are in bytes. */
-export type ScannedRecord = Place &
+export type ScannedRecord = SegmentSpan &
   (
     | { readonly kind: "crc"; readonly crc: number }
     | { readonly kind: "metadata"; readonly metadata: Uint8Array }

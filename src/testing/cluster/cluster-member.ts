@@ -1,6 +1,6 @@
 /** A member of a cluster in memory. Its data and its URLs stay when it stops. */
 import { invariant } from "../../base/errors.js";
-import { platformOf, Surroundings } from "../../host/surroundings.js";
+import { platformOf, MemberResources } from "../../host/member-resources.js";
 import type { HandlerTable, SharedPort } from "../../net/grpc/index.js";
 import { MemoryDisk } from "../../base/platform/memory/index.js";
 import type { Platform } from "../../base/platform/index.js";
@@ -15,7 +15,7 @@ const ANY_PORT = "http://127.0.0.1:0";
 interface Running {
   readonly member: Member;
   readonly current: CurrentMember;
-  readonly surroundings: Surroundings;
+  readonly resources: MemberResources;
   readonly ports: readonly SharedPort[];
 }
 
@@ -77,32 +77,32 @@ export class TestMember {
   }
 
   /** @internal Binds the ports, whose URL the other members need. */
-  async bind(): Promise<Surroundings> {
+  async bind(): Promise<MemberResources> {
     const options = withTestDefaults(this.#context.options);
     const member = { ...options.member, name: this.name };
     const urls = { listenClientUrls: [this.#urls.client], listenPeerUrls: [this.#urls.peer] };
-    const surroundings = await Surroundings.open({ ...options, ...urls, member, dataDir: DATA_DIR }, this.#platform);
-    this.#urls = { client: surroundings.ports.clientUrls[0]!, peer: surroundings.peerUrls[0]! };
-    return surroundings;
+    const resources = await MemberResources.open({ ...options, ...urls, member, dataDir: DATA_DIR }, this.#platform);
+    this.#urls = { client: resources.ports.clientUrls[0]!, peer: resources.peerUrls[0]! };
+    return resources;
   }
 
   /** @internal Resolves when the member serves, which needs a majority of the cluster. */
-  async run(surroundings: Surroundings, initialCluster: ReadonlyMap<string, readonly string[]>): Promise<void> {
+  async run(resources: MemberResources, initialCluster: ReadonlyMap<string, readonly string[]>): Promise<void> {
     this.#initialCluster = initialCluster;
     try {
-      const member = await this.#startMember(surroundings);
+      const member = await this.#startMember(resources);
       const current = new CurrentMember(member);
-      const ports = surroundings.serve(current.service, (handlers) => this.#context.wrap(handlers, current.service));
-      this.#running = { member, current, surroundings, ports };
+      const ports = resources.serve(current.service, (handlers) => this.#context.wrap(handlers, current.service));
+      this.#running = { member, current, resources, ports };
     } catch (error) {
-      await surroundings.close();
+      await resources.close();
       throw error;
     }
   }
 
-  #startMember(surroundings: Surroundings): Promise<Member> {
+  #startMember(resources: MemberResources): Promise<Member> {
     const context = this.#context;
-    return surroundings.startMember(
+    return resources.startMember(
       { ...this.#platform, disk: this.#disk, clock: context.clock() },
       { initialCluster: this.#initialCluster },
       (peers) => context.partitions.apply(this.#urls.peer, peers),
@@ -113,7 +113,7 @@ export class TestMember {
   /** @internal Closes the connections to the other members, so that none of its messages reaches the cluster after a reset. */
   async disconnect(): Promise<void> {
     await this.#cancelStart();
-    await this.#running?.surroundings.disconnect();
+    await this.#running?.resources.disconnect();
   }
 
   /** @internal After `disconnect`: a member without data takes over the clients. Resolves when it serves. */
@@ -121,8 +121,8 @@ export class TestMember {
     const before = this.#running;
     this.#disk = new MemoryDisk();
     if (before === undefined) return this.run(await this.bind(), this.#initialCluster);
-    await before.surroundings.reopenPeerPort();
-    const member = await this.#startMember(before.surroundings);
+    await before.resources.reopenPeerPort();
+    const member = await this.#startMember(before.resources);
     this.#running = { ...before, member };
     before.current.replace(member, "other");
     await before.member.stop();
@@ -136,7 +136,7 @@ export class TestMember {
    */
   async start(): Promise<void> {
     invariant(this.#running === undefined && this.#starting === undefined, `${this.name} runs already`);
-    const started = this.bind().then((surroundings) => this.run(surroundings, this.#initialCluster));
+    const started = this.bind().then((resources) => this.run(resources, this.#initialCluster));
     const ended = started.catch(() => undefined).then(() => (this.#starting = undefined));
     this.#starting = { abort: new AbortController(), ended };
     await this.#context.elect(started);
@@ -166,7 +166,7 @@ export class TestMember {
     this.#running = undefined;
     running.member.endStreams();
     // First its connections, so that it finds nobody to hand its leadership to.
-    await Promise.all([running.surroundings.disconnect(), ...running.ports.map((port) => port.stop(0))]);
+    await Promise.all([running.resources.disconnect(), ...running.ports.map((port) => port.stop(0))]);
     await running.member.stop();
   }
 }

@@ -6,7 +6,7 @@
 import { maybeMajority } from "../../base/majority.js";
 import { invariant } from "../../base/errors.js";
 import { Etcd } from "../../client/index.js";
-import { keepingAlive } from "../../host/surroundings.js";
+import { keepingAlive } from "../../host/member-resources.js";
 import type { Member } from "../../server/member/index.js";
 import { Changes } from "../changes.js";
 import { expireLease, type LeaseTarget } from "../leases/end-leases.js";

@@ -7,7 +7,7 @@
 import { shellPath } from "../../base/shell-word.js";
 import type { Member } from "../../storage/membership/member.js";
 import { conditionOf } from "../../recovery/verdict/conditions.js";
-import { adviceFor } from "../../recovery/verdict/other-place.js";
+import { adviceFor } from "../../recovery/verdict/other-location.js";
 import type { Recovery, Verdict } from "../../recovery/verdict/judge.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { fromFlags, newClusterWays, salvageLoss } from "./salvage/ways.js";

@@ -1,6 +1,6 @@
 /** The verdict on a data directory, from the same functions as `walnut doctor`. */
 import { judge, quorumOf, type Verdict } from "../../recovery/verdict/judge.js";
-import { readWithSurroundings } from "../doctor/elsewhere/find.js";
+import { readWithNearbyFolders } from "../doctor/elsewhere/find.js";
 import type { DirectoryFacts } from "../../recovery/verdict/read-directory.js";
 import { withSalvageFacts } from "../../recovery/verdict/salvage/read-salvage.js";
 import { waysOut } from "../doctor/ways-out.js";
@@ -20,7 +20,7 @@ export async function examine(
   walDir: string | undefined,
   onProgress: OnProgress,
 ): Promise<Examined> {
-  const found = await readWithSurroundings(d, path, {
+  const found = await readWithNearbyFolders(d, path, {
     walDir,
     onProgress: (what, done, total) => onProgress(what === "db" ? "Reading the keys" : "Reading the log", done, total),
   });

@@ -16,7 +16,7 @@ import { withDeducedTimeline } from "./deduced/deduced-timeline.js";
 import { findDeletion } from "./kubernetes/namespace.js";
 import { Plan, type Gap } from "./plan.js";
 import { precedes, withReplayedTimeline } from "./replayed-timeline.js";
-import type { Located, Place, Points, Timeline } from "./timeline.js";
+import type { Located, HistoryPosition, Points, Timeline } from "./timeline.js";
 
 export interface PlanOptions extends Sources {
   /** The requests to undo; undefined for those of the last deletion of `namespace`. */
@@ -202,7 +202,7 @@ function checkPoints({ from, to }: Points): void {
   if (to !== "end" && isReversed(from, to)) throw reversed();
 }
 
-function isReversed(from: Partial<Place>, to: Partial<Place>): boolean {
+function isReversed(from: Partial<HistoryPosition>, to: Partial<HistoryPosition>): boolean {
   return (from.index ?? 0) > (to.index ?? Infinity) || (from.revision ?? 0) > (to.revision ?? Infinity);
 }
 

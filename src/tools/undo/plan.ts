@@ -4,7 +4,7 @@ import { latin1FromBytes } from "../../base/text.js";
 import { changesOfNamespace, unreadableVolumes, type Namespace } from "./kubernetes/namespace.js";
 import { DEFAULT_ROOT, isTerminating, objectKeyOf } from "./kubernetes/objects.js";
 import { WriteOrder, type OrderedKey } from "./kubernetes/write-order.js";
-import { changeOf, changesIn, type KeyChange, type Located, type Place, type Timeline } from "./timeline.js";
+import { changeOf, changesIn, type KeyChange, type Located, type HistoryPosition, type Timeline } from "./timeline.js";
 
 /** Which keys to consider. */
 export interface KeyFilter {
@@ -34,8 +34,8 @@ export interface Warning {
 
 /** Valid as long as its timeline is. */
 export class Plan {
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: HistoryPosition;
+  readonly to: HistoryPosition;
   /** Why the first request was rejected. */
   readonly refusal: CodedError<string> | undefined;
   /** Whether the requests may have changed keys that are not listed. */

@@ -11,7 +11,7 @@ import {
 } from "../../recovery/replay/index.js";
 import { describeEnd, type BaseFile } from "../../recovery/replay/reach.js";
 import { StateMachine } from "../../recovery/replay/state-machine.js";
-import { pairAt, type KeyState, type Located, type Place, type Points, type Timeline } from "./timeline.js";
+import { pairAt, type KeyState, type Located, type HistoryPosition, type Points, type Timeline } from "./timeline.js";
 
 /** An empty database has revision 1, so this is that of the first change. */
 const FIRST_CHANGE = 2;
@@ -101,7 +101,7 @@ class ReplayedTimeline implements Timeline {
     return this.stateOf(pairAt(this.store, key, step - 1));
   }
 
-  placeOf(step: number): Place {
+  placeOf(step: number): HistoryPosition {
     return { index: undefined, revision: step };
   }
 }
@@ -112,8 +112,8 @@ class PointFinder {
   readonly #committedTo: number;
   #first: number | undefined;
   #last: number | undefined;
-  #from: Place | undefined;
-  #to: Place | undefined;
+  #from: HistoryPosition | undefined;
+  #to: HistoryPosition | undefined;
   #refusal: CodedError<string> | undefined;
   #index: number;
 

@@ -35,7 +35,7 @@ export interface Points {
 }
 
 /** An entry, and the revision that it made; each is undefined if it is not known, or there is none. */
-export interface Place {
+export interface HistoryPosition {
   readonly index: number | undefined;
   readonly revision: number | undefined;
 }
@@ -51,8 +51,8 @@ export interface Steps {
 /** The steps between two points. */
 export interface Located {
   readonly steps: Steps;
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: HistoryPosition;
+  readonly to: HistoryPosition;
   /** Why the first request was rejected. */
   readonly refusal: CodedError<string> | undefined;
   /** Whether the requests may have changed keys that no step has. */
@@ -67,7 +67,7 @@ export interface Timeline {
   stateOf(pair: KeyValue | undefined): KeyState;
   /** The state before a step that changed the key. */
   stateBefore(key: Uint8Array, step: number): KeyState;
-  placeOf(step: number): Place;
+  placeOf(step: number): HistoryPosition;
   /** For a step between a backup and the log: all such steps. Their order is not that of the requests. */
   gapAround?(step: number): Steps | undefined;
 }

@@ -10,7 +10,7 @@ export class LentSource {
   readonly source: BackupSource;
   readonly #clock: Clock;
   readonly #snapshots = new Map<number, AsyncIterator<Uint8Array>>();
-  #wasOffDuty = false;
+  #hadNoRole = false;
   #isEnding = false;
 
   constructor(source: BackupSource, clock: Clock) {
@@ -22,8 +22,8 @@ export class LentSource {
   async status(): Promise<SourceStatus> {
     for (let pauses = 0; ; pauses++) {
       const status = await this.source.status();
-      const isHeld = status.duty === "none" && this.#wasOffDuty && pauses < HELD_PAUSES && !this.#isEnding;
-      this.#wasOffDuty = status.duty === "none";
+      const isHeld = status.role === "none" && this.#hadNoRole && pauses < HELD_PAUSES && !this.#isEnding;
+      this.#hadNoRole = status.role === "none";
       if (!isHeld) return status;
       await new Promise<void>((resolve) => void this.#clock.after(PAUSE_MS, resolve));
     }

@@ -3,13 +3,13 @@
  *
  * Invariants: the totals never fall; the lag grows until a thread has got further than the last one, however often that has failed.
  */
-import type { BackupState, BackupTask, Duty } from "../../service/index.js";
+import type { BackupState, BackupTask, UploadRole } from "../../service/index.js";
 
 type Problem = BackupState["problems"][number];
 type Totals = Pick<BackupState, "uploadedBytes" | "failures" | "gaps">;
 
 const UNKNOWN: BackupState = {
-  duty: "none",
+  role: "none",
   isConditional: undefined,
   timeline: 0,
   durableIndex: 0,
@@ -46,23 +46,23 @@ export class ShownState {
 
   onReport(state: BackupState): void {
     // A new thread does not know the duty at once.
-    this.#reported = this.isBehind && state.duty === "none" ? { ...state, duty: this.#reported.duty } : state;
+    this.#reported = this.isBehind && state.role === "none" ? { ...state, role: this.#reported.role } : state;
     this.#problems.delete("log");
-    if (this.#behind === undefined || state.duty === "none") return;
+    if (this.#behind === undefined || state.role === "none") return;
     this.#behind.first ??= state.completeAt;
     if (state.completeAt > this.#behind.first) this.#behind = undefined;
   }
 
   /** The member's duty while the backup is behind, or no thread reports it. @param now in milliseconds since 1970 */
-  onDuty(duty: Duty, now: number): void {
-    if (duty === "none") {
+  onRole(role: UploadRole, now: number): void {
+    if (role === "none") {
       this.#behind = undefined;
       const { isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps } = this.#reported;
-      if (this.#reported.duty !== "none")
+      if (this.#reported.role !== "none")
         this.#reported = { ...UNKNOWN, isConditional, isEncrypted, recipientsId, uploadedBytes, failures, gaps };
-    } else if (this.#reported.duty !== duty) {
+    } else if (this.#reported.role !== role) {
       this.#behind ??= { completeAt: this.#reported.completeAt || now };
-      this.#reported = { ...this.#reported, duty };
+      this.#reported = { ...this.#reported, role };
     }
   }
 
@@ -76,10 +76,10 @@ export class ShownState {
   }
 
   onThreadEnded(): void {
-    const { duty, completeAt, uploadedBytes, failures, gaps } = this.state;
+    const { role, completeAt, uploadedBytes, failures, gaps } = this.state;
     this.#before = { uploadedBytes, failures: { ...failures, log: failures.log + 1 }, gaps };
     this.#reported = { ...this.#reported, uploadedBytes: UNKNOWN.uploadedBytes, failures: UNKNOWN.failures, gaps: 0 };
-    this.#behind = duty === "none" ? undefined : { completeAt };
+    this.#behind = role === "none" ? undefined : { completeAt };
   }
 }
 

@@ -45,7 +45,7 @@ for (const [fault, code, reason] of [
       walDir: `${setup.folder}/wal`,
       memberDir: `${setup.folder}/member`,
       status: () =>
-        Promise.resolve({ clusterId: "c1", duty: "leader", appliedIndex: 5, term: 1, voters: [], databaseBytes: 1 }),
+        Promise.resolve({ clusterId: "c1", role: "leader", appliedIndex: 5, term: 1, voters: [], databaseBytes: 1 }),
       hash: () => Promise.reject(new Error("not asked")),
       async *snapshot() {
         snapshots.begun++;
@@ -77,7 +77,7 @@ for (const [fault, code, reason] of [
     assert.match(errors[0]!, reason);
     assert.deepEqual([backup.state.problems[0]?.code, backup.state.failures.log], ["BACKUP_THREAD_ENDED", 1]);
     clock.check();
-    await until(() => backup.state.duty === "leader");
+    await until(() => backup.state.role === "leader");
     const { completeAt } = backup.state;
     assert.ok(completeAt > 0);
 

@@ -101,7 +101,7 @@ export class ThreadBackup implements BackupService {
     this.#waitingClusterId = undefined;
     if (isFollowed) await this.#within(UNFOLLOW_MS_MAX, thread.unfollow());
     thread.takeSourcesBack();
-    this.#shown.onDuty("none", 0);
+    this.#shown.onRole("none", 0);
   }
 
   async find(): Promise<BackupFinding> {
@@ -186,7 +186,7 @@ export class ThreadBackup implements BackupService {
     if (this.#phase === "running" && silent <= 1 && !this.#shown.isBehind) return;
     // The member may begin or cease to lead meanwhile.
     void source?.status().then(
-      ({ duty }) => source === this.#source && this.#shown.onDuty(duty, clock.wallNow()),
+      ({ role }) => source === this.#source && this.#shown.onRole(role, clock.wallNow()),
       () => undefined, // the next thread reports that
     );
   }

@@ -14,7 +14,7 @@ import { DIGEST_BYTES } from "../format/frame.js";
 import { manifestKey, ownerOf, snapshotKey, type SnapshotName } from "../format/keys.js";
 import type { Manifest, TimelineRecord } from "../format/records.js";
 import { writeRecord } from "../reading/objects.js";
-import type { Pace } from "./work.js";
+import type { Pace } from "./pacer.js";
 
 const CHUNK_BYTES = mebibytes(1);
 
@@ -71,23 +71,23 @@ export interface UploadedSnapshot {
 }
 
 /** The first frame that can have an entry after a snapshot, and the size of the log near it. */
-export interface Place {
+export interface FramePosition {
   readonly sequence: number;
   readonly logBytes: number;
 }
 
 /** The place of a timeline's first snapshot. */
-export const FIRST_PLACE: Place = { sequence: 1, logBytes: 0 };
+export const FIRST_POSITION: FramePosition = { sequence: 1, logBytes: 0 };
 
 export async function uploadSnapshot(
   { disk, store, codec, sha256 }: BackupDependencies,
   record: TimelineRecord,
   { path, bytes: size, index, revision, at }: DatabaseCopy,
-  place: Place,
+  position: FramePosition,
   pace: Pace,
 ): Promise<UploadedSnapshot> {
   const { number: timeline, id: timelineId } = record;
-  const name = { index, revision, sequence: place.sequence, at, owner: ownerOf(timelineId) };
+  const name = { index, revision, sequence: position.sequence, at, owner: ownerOf(timelineId) };
   const file = await disk.open(path, "read");
   try {
     const plainBytes = size + DIGEST_BYTES;
@@ -104,7 +104,7 @@ export async function uploadSnapshot(
     }
     const isEncrypted = codec.encrypts;
     await store.write(snapshotKey(timeline, name, isEncrypted), stored(), plainBytes);
-    const { logBytes } = place;
+    const { logBytes } = position;
     const manifest = {
       timeline: record,
       index,

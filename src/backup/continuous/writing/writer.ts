@@ -1,22 +1,28 @@
 /**
  * Backs up one run of one member: watches its status, and uploads its log while it is on duty.
  *
- * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and `keeper/` is what only the leader does besides.
+ * `attach/` finds or begins the timeline, `log/` appends the committed entries to it, and `maintenance/` is what only the leader does besides.
  */
 import { describeError } from "../../../base/errors.js";
-import { BackupError, type BackupSource, type BackupState, type Duty, type SourceStatus } from "../../service/index.js";
+import {
+  BackupError,
+  type BackupSource,
+  type BackupState,
+  type UploadRole,
+  type SourceStatus,
+} from "../../service/index.js";
 import { Retry } from "../../archive/retry.js";
 import type { BackupDependencies } from "../dependencies.js";
-import type { Owner, OwnerInquiry } from "../owner-check.js";
+import type { Owner, OwnerProbe } from "../owner-check.js";
 import { Arrivals } from "./log/arrivals.js";
 import { Attacher, type Attached } from "./attach/attacher.js";
 import type { Chain } from "./log/chain.js";
 import { Lag } from "./log/lag.js";
-import { Keeper, type ChainHolder } from "./keeper/keeper.js";
+import { TimelineMaintainer, type ChainHolder } from "./maintenance/timeline-maintainer.js";
 import type { BackupOptions } from "./options.js";
 import type { Scratch } from "./scratch.js";
 import type { Tasks } from "./tasks.js";
-import { Work } from "./work.js";
+import { Pacer } from "./pacer.js";
 
 /** All in intervals between uploads. */
 const TICK = 1 / 8;
@@ -38,7 +44,7 @@ export interface Totals {
 export interface WriterDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
-  readonly inquiry: OwnerInquiry;
+  readonly probe: OwnerProbe;
   readonly tasks: Tasks;
   readonly scratch: Scratch;
   readonly totals: Totals;
@@ -51,14 +57,14 @@ export interface WriterDependencies extends BackupDependencies {
 export class Writer implements ChainHolder {
   chain: Chain | undefined;
   readonly #d: WriterDependencies;
-  readonly #work: Work;
+  readonly #pacer: Pacer;
   readonly #attacher: Attacher;
   readonly #arrivals = new Arrivals();
   readonly #lag: Lag;
   /** Paces attempts that end with waiting for another member. */
   readonly #waits: Retry;
   readonly #running: Promise<void>;
-  #keeper: Keeper | undefined;
+  #maintainer: TimelineMaintainer | undefined;
   #status: SourceStatus | undefined;
   #restore: BackupState["restore"];
   #mustAttach = false;
@@ -74,13 +80,13 @@ export class Writer implements ChainHolder {
   #unreadableSince: number | undefined;
   /** What the store was last seen to have, and since when this member is on duty, in milliseconds since 1970. */
   #durable = { timeline: 0, index: 0, at: 0 };
-  #dutySince = 0;
+  #uploaderSince = 0;
 
   constructor(d: WriterDependencies) {
     const { uploadMs, bytesPerSecondMax } = d.options;
     this.#d = d;
-    this.#work = new Work(d.clock, bytesPerSecondMax);
-    this.#attacher = new Attacher({ ...d, work: this.#work });
+    this.#pacer = new Pacer(d.clock, bytesPerSecondMax);
+    this.#attacher = new Attacher({ ...d, pacer: this.#pacer });
     this.#lag = new Lag(d, this.#arrivals);
     this.#waits = new Retry(TICK * uploadMs, WAIT_MAX * uploadMs);
     this.#running = this.#run();
@@ -88,7 +94,7 @@ export class Writer implements ChainHolder {
 
   get state(): Pick<
     BackupState,
-    | "duty"
+    | "role"
     | "timeline"
     | "durableIndex"
     | "uploadedAt"
@@ -98,25 +104,25 @@ export class Writer implements ChainHolder {
     | "rehearsalDueAt"
     | "restore"
   > {
-    const duty = this.#status?.duty ?? "none";
+    const role = this.#status?.role ?? "none";
     const { timeline, index, at } = this.#durable;
-    const { snapshot, rehearsal } = this.#keeper ?? {};
+    const { snapshot, rehearsal } = this.#maintainer ?? {};
     return {
-      duty,
+      role,
       timeline,
       durableIndex: index,
       uploadedAt: at,
-      completeAt: duty === "none" ? 0 : this.#completeAt(),
+      completeAt: role === "none" ? 0 : this.#completeAt(),
       snapshotAt: snapshot?.at ?? 0,
       rehearsal,
-      rehearsalDueAt: this.#keeper?.rehearsalDueAt ?? 0,
+      rehearsalDueAt: this.#maintainer?.rehearsalDueAt ?? 0,
       restore: this.#restore,
     };
   }
 
   /** What the leader's last audit has found, until a new snapshot has healed it. */
   get flaws(): BackupState["problems"] {
-    const flaw = this.#keeper?.flaw;
+    const flaw = this.#maintainer?.flaw;
     return flaw === undefined
       ? []
       : [{ task: "snapshot", code: flaw.code, reason: `${flaw.detail}. A new snapshot is being uploaded` }];
@@ -134,11 +140,11 @@ export class Writer implements ChainHolder {
   async stop(): Promise<void> {
     const { clock, options, log } = this.#d;
     this.#isStopping = true;
-    this.#work.cancel();
-    this.#endKeeper();
-    const patience = new Work(clock, Infinity);
-    await Promise.race([this.#finish(patience), patience.pause(STOP_MAX * options.uploadMs)]);
-    patience.cancel();
+    this.#pacer.cancel();
+    this.#endMaintainer();
+    const deadline = new Pacer(clock, Infinity);
+    await Promise.race([this.#finish(deadline), deadline.pause(STOP_MAX * options.uploadMs)]);
+    deadline.cancel();
     await this.#lag.stop();
     if (this.#stopProblem !== undefined)
       log.warn("the last entries were not uploaded before the stop", { error: this.#stopProblem });
@@ -147,28 +153,28 @@ export class Writer implements ChainHolder {
   /** The cluster for which this member answers questions to the backup's owner. Followers leave that to their leader. */
   maybeOwner(): Owner | undefined {
     const status = this.#status;
-    if (status === undefined || status.duty === "none" || this.#attacher.isOutsider) return undefined;
-    return { clusterId: status.clusterId, isLeader: status.duty === "leader" };
+    if (status === undefined || status.role === "none" || this.#attacher.isOutsider) return undefined;
+    return { clusterId: status.clusterId, isLeader: status.role === "leader" };
   }
 
   #completeAt(): number {
     const { clock, options, tasks } = this.#d;
     const isAttaching =
       this.#durable.timeline === 0 &&
-      clock.wallNow() - this.#dutySince < ATTACH_MAX * options.uploadMs &&
+      clock.wallNow() - this.#uploaderSince < ATTACH_MAX * options.uploadMs &&
       tasks.problems.length === 0;
-    return isAttaching ? this.#dutySince : this.#lag.completeAt;
+    return isAttaching ? this.#uploaderSince : this.#lag.completeAt;
   }
 
-  async #finish(patience: Work): Promise<void> {
+  async #finish(deadline: Pacer): Promise<void> {
     const { tasks, clock, options } = this.#d;
     await this.#running;
     await tasks.ended("log");
     try {
-      const { duty } = await this.#look();
+      const { role } = await this.#look();
       // All members may be stopping, each with another one for its leader.
-      const isNeeded = duty !== "none" || clock.now() - this.#appliedAt < RECENT * options.uploadMs;
-      if (isNeeded && (duty === "leader" || this.#d.isConditional())) await this.#uploadLast(duty, patience);
+      const isNeeded = role !== "none" || clock.now() - this.#appliedAt < RECENT * options.uploadMs;
+      if (isNeeded && (role === "leader" || this.#d.isConditional())) await this.#uploadLast(role, deadline);
       else this.#stopProblem = undefined;
     } catch (error) {
       this.#stopProblem = describeError(error);
@@ -177,15 +183,15 @@ export class Writer implements ChainHolder {
   }
 
   /** Nobody may come after this member, so it repeats an upload that has failed, or has lost its number to a member that is behind. */
-  async #uploadLast(duty: Duty, patience: Work): Promise<void> {
-    const statusNow = async (): Promise<SourceStatus> => ({ ...(await this.#look()), duty: "stand-in" });
-    for (; !patience.isCanceled; await patience.pause(TICK * this.#d.options.uploadMs)) {
+  async #uploadLast(role: UploadRole, deadline: Pacer): Promise<void> {
+    const statusNow = async (): Promise<SourceStatus> => ({ ...(await this.#look()), role: "stand-in" });
+    for (; !deadline.isCanceled; await deadline.pause(TICK * this.#d.options.uploadMs)) {
       try {
         if (this.#mustAttach) await this.#detach();
         const chain = this.chain ?? (await this.#attach(statusNow));
         if (chain !== undefined && (await this.#upload(statusNow)) === "unfinished") continue;
         // Without a chain, a follower is behind the backup. A leader would need a snapshot, which a stopped member cannot give.
-        const needsSnapshot = chain === undefined && duty === "leader";
+        const needsSnapshot = chain === undefined && role === "leader";
         const problem = this.#attacher.isOutsider
           ? "the member has not yet found out whether the backup's owner still runs"
           : "the backup needs a new snapshot before it can take more log entries";
@@ -200,7 +206,7 @@ export class Writer implements ChainHolder {
 
   async #run(): Promise<void> {
     const { options, tasks } = this.#d;
-    for (; !this.#isStopping; await this.#work.pause(TICK * options.uploadMs)) {
+    for (; !this.#isStopping; await this.#pacer.pause(TICK * options.uploadMs)) {
       try {
         this.#onTick(await this.#look());
       } catch (error) {
@@ -220,27 +226,27 @@ export class Writer implements ChainHolder {
     this.#arrivals.note(status.appliedIndex, askedAt, Math.ceil(clock.wallNow()));
     this.#lag.onStatus(status);
     if (status.appliedIndex !== before?.appliedIndex) this.#appliedAt = clock.now();
-    if (status.duty !== before?.duty) this.#onDuty(status, askedAt);
+    if (status.role !== before?.role) this.#onRole(status, askedAt);
     return status;
   }
 
-  #onDuty({ duty }: SourceStatus, at: number): void {
+  #onRole({ role }: SourceStatus, at: number): void {
     this.#waits.succeeded();
     this.#d.tasks.forget("log");
     this.#attacher.claim.dropQuestion();
-    if (duty === "none") this.#attacher.isOutsider = false; // it follows a leader, which decides that
+    if (role === "none") this.#attacher.isOutsider = false; // it follows a leader, which decides that
     this.#mustAttach = true; // another member may have written meanwhile
-    if (duty !== "leader") this.#endKeeper();
-    if (duty === "none") this.#isFresh = false;
-    if (duty === "none") [this.#durable, this.#dutySince] = [{ timeline: 0, index: 0, at: 0 }, 0];
-    else this.#dutySince ||= at;
+    if (role !== "leader") this.#endMaintainer();
+    if (role === "none") this.#isFresh = false;
+    if (role === "none") [this.#durable, this.#uploaderSince] = [{ timeline: 0, index: 0, at: 0 }, 0];
+    else this.#uploaderSince ||= at;
   }
 
   #onTick(status: SourceStatus): void {
     const { clock, options, tasks } = this.#d;
     const { chain } = this;
     if (this.#isStopping) return;
-    if (status.duty === "none" || (status.duty === "stand-in" && !this.#d.isConditional())) {
+    if (status.role === "none" || (status.role === "stand-in" && !this.#d.isConditional())) {
       if (chain !== undefined || this.#attacher.hasCopy) tasks.begin("log", () => this.#release());
       return;
     }
@@ -249,12 +255,12 @@ export class Writer implements ChainHolder {
         tasks.begin("log", () => this.#upload(() => this.#look()));
       return;
     }
-    const isDue = clock.now() - this.#sentAt >= (1 - TICK / 2) * options.uploadMs || status.duty === "stand-in";
+    const isDue = clock.now() - this.#sentAt >= (1 - TICK / 2) * options.uploadMs || status.role === "stand-in";
     if (isDue && status.appliedIndex > chain.head.position.index)
       tasks.begin("log", () => this.#upload(() => Promise.resolve(status)));
-    if (status.duty !== "leader") return;
-    this.#keeper ??= new Keeper({ ...this.#d, holder: this }, chain.timeline);
-    this.#keeper.onTick(status, chain);
+    if (status.role !== "leader") return;
+    this.#maintainer ??= new TimelineMaintainer({ ...this.#d, holder: this }, chain.timeline);
+    this.#maintainer.onTick(status, chain);
   }
 
   /** Uploads all that was applied, and attaches first if that is needed. */
@@ -277,7 +283,7 @@ export class Writer implements ChainHolder {
     const { clock } = this.#d;
     const attached = await this.#attacher.attach(statusNow).catch((error: unknown) => {
       if (error instanceof BackupError && error.code === "BACKUP_OTHER_CLUSTER") {
-        this.#endKeeper();
+        this.#endMaintainer();
         this.#waits.failed(clock.now());
       }
       throw error;
@@ -292,7 +298,7 @@ export class Writer implements ChainHolder {
     const { log, store, totals } = this.#d;
     const { number: timeline, id } = chain.timeline.record;
     const { index, at } = chain.head.position;
-    if (this.#keeper?.timeline.record.id !== id) this.#endKeeper();
+    if (this.#maintainer?.timeline.record.id !== id) this.#endMaintainer();
     const fields = { url: store.url, timeline, index };
     if (began?.cause === "gap" || began?.cause === "damage") {
       totals.gaps++;
@@ -314,13 +320,11 @@ export class Writer implements ChainHolder {
 
   /** A copy of the disks at the same addresses looks like a restart, which must not wait. So this member asks while it uploads. */
   async #lookForOriginal({ timeline }: Chain): Promise<void> {
-    const since = this.#dutySince;
-    const leads = (): boolean => !this.#isStopping && this.#status?.duty === "leader" && this.#dutySince === since;
+    const since = this.#uploaderSince;
+    const leads = (): boolean => !this.#isStopping && this.#status?.role === "leader" && this.#uploaderSince === since;
     if (!leads()) return;
     try {
-      const by = await this.#d.inquiry.askRoutinely(timeline.record.clusterId, (ms) =>
-        this.#work.pause(ms).then(leads),
-      );
+      const by = await this.#d.probe.askRoutinely(timeline.record.clusterId, (ms) => this.#pacer.pause(ms).then(leads));
       // A fellow member of an earlier release answers, too.
       if (!leads() || (by !== "leader" && (by !== "unknown" || this.#status!.voters.length > 1))) return;
       this.#attacher.claim.onTwin();
@@ -365,8 +369,8 @@ export class Writer implements ChainHolder {
     await chain?.close();
   }
 
-  #endKeeper(): void {
-    this.#keeper?.end();
-    this.#keeper = undefined;
+  #endMaintainer(): void {
+    this.#maintainer?.end();
+    this.#maintainer = undefined;
   }
 }

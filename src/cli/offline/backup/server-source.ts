@@ -49,7 +49,7 @@ export class ServerSource implements BackupSource {
         ? this.#applied
         : (this.#applied = { appliedIndex, term: (await this.#ask()).raftTerm });
     const voters = await this.#readVoters();
-    return { clusterId: hexText(header?.clusterId ?? 0n), duty: "leader", ...applied, voters, databaseBytes: dbSize };
+    return { clusterId: hexText(header?.clusterId ?? 0n), role: "leader", ...applied, voters, databaseBytes: dbSize };
   }
 
   async *snapshot(): AsyncGenerator<Uint8Array> {

@@ -84,7 +84,7 @@ function keyProblem({ x509: { publicKey } }: ParsedCertificate): string | undefi
     : "an unsupported type of public key";
 }
 
-type Place = "leaf" | "between" | "root";
+type ChainPosition = "leaf" | "between" | "root";
 
 class ChainSearch {
   readonly #between: readonly ParsedCertificate[];
@@ -104,11 +104,11 @@ class ChainSearch {
   problem(chain: readonly ParsedCertificate[]): string | undefined {
     const last = chain.at(-1)!;
     let why: string | undefined;
-    const candidates: [Place, ParsedCertificate][] = [
-      ...this.#trusted.withSubject(last.issuer).map((root): [Place, ParsedCertificate] => ["root", root]),
+    const candidates: [ChainPosition, ParsedCertificate][] = [
+      ...this.#trusted.withSubject(last.issuer).map((root): [ChainPosition, ParsedCertificate] => ["root", root]),
       ...this.#between
         .filter(({ subject }) => subject === last.issuer)
-        .map((one): [Place, ParsedCertificate] => ["between", one]),
+        .map((one): [ChainPosition, ParsedCertificate] => ["between", one]),
     ];
     for (const [place, candidate] of candidates) {
       if (++this.#checks > SIGNATURE_CHECKS_MAX) {
@@ -156,7 +156,7 @@ function isSoundSignature({ signature: { algorithm, parameters } }: ParsedCertif
 /** @param chain the certificates below this one, the leaf first */
 function certificateProblem(
   certificate: ParsedCertificate,
-  place: Place,
+  place: ChainPosition,
   chain: readonly ParsedCertificate[],
   purpose: Purpose,
   now: Date,

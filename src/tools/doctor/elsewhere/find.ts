@@ -17,7 +17,7 @@ import {
   type DirectoryFacts,
   type ReadDirectoryOptions,
 } from "../../../recovery/verdict/read-directory.js";
-import { adviceFor, type Place } from "../../../recovery/verdict/other-place.js";
+import { adviceFor, type MemberLocation } from "../../../recovery/verdict/other-location.js";
 
 type Dependencies = Pick<Platform, "disk" | "clock">;
 
@@ -25,7 +25,7 @@ type Dependencies = Pick<Platform, "disk" | "clock">;
 export class MisplacedError extends DirectoryError {}
 
 /** `readDirectory` with the fact `elsewhere`. @throws as that does; MisplacedError */
-export async function readWithSurroundings(
+export async function readWithNearbyFolders(
   d: Dependencies,
   path: string,
   options: ReadDirectoryOptions,
@@ -94,8 +94,8 @@ async function placesAmong(
   layouts: readonly Layout[],
   options: ReadDirectoryOptions,
   accepts: (other: DirectoryFacts) => boolean,
-): Promise<Place[]> {
-  const places: Place[] = [];
+): Promise<MemberLocation[]> {
+  const places: MemberLocation[] = [];
   for (const layout of layouts) {
     const other = await readLayout(d, layout, options).catch((error: unknown) => {
       if (error instanceof CodedError) return undefined; // for example the files of another user

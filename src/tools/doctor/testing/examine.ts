@@ -5,14 +5,14 @@ import { DATA_DIR, machineOf, timePassesUntil, tinyOptions } from "../../../serv
 import { layoutOf } from "../../../storage/data-directory/index.js";
 import { listSegments } from "../../../storage/wal/index.js";
 import type { Examined } from "../../../recovery/verdict/clusters.js";
-import { readWithSurroundings } from "../elsewhere/find.js";
+import { readWithNearbyFolders } from "../elsewhere/find.js";
 import { fixDirectory } from "../fix.js";
 import { judge } from "../../../recovery/verdict/judge.js";
 
 const { segmentBytes } = tinyOptions;
 
 export async function examine(disk: SimDisk, directory = DATA_DIR): Promise<Examined> {
-  const facts = await readWithSurroundings(machineOf(disk).platform, directory, { segmentBytes });
+  const facts = await readWithNearbyFolders(machineOf(disk).platform, directory, { segmentBytes });
   return { facts, verdict: judge(facts) };
 }
 

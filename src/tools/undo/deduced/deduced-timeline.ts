@@ -12,7 +12,7 @@ import {
   pairAt,
   type KeyState,
   type Located,
-  type Place,
+  type HistoryPosition,
   type Points,
   type Steps,
   type Timeline,
@@ -185,7 +185,7 @@ export class DeducedTimeline implements Timeline {
       : state;
   }
 
-  placeOf(step: number): Place {
+  placeOf(step: number): HistoryPosition {
     const position = this.#pass.positionOf(step);
     if (position > 0) return { index: this.stretch.first + position - 1, revision: this.#bounds.exact(position) };
     return { index: undefined, revision: this.#seeds.revisions[step - this.firstStep] };
@@ -230,7 +230,7 @@ export class DeducedTimeline implements Timeline {
     };
   }
 
-  #placeAt(position: number): Place {
+  #placeAt(position: number): HistoryPosition {
     const hasChanged = position > 0 && this.#bounds.hasChanged(position) === true;
     return {
       index: this.stretch.first + position - 1,

@@ -22,13 +22,13 @@ import type { Scratch } from "../scratch.js";
 import {
   commitSnapshot,
   copySource,
-  FIRST_PLACE,
+  FIRST_POSITION,
   uploadSnapshot,
   type DatabaseCopy,
   type UploadedSnapshot,
 } from "../snapshots.js";
 import { commitTimeline, nextRecord } from "./succession.js";
-import type { Work } from "../work.js";
+import type { Pacer } from "../pacer.js";
 
 /** Intervals between uploads after which a leader has applied all that others could upload. */
 const BEHIND_INTERVALS_MAX = 5;
@@ -36,7 +36,7 @@ const BEHIND_INTERVALS_MAX = 5;
 export interface AttacherDependencies extends ClaimDependencies {
   readonly options: BackupOptions;
   readonly scratch: Scratch;
-  readonly work: Work;
+  readonly pacer: Pacer;
 }
 
 /** `began` is set for a new timeline. */
@@ -139,7 +139,7 @@ export class Attacher {
   }
 
   async #ask(status: SourceStatus, newest: Newest, isFinal: boolean): Promise<boolean> {
-    if (status.duty !== "leader") return false;
+    if (status.role !== "leader") return false;
     const permission = await this.claim.ask(status, newest, isFinal);
     if (permission === "owned") this.#refuse(status);
     return permission === "free";
@@ -156,7 +156,7 @@ export class Attacher {
     { reason, isTwin }: Attachment & { readonly kind: "reject" },
   ): Promise<Attached | undefined> {
     this.isOutsider = true;
-    const way = status.duty === "leader" ? await this.claim.takeBack(status, newest) : "no";
+    const way = status.role === "leader" ? await this.claim.takeBack(status, newest) : "no";
     const isFinal = way === "unless-answered";
     if (way !== "now" && isTwin) await this.#dispute(newest);
     if (way === "no" || (isFinal && (await this.claim.wasRefused(newest, true)))) {
@@ -216,7 +216,7 @@ export class Attacher {
     const earlyWrites =
       cause === "restore" ? await countOwn(d, { ...now, walDir, memberDir, appliedIndex: index }, 0) : undefined;
     const record = nextRecord(d, previous, { clusterId: status.clusterId, cause, start, earlyWrites });
-    const uploaded = await uploadSnapshot(d, record, copy, FIRST_PLACE, d.work.pace);
+    const uploaded = await uploadSnapshot(d, record, copy, FIRST_POSITION, d.pacer.pace);
     return (this.#upload = { ...uploaded, previousId, hasManifest: false });
   }
 
@@ -257,13 +257,13 @@ export class Attacher {
   }
 
   async #freshCopy(status: SourceStatus): Promise<DatabaseCopy> {
-    const { scratch, source, work } = this.#d;
+    const { scratch, source, pacer } = this.#d;
     const kept = this.#copy;
     if (kept !== undefined && (await this.#isUsable(kept, status))) return kept;
     await this.dropCopy();
     const path = await scratch.pathFor(status.databaseBytes);
     try {
-      return (this.#copy = await copySource(this.#d, source, path, work.pace));
+      return (this.#copy = await copySource(this.#d, source, path, pacer.pace));
     } catch (error) {
       await scratch.remove(path);
       throw error;

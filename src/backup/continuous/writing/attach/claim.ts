@@ -13,7 +13,7 @@ import {
 import type { BackupDependencies } from "../../dependencies.js";
 import { TWIN_KEY } from "../../format/keys.js";
 import { decodeSuccession, encodeRecord, REFUSAL_FILE, type Succession } from "../../format/records.js";
-import type { OwnerInquiry } from "../../owner-check.js";
+import type { OwnerProbe } from "../../owner-check.js";
 import { maybeRecord, undefinedIfUnreadable, writeRecord } from "../../reading/objects.js";
 import { maybeSuccession, type Newest } from "./attach-facts.js";
 import { isStranger } from "./seats.js";
@@ -21,7 +21,7 @@ import { weigh } from "./weigh.js";
 
 export interface ClaimDependencies extends BackupDependencies {
   readonly source: BackupSource;
-  readonly inquiry: OwnerInquiry;
+  readonly probe: OwnerProbe;
 }
 
 /** `open`: the owner still has time to answer. `owned`: it runs, or has done so when this member asked earlier. */
@@ -81,7 +81,7 @@ export class Claim {
     const { clusterId } = timeline.record;
     const needsLeader = clusterId === status.clusterId;
     const isNew = this.#askedId !== end.timelineId;
-    const { answeredBy, silentMs } = await this.#d.inquiry.ask({ clusterId, needsLeader }, isNew);
+    const { answeredBy, silentMs } = await this.#d.probe.ask({ clusterId, needsLeader }, isNew);
     this.#askedId = answeredBy === undefined ? end.timelineId : undefined;
     this.isAsking = answeredBy === undefined && silentMs < OWNER_SILENT_MS;
     if (answeredBy === undefined) return this.isAsking ? "open" : "free";
@@ -106,7 +106,7 @@ export class Claim {
   onAttached(timelineId: string): void {
     this.#heldId = timelineId;
     this.#hasSeenTwin = false;
-    this.#d.inquiry.forget(); // others may wait for an answer to the same question, which this member now gives
+    this.#d.probe.forget(); // others may wait for an answer to the same question, which this member now gives
     this.dropQuestion();
   }
 

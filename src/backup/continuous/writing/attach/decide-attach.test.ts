@@ -15,7 +15,7 @@ function timeline(clusterId: string, head: Partial<Head> | "damaged" = {}): Pick
 
 const [own, other] = [timeline("a"), timeline("b")];
 const sealedForGap = timeline("a", { successor: "a", cause: "gap" });
-const standIn = { status: { clusterId: "a", duty: "stand-in", appliedIndex: 5 } } as const;
+const standIn = { status: { clusterId: "a", role: "stand-in", appliedIndex: 5 } } as const;
 const heir = { succession: { ...END, clusterId: "a" } };
 
 const CASES: [title: string, facts: Partial<AttachFacts>, outcome: string | RegExp][] = [
@@ -62,7 +62,7 @@ for (const [title, facts, outcome] of CASES) {
   test(`${title}: ${typeof outcome === "string" ? outcome : "reject"}`, () => {
     const decided = decideAttach({
       url: "s3://bucket/prefix",
-      status: { clusterId: "a", duty: "leader", appliedIndex: 5 },
+      status: { clusterId: "a", role: "leader", appliedIndex: 5 },
       newest: undefined,
       comparison: undefined,
       succession: undefined,

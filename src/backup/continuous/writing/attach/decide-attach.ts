@@ -20,7 +20,7 @@ export type Comparison = "continues" | "differs" | "behind" | "missing" | "dispu
 
 export interface AttachFacts {
   readonly url: string;
-  readonly status: Pick<SourceStatus, "clusterId" | "duty" | "appliedIndex">;
+  readonly status: Pick<SourceStatus, "clusterId" | "role" | "appliedIndex">;
   /** The newest timeline. Without a head if that cannot be read. */
   readonly newest:
     | { readonly record: TimelineRecord; readonly end: BackupEnd; readonly head: Head | undefined }
@@ -42,12 +42,12 @@ export type Attachment =
 
 export function decideAttach(facts: AttachFacts): Attachment {
   const decided = decideAsLeader(facts);
-  return decided.kind === "begin" && facts.status.duty !== "leader" ? { kind: "wait" } : decided;
+  return decided.kind === "begin" && facts.status.role !== "leader" ? { kind: "wait" } : decided;
 }
 
 /** What a member that does not run yet knows, too. */
 type HistoryFacts = Pick<AttachFacts, "newest" | "comparison" | "succession"> & {
-  readonly status: Omit<AttachFacts["status"], "duty">;
+  readonly status: Omit<AttachFacts["status"], "role">;
 };
 
 /** How the member's history stands to that of the backup. */
@@ -93,7 +93,7 @@ function decideAsLeader(facts: AttachFacts): Attachment {
   const grant = maybeGrant(facts);
   if (grant !== undefined) return { kind: "begin", cause: grant };
   const relation = relationToBackup(facts);
-  if (relation === "behind" && !(facts.isLongBehind && status.duty === "leader")) return { kind: "wait" };
+  if (relation === "behind" && !(facts.isLongBehind && status.role === "leader")) return { kind: "wait" };
   if (relation !== "same" && relation !== "ahead") return explainRejection(facts);
   const { head } = newest;
   if (head === undefined) return { kind: "begin", cause: "damage" };

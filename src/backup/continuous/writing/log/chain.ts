@@ -18,7 +18,7 @@ import type { Head, Timeline } from "../../reading/timeline.js";
 import type { Arrivals } from "./arrivals.js";
 import type { CommittedLog } from "./committed-log.js";
 import type { BackupTiming } from "../options.js";
-import type { Place } from "../snapshots.js";
+import type { FramePosition } from "../snapshots.js";
 
 /** `uploaded` has the size of the object. `none`: the log shows no new entry. `lost`: the chain cannot be used any more. */
 export type Appended = { readonly kind: "uploaded"; readonly bytes: number } | { readonly kind: "none" | "lost" };
@@ -87,7 +87,7 @@ export class Chain {
   }
 
   /** For a snapshot that was just taken. */
-  async placeAfter(index: number): Promise<Place> {
+  async positionAfter(index: number): Promise<FramePosition> {
     let { sequence, position } = this.head;
     const { logBytes } = position;
     while (sequence > 0 && position.index > index) {

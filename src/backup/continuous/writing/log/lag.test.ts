@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DATA_DIR } from "../../../../server/member/testing/fixture.js";
-import { lagMsOf, sourceOfMember, type Duty } from "../../../service/index.js";
+import { lagMsOf, sourceOfMember, type UploadRole } from "../../../service/index.js";
 import { Backup } from "../../backup.js";
 import { BackupFixture, dependenciesOf } from "../../testing/fixture.js";
 import { MemoryStore } from "../../testing/memory-store.js";
@@ -13,12 +13,12 @@ function assertLag({ running }: BackupFixture, { state }: Backup, low: number, h
 }
 
 /** A second writer for the same log, as that of another member. */
-function followerOf(f: BackupFixture): { backup: Backup; store: MemoryStore; duty: Duty } {
+function followerOf(f: BackupFixture): { backup: Backup; store: MemoryStore; role: UploadRole } {
   const store = new MemoryStore(f.store.objects);
   const options = { ...DEFAULT_TIMING, rehearsalMs: undefined, scratch: "/data/other", lagFile: "/data/other-lag.txt" };
-  const follower = { backup: new Backup(dependenciesOf(f.running, store), options), store, duty: "none" as Duty };
+  const follower = { backup: new Backup(dependenciesOf(f.running, store), options), store, role: "none" as UploadRole };
   const source = sourceOfMember(f.running.member, { dataDir: DATA_DIR, walDir: undefined });
-  follower.backup.follow({ ...source, status: async () => ({ ...(await source.status()), duty: follower.duty }) });
+  follower.backup.follow({ ...source, status: async () => ({ ...(await source.status()), role: follower.role }) });
   return follower;
 }
 
@@ -30,7 +30,7 @@ test("a new leader counts the lag from the oldest entry that is not uploaded, no
   assert.ok(follower.store.requests.filter((request) => request.startsWith("list timelines")).length <= 2);
   f.store.fault = follower.store.fault = () => "fail";
   await f.write(40);
-  follower.duty = "leader";
+  follower.role = "leader";
   await f.pass(1);
   assertLag(f, follower.backup, 40, 43);
   await f.until(follower.backup.close());
@@ -41,7 +41,7 @@ test("a new leader with a working store reports no lag, although it knew an olde
   const f = await BackupFixture.start();
   const follower = followerOf(f);
   await f.write(30);
-  follower.duty = "leader";
+  follower.role = "leader";
   for (let i = 0; i < 40; i++) {
     await f.pass(0.125);
     assertLag(f, follower.backup, 0, 2);

@@ -54,12 +54,12 @@ export class Lag {
     this.#known = position;
   }
 
-  onStatus({ duty, clusterId, appliedIndex }: SourceStatus): void {
+  onStatus({ role, clusterId, appliedIndex }: SourceStatus): void {
     const { clock, options } = this.#d;
     this.#applied = appliedIndex;
     if (options.lagFile === undefined) return;
     const isDue = clock.now() - this.#readAt >= READ * options.uploadMs;
-    if (duty === "none" && isDue && appliedIndex > this.#known.index) void this.#readEnd(clusterId);
+    if (role === "none" && isDue && appliedIndex > this.#known.index) void this.#readEnd(clusterId);
     this.#note(NOTED_MIN * options.uploadMs);
   }
 

@@ -20,14 +20,14 @@ const MEASURING_SHARE = { calm: 0.05, alarm: 0.5 };
 /** Questions for the progress of watchers, in the time that they get. */
 const WATCHER_CHECKS = 40;
 
-export class QuotaKeeper implements QuotaGuard {
+export class QuotaCompactor implements QuotaGuard {
   readonly #run: Run;
   readonly #member: Member;
   readonly #space: Space;
   readonly #peers: SpacePeers;
   readonly #gate: WriteGate;
   /** The time for which a write is delayed, and a watcher is waited for, at most. */
-  readonly #patienceMs: number;
+  readonly #delayMsMax: number;
   /** The smallest in the cluster: all members hold the same data. */
   #quotaBytes: number;
   #floorBytes = 0;
@@ -47,7 +47,7 @@ export class QuotaKeeper implements QuotaGuard {
     this.#member = member;
     this.#space = space;
     this.#peers = peers;
-    this.#patienceMs = 2 * run.context.options.electionMs;
+    this.#delayMsMax = 2 * run.context.options.electionMs;
     this.#quotaBytes = space.quotaBytes;
     this.#levels = levelsOf(this.#quotaBytes, 0);
     this.#gate = new WriteGate(
@@ -57,7 +57,7 @@ export class QuotaKeeper implements QuotaGuard {
         proposalCount: () => space.proposalCount,
         onWaiting: () => this.#commitEarly(),
       },
-      this.#patienceMs,
+      this.#delayMsMax,
     );
     space.setGuard(this);
   }
@@ -209,7 +209,7 @@ export class QuotaKeeper implements QuotaGuard {
     if (unwatched.kind !== "compact") return unwatched;
     while (!this.#member.leadership.hasLeader) await this.#run.pause(timing.busyRoundMs);
     let ownTurnAt: number | undefined;
-    for (const until = platform.clock.now() + this.#patienceMs; ;) {
+    for (const until = platform.clock.now() + this.#delayMsMax; ;) {
       const { revisions, isComplete } = await this.#peers.askForWatchers();
       if (!isComplete && platform.clock.now() < until) continue;
       const watched = [...revisions, space.watchedRevision ?? Infinity];
@@ -217,10 +217,10 @@ export class QuotaKeeper implements QuotaGuard {
       const oldest = Math.min(...watched.filter((revision) => revision >= space.compactRevision));
       const decision = decide(oldest, platform.clock.now() >= until);
       if (decision.kind === "compact") {
-        ownTurnAt ??= platform.clock.now() + (this.#peers.isSelfFirst ? 0 : this.#patienceMs / 4);
+        ownTurnAt ??= platform.clock.now() + (this.#peers.isSelfFirst ? 0 : this.#delayMsMax / 4);
         if (platform.clock.now() >= ownTurnAt) return decision;
       } else if (decision.kind !== "await-watchers") return decision;
-      await this.#run.pause(this.#patienceMs / WATCHER_CHECKS);
+      await this.#run.pause(this.#delayMsMax / WATCHER_CHECKS);
     }
   }
 }

@@ -5,7 +5,7 @@ import type { BackupDependencies } from "../../dependencies.js";
 import { checkSnapshot } from "../../reading/download.js";
 import { rebuild } from "../../reading/rebuild.js";
 import type { Timeline } from "../../reading/timeline.js";
-import type { Pace } from "../work.js";
+import type { Pace } from "../pacer.js";
 
 export interface RehearsalOptions {
   readonly source: BackupSource;

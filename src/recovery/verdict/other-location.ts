@@ -5,7 +5,7 @@ import { doctorCommand } from "../../server/member/start/refusal.js";
 import { layoutOf, layoutOfMember, PART_NAMES, type Layout } from "../../storage/data-directory/index.js";
 
 /** Where both parts of a member are. At least one differs from the flags. */
-export interface Place {
+export interface MemberLocation {
   readonly memberDir: string;
   readonly walDir: string;
   /** The name of the member to which the files belong; null if they do not show it. */
@@ -14,7 +14,10 @@ export interface Place {
 }
 
 /** What a person does to use the files of a place. No command replaces or deletes a file. @param given the paths of the flags */
-export function adviceFor(given: Layout, place: Place): { readonly title: string; readonly commands: string[] } {
+export function adviceFor(
+  given: Layout,
+  place: MemberLocation,
+): { readonly title: string; readonly commands: string[] } {
   const { memberDir, walDir, name, lastIndex } = place;
   const what = memberDir === given.memberDir ? `${walDir} has the log` : `${memberDir} has the files`;
   const finding = `${what} of ${name === null ? "a member" : `the member "${name}"`}, up to entry ${lastIndex}. If that is this member`;

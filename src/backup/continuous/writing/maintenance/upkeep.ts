@@ -8,7 +8,7 @@ import { ABANDONED_MS, decideUpkeep, mayBeOlder } from "./decide-upkeep.js";
 import { completeSnapshots, type Listing } from "./listing.js";
 import { RetentionAges } from "./retention-ages.js";
 import type { BackupTiming } from "../options.js";
-import type { Pace } from "../work.js";
+import type { Pace } from "../pacer.js";
 
 const READS_IN_FLIGHT_MAX = 4;
 /** Keys that are removed at a time. */

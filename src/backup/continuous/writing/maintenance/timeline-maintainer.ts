@@ -22,7 +22,7 @@ import type { Scratch } from "../scratch.js";
 import { SnapshotTaker } from "./snapshot-taker.js";
 import type { Tasks } from "../tasks.js";
 import { Upkeep } from "./upkeep.js";
-import { Work } from "../work.js";
+import { Pacer } from "../pacer.js";
 
 /** The writer of the log. */
 export interface ChainHolder {
@@ -33,7 +33,7 @@ export interface ChainHolder {
   onSnapshotUploaded(bytes: number): void;
 }
 
-export interface KeeperDependencies extends BackupDependencies {
+export interface MaintainerDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
   readonly tasks: Tasks;
@@ -41,7 +41,7 @@ export interface KeeperDependencies extends BackupDependencies {
   readonly holder: ChainHolder;
 }
 
-export class Keeper {
+export class TimelineMaintainer {
   readonly timeline: Timeline;
   /** Undefined before it was read; `null` if there is none that can be relied on. */
   snapshot: LastSnapshot | null | undefined;
@@ -49,8 +49,8 @@ export class Keeper {
   #flaw: BackupError | undefined;
   /** The recipients of `snapshot`. */
   #recipientsId: string | undefined;
-  readonly #d: KeeperDependencies;
-  readonly #work: Work;
+  readonly #d: MaintainerDependencies;
+  readonly #pacer: Pacer;
   readonly #upkeep: Upkeep;
   readonly #taker: SnapshotTaker;
   /** The last pass and the last sweep, on the monotonic clock. */
@@ -61,13 +61,13 @@ export class Keeper {
   #unsaved: Rehearsal | undefined;
   #failedRehearsals = 0;
 
-  constructor(d: KeeperDependencies, timeline: Timeline) {
+  constructor(d: MaintainerDependencies, timeline: Timeline) {
     this.#d = d;
     this.timeline = timeline;
-    this.#work = new Work(d.clock, d.options.bytesPerSecondMax);
+    this.#pacer = new Pacer(d.clock, d.options.bytesPerSecondMax);
     this.#upkeep = new Upkeep(d, d.options);
     const untilDurable = (index: number): Promise<Chain> => this.#untilDurable(index);
-    this.#taker = new SnapshotTaker({ ...d, work: this.#work, untilDurable }, timeline.record);
+    this.#taker = new SnapshotTaker({ ...d, pacer: this.#pacer, untilDurable }, timeline.record);
   }
 
   /** Why the newest state may not be restorable until the next snapshot is complete. */
@@ -102,7 +102,7 @@ export class Keeper {
   /** Cancels its tasks. */
   end(): void {
     const { tasks } = this.#d;
-    this.#work.cancel();
+    this.#pacer.cancel();
     for (const task of ["snapshot", "upkeep", "rehearsal"] as const) tasks.forget(task);
     void this.#taker.dropCopy();
   }
@@ -117,7 +117,7 @@ export class Keeper {
     if (listed < sequence || (listed > sequence && holder.chain?.head.sequence === sequence)) holder.attachAgain();
     await this.#audit(listing, Math.min(listed, sequence), known);
     await this.#saveRehearsal();
-    const damage = await this.#upkeep.run(this.timeline, listing, this.#work.pace);
+    const damage = await this.#upkeep.run(this.timeline, listing, this.#pacer.pace);
     for (const { sequence: at, error } of damage) {
       log.warn("an object of the backup cannot be merged", { error: error.message });
       if (this.snapshot && this.snapshot.sequence <= at) this.#onFlaw(error); // only a later one leads past it
@@ -151,7 +151,7 @@ export class Keeper {
   }
 
   /** Also learns what an earlier leader has done. @param known the snapshot from before the listing */
-  async #audit(listing: Listing, lastSequence: number, known: Keeper["snapshot"]): Promise<void> {
+  async #audit(listing: Listing, lastSequence: number, known: TimelineMaintainer["snapshot"]): Promise<void> {
     const { timeline } = this;
     this.#taker.onListed(manifestsOf(listing).at(-1)?.name);
     if (known === null) return;
@@ -203,7 +203,7 @@ export class Keeper {
         timeline: this.timeline,
         database,
         untilDurable,
-        pace: this.#work.pace,
+        pace: this.#pacer.pace,
       });
       this.#failedRehearsals = 0;
       log.info("rehearsed a restore", { ...result, took: formatDuration(clock.now() - began) });
@@ -222,7 +222,7 @@ export class Keeper {
 
   /** Upkeep saves it if that fails, and reports why. */
   async #noteRehearsal(result: Omit<Rehearsal, "at">): Promise<void> {
-    this.#work.check();
+    this.#pacer.check();
     this.#unsaved = this.rehearsal = { ...result, at: Math.floor(this.#d.clock.wallNow()) };
     await this.#saveRehearsal().catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;
@@ -237,8 +237,8 @@ export class Keeper {
   }
 
   async #untilDurable(index: number): Promise<Chain> {
-    for (const { holder, options } = this.#d; ; await this.#work.pause(options.uploadMs / 4)) {
-      this.#work.check();
+    for (const { holder, options } = this.#d; ; await this.#pacer.pause(options.uploadMs / 4)) {
+      this.#pacer.check();
       const { chain } = holder;
       if (chain !== undefined && chain.head.position.index >= index) return chain;
     }

@@ -42,7 +42,7 @@ import { VERSION } from "./version.js";
 
 const AUTH_DEFAULTS: CredentialsOptions = { authToken: "simple", authTokenTtlSeconds: 300, bcryptCost: BCRYPT_COST };
 
-export class Surroundings {
+export class MemberResources {
   readonly #options: ServerOptions;
   readonly #platform: Platform;
   readonly #metrics: PrometheusMetrics;
@@ -58,7 +58,7 @@ export class Surroundings {
   private constructor(
     options: ServerOptions,
     platform: Platform,
-    parts: Pick<Surroundings, "ports" | "requestLog"> & {
+    parts: Pick<MemberResources, "ports" | "requestLog"> & {
       readonly metrics: PrometheusMetrics;
       readonly credentials: Credentials;
       readonly peerPort: OpenPeerPort | undefined;
@@ -79,7 +79,7 @@ export class Surroundings {
    * @param former whose client ports are taken over
    * @throws MemberError, PortError, PeerError, TlsError, DiskError; nothing is left open then
    */
-  static async open(options: ServerOptions, platform: Platform, former?: Surroundings): Promise<Surroundings> {
+  static async open(options: ServerOptions, platform: Platform, former?: MemberResources): Promise<MemberResources> {
     const {
       listenPeerUrls = [],
       peerTls,
@@ -136,9 +136,9 @@ export class Surroundings {
       if (options.requestLog !== undefined)
         requestLog ??= await RequestLogFile.open(options.requestLog, platform.clock);
       const ports = former?.ports ?? (await BoundClientPorts.bind(clientOptions, dataDir, platform));
-      const surroundings = new Surroundings(options, platform, { metrics, credentials, peerPort, ports, requestLog });
-      if (former === undefined) warnIfOpen("peer", surroundings.#listening().peer, platform.log);
-      return surroundings;
+      const resources = new MemberResources(options, platform, { metrics, credentials, peerPort, ports, requestLog });
+      if (former === undefined) warnIfOpen("peer", resources.#listening().peer, platform.log);
+      return resources;
     } catch (error) {
       await requestLog?.close();
       await peerPort?.peers.close();
@@ -147,8 +147,8 @@ export class Surroundings {
   }
 
   /** For a further start after `disconnect`: the same client ports, a new peer port at the same URLs, new tokens and metrics. @throws as `open` */
-  next(): Promise<Surroundings> {
-    return Surroundings.open({ ...this.#options, listenPeerUrls: this.peerUrls }, this.#platform, this);
+  next(): Promise<MemberResources> {
+    return MemberResources.open({ ...this.#options, listenPeerUrls: this.peerUrls }, this.#platform, this);
   }
 
   get metrics(): PrometheusMetrics {

@@ -16,16 +16,16 @@ import {
   copySource,
   uploadSnapshot,
   type DatabaseCopy,
-  type Place,
+  type FramePosition,
   type UploadedSnapshot,
 } from "../snapshots.js";
-import type { Work } from "../work.js";
+import type { Pacer } from "../pacer.js";
 
 export interface SnapshotTakerDependencies extends BackupDependencies {
   readonly options: BackupOptions;
   readonly source: BackupSource;
   readonly scratch: Scratch;
-  readonly work: Work;
+  readonly pacer: Pacer;
   /** Resolves when the backup has this entry. */
   readonly untilDurable: (index: number) => Promise<Chain>;
 }
@@ -34,7 +34,7 @@ export class SnapshotTaker {
   readonly #d: SnapshotTakerDependencies;
   readonly #record: TimelineRecord;
   /** A copy whose upload has failed, and an upload whose manifest has. */
-  #copy: (DatabaseCopy & { readonly place: Place }) | undefined;
+  #copy: (DatabaseCopy & { readonly position: FramePosition }) | undefined;
   #uploaded: UploadedSnapshot | undefined;
   #newest: SnapshotName | undefined;
   /** When the last copy was made, on the monotonic clock. */
@@ -87,24 +87,24 @@ export class SnapshotTaker {
     const copy = this.#copy ? { ...this.#copy, at: this.#copy.at + 1 } : await this.#makeCopy(databaseBytes);
     this.#copy = copy;
     try {
-      this.#d.work.check();
-      const uploaded = await uploadSnapshot(this.#d, this.#record, copy, copy.place, this.#d.work.pace);
+      this.#d.pacer.check();
+      const uploaded = await uploadSnapshot(this.#d, this.#record, copy, copy.position, this.#d.pacer.pace);
       await this.dropCopy();
       return uploaded;
     } finally {
-      if (this.#d.work.isCanceled) await this.dropCopy();
+      if (this.#d.pacer.isCanceled) await this.dropCopy();
     }
   }
 
-  async #makeCopy(databaseBytes: number): Promise<DatabaseCopy & { readonly place: Place }> {
-    const { scratch, source, work, untilDurable } = this.#d;
+  async #makeCopy(databaseBytes: number): Promise<DatabaseCopy & { readonly position: FramePosition }> {
+    const { scratch, source, pacer, untilDurable } = this.#d;
     const path = await scratch.pathFor(databaseBytes);
     try {
-      const copy = await copySource(this.#d, source, path, work.pace);
+      const copy = await copySource(this.#d, source, path, pacer.pace);
       this.#copiedAt = this.#d.clock.now();
       // One that replaces a snapshot of the same state must sort after it, whatever the clock says.
       const at = this.#newest?.index === copy.index ? Math.max(copy.at, this.#newest.at + 1) : copy.at;
-      return { ...copy, at, place: await (await untilDurable(0)).placeAfter(copy.index) };
+      return { ...copy, at, position: await (await untilDurable(0)).positionAfter(copy.index) };
     } catch (error) {
       await scratch.remove(path);
       throw error;

@@ -2,26 +2,26 @@
 import { doctorCommand } from "../../server/member/start/refusal.js";
 import type { Wait } from "../journal.js";
 import type { Run } from "../run.js";
-import type { Place } from "../survey.js";
-import { isSamePlace } from "../wanted-list.js";
+import type { MemberAddress } from "../survey.js";
+import { isSameMember } from "../wanted-list.js";
 import type { Compare, SupportFacts } from "./decide-support.js";
 import { readHashes } from "./hashes.js";
 
 /** The others hash all their keys for a comparison, so the next one waits this many times as long as it took. */
 const PAUSE_FACTOR = 4;
 
-export class Inquiry {
+export class SupportSurvey {
   readonly #run: Run;
   readonly #id: bigint;
   readonly #request: bigint;
   readonly #began: number;
-  #members: readonly Place[];
+  #members: readonly MemberAddress[];
   #comparisons = 0;
   /** The wait that the last comparison led to, and until when it holds. */
   #last: { readonly wait: Wait; readonly until: number } | undefined;
 
   /** @param id of this member, if it is known @param members according to its own files */
-  constructor(run: Run, id: bigint | undefined, members: readonly Place[]) {
+  constructor(run: Run, id: bigint | undefined, members: readonly MemberAddress[]) {
     this.#run = run;
     this.#id = id ?? run.self.process;
     this.#request = run.responder.randomId();
@@ -30,10 +30,10 @@ export class Inquiry {
   }
 
   /** The places of the list, and of the members that have others. */
-  get others(): Place[] {
-    const { places } = this.#run.context.lists.list;
-    const unlisted = this.#members.filter((member) => !places.some((place) => isSamePlace(place, member)));
-    return [...places, ...unlisted].filter((place) => !isSamePlace(place, this.#run.self));
+  get others(): MemberAddress[] {
+    const { addresses } = this.#run.context.lists.list;
+    const unlisted = this.#members.filter((member) => !addresses.some((address) => isSameMember(address, member)));
+    return [...addresses, ...unlisted].filter((address) => !isSameMember(address, this.#run.self));
   }
 
   /** Asks, and decides; a second time with the hashes, if `decide` wants them. */

@@ -19,7 +19,7 @@ import { maybeReadJson, writeJson } from "../setting-files.js";
 import { beginRestored, hasSeparateLog, keepRestored } from "./restored-files.js";
 
 /** What a command needs to make the files of the waiting member. */
-export interface VacancyNotice {
+export interface ReceiverNotice {
   /** Random, and new each time that the member begins to wait. */
   readonly id: string;
   readonly name: string;
@@ -35,11 +35,11 @@ const POLL_MS = 200;
 const TAKE_MS_MAX = 60_000;
 
 /** The path of the notice. */
-export const vacancyPath = (dataDir: string): string => joinPath(dataDir, "autopilot-vacancy.json");
+export const receiverNoticePath = (dataDir: string): string => joinPath(dataDir, "autopilot-vacancy.json");
 const incoming = (folder: string, id: string): string => `${folder}.incoming-${id}`;
 
 /** The member's side. */
-export class Vacancy {
+export class RestoreReceiver {
   readonly #run: Run;
   #id: string | undefined;
 
@@ -62,22 +62,22 @@ export class Vacancy {
       const { name, initialAdvertisePeerUrls: peerUrls, emulate } = options;
       const id = this.#run.responder.randomId().toString(16);
       const walDir = hasSeparateLog(layout) ? layout.walDir : undefined;
-      await writeJson(disk, vacancyPath(layout.dataDir), {
+      await writeJson(disk, receiverNoticePath(layout.dataDir), {
         id,
         name,
         peerUrls,
         walDir,
         emulate,
-      } satisfies VacancyNotice);
+      } satisfies ReceiverNotice);
       this.#id = id;
     }
     const files = incoming(layout.memberDir, this.#id);
     if ((await disk.stat(files)) === undefined) return;
-    const place = await beginRestored(disk, layout);
-    if (!(await renameIfPresent(disk, files, place.dataDir))) return;
-    if (place.walDir !== undefined) {
-      await disk.rename(incoming(layout.walDir, this.#id), place.walDir);
-      await disk.syncFolder(parentPath(place.walDir));
+    const target = await beginRestored(disk, layout);
+    if (!(await renameIfPresent(disk, files, target.dataDir))) return;
+    if (target.walDir !== undefined) {
+      await disk.rename(incoming(layout.walDir, this.#id), target.walDir);
+      await disk.syncFolder(parentPath(target.walDir));
     }
     await keepRestored(disk, layout, platform.clock.wallNow());
     journal.onAction(
@@ -92,7 +92,7 @@ export class Vacancy {
     if (this.#id === undefined) return;
     this.#id = undefined;
     const { platform, options } = this.#run.context;
-    const path = vacancyPath(options.dataDir);
+    const path = receiverNoticePath(options.dataDir);
     if ((await platform.disk.stat(path)) !== undefined) await platform.disk.removeFile(path);
   }
 }
@@ -103,15 +103,17 @@ export async function awaitDataDir(platform: Platform, dataDir: string, timeoutM
 }
 
 /** Waits for the notice, since the members may still be finding each other. @throws AutopilotError `AUTOPILOT_NO_CHOICE` */
-export function awaitVacancy(platform: Platform, dataDir: string, timeoutMs: number): Promise<VacancyNotice> {
-  const read = object<VacancyNotice>({
+export function awaitReceiver(platform: Platform, dataDir: string, timeoutMs: number): Promise<ReceiverNotice> {
+  const read = object<ReceiverNotice>({
     id: text,
     name: text,
     peerUrls: list(text),
     walDir: optional(text),
     emulate: optional(text),
   });
-  return pollWhileEmpty(platform, dataDir, timeoutMs, () => maybeReadJson(platform.disk, vacancyPath(dataDir), read));
+  return pollWhileEmpty(platform, dataDir, timeoutMs, () =>
+    maybeReadJson(platform.disk, receiverNoticePath(dataDir), read),
+  );
 }
 
 async function pollWhileEmpty<Value>(
@@ -139,18 +141,18 @@ async function pollWhileEmpty<Value>(
 }
 
 /** Gives complete files to the member, and waits until it has taken them. @throws AutopilotError `AUTOPILOT_NO_CHOICE`; the files are back in their place then */
-export async function fillVacancy(
+export async function deliverRestore(
   platform: Platform,
   dataDir: string,
   made: { readonly dataDir: string; readonly walDir: string | undefined },
 ): Promise<void> {
   const { disk, clock } = platform;
-  const { id, walDir } = await awaitVacancy(platform, dataDir, TAKE_MS_MAX); // it may have changed during a download
+  const { id, walDir } = await awaitReceiver(platform, dataDir, TAKE_MS_MAX); // it may have changed during a download
   const files = incoming(layoutOf(dataDir).memberDir, id);
   if (walDir !== undefined) await disk.rename(made.walDir!, incoming(walDir, id));
   await disk.rename(made.dataDir, files);
   const end = clock.now() + TAKE_MS_MAX;
-  while (clock.now() < end && (await disk.stat(vacancyPath(dataDir))) !== undefined) await pause(clock);
+  while (clock.now() < end && (await disk.stat(receiverNoticePath(dataDir))) !== undefined) await pause(clock);
   if (!(await renameIfPresent(disk, files, made.dataDir))) return;
   if (walDir !== undefined) await disk.rename(incoming(walDir, id), made.walDir!);
   throw new AutopilotError(

@@ -6,7 +6,7 @@ import { Throttle } from "../../archive/throttle.js";
 /** Called with the bytes that were just handled. It may wait; what it throws ends the work. */
 export type Pace = (bytes: number) => Promise<void>;
 
-export class Work {
+export class Pacer {
   readonly #clock: Clock;
   readonly #throttle: Throttle;
   readonly #wakes = new Set<() => void>();

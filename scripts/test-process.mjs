@@ -7,8 +7,8 @@ import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 
-/** A process that takes longer hangs: it is ended, and fails, so that the others run. */
-const PROCESS_MS_MAX = 8 * 60_000;
+/** A process that reports nothing for so long hangs: it is ended, and fails, so that the others run. */
+const SILENCE_MS_MAX = 8 * 60_000;
 const TICKS_PER_SECOND = 100;
 const TOTAL = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) ([\d.]+)$/;
 const FAILURES_BEGIN = "✖ failing tests:";
@@ -43,6 +43,7 @@ export async function runBatch({ name, files }, { node, env, print }) {
   let isInFailures = false;
   createInterface({ input: child.stderr }).on("line", print);
   createInterface({ input: child.stdout }).on("line", (line) => {
+    timer.refresh();
     const plain = stripVTControlCharacters(line);
     const total = isInFailures ? null : TOTAL.exec(plain);
     if (total !== null) totals[total[1]] = Number(total[2]);
@@ -51,10 +52,10 @@ export async function runBatch({ name, files }, { node, env, print }) {
     else print(line);
   });
   const timer = setTimeout(() => {
-    failures.push(`✖ ${name} is killed: it has not ended within ${PROCESS_MS_MAX / 60_000} minutes`);
+    failures.push(`✖ ${name} is killed: it has reported nothing for ${SILENCE_MS_MAX / 60_000} minutes`);
     child.kill("SIGKILL");
     for (const stream of [child.stdout, child.stderr]) stream.destroy(); // its own children may keep them open
-  }, PROCESS_MS_MAX);
+  }, SILENCE_MS_MAX);
   let processor = 0;
   child.once("exit", () => {
     // Processes end one after the other, so what has been added since the last one belongs to this one.

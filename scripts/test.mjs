@@ -1,14 +1,14 @@
 // Runs tests and ends with one line: N passed, N failed, N skipped.
-//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N] [--times] [FILTER ...]
+//   node scripts/test.mjs [--suite NAME] [--build] [--lint] [--list] [--fail-on-skip] [--jobs N] [--times] [--verbose] [FILTER ...]
 // FILTER is a part of a path, such as `raft` or `wal/damage`. --suite takes the files of one command (test-suites.mjs), and checks first that
 // their programs are installed. --build compiles what has changed. --list prints the files with their commands, and runs nothing.
-// --lint runs the linters beside the tests. --times prints the times of all processes, not only of the slowest.
+// --lint runs the linters beside the tests. --times prints the time of each process. --verbose prints each test, as does a run of one process.
 // Where CI is set, a skipped test fails the run, as with --fail-on-skip. No test runs a second time.
 // The tests run on the Node of the packages, or on the one in WALNUT_NODE.
 import { exec, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { parseArgs } from "node:util";
+import { parseArgs, stripVTControlCharacters } from "node:util";
 import { runBatch } from "./test-process.mjs";
 import { filesForOtherPatch, installCommands } from "./test-programs.mjs";
 import { batchesOf, runQueue } from "./test-queue.mjs";
@@ -16,6 +16,10 @@ import { SUITES, TAG, testFiles } from "./test-suites.mjs";
 
 const SLOWEST_SHOWN = 10;
 const COMMAND_WIDTH = 37;
+/** Without a terminal, progress is printed so many times in a run. */
+const PROGRESS_LINES = 10;
+/** The lines of Node's reporter for a suite, a test that has passed, and a test that was skipped. */
+const [UNEVENTFUL, SKIPPED] = [/^\s*(?:[▶✔] .*)?$/, /^\s*﹣ /];
 
 const root = join(import.meta.dirname, "..");
 const { values, positionals: filters } = parseArgs({
@@ -28,6 +32,7 @@ const { values, positionals: filters } = parseArgs({
     "fail-on-skip": { type: "boolean", default: false },
     jobs: { type: "string" },
     times: { type: "boolean", default: false },
+    verbose: { type: "boolean", default: false },
   },
 });
 const inCi = (process.env.CI ?? "") !== "";
@@ -71,8 +76,32 @@ function lint() {
   });
 }
 
+/** What a reader needs of the output of a process: after a failure all but the tests that passed, otherwise the skipped tests. */
+function noteworthy(lines, { failed }) {
+  const matches = (pattern, line) => pattern.test(stripVTControlCharacters(line));
+  return lines.filter((line) => (failed > 0 ? !matches(UNEVENTFUL, line) : matches(SKIPPED, line)));
+}
+
+/** Returns a function that prints the lines of a process that has ended, and the progress of the run. */
+function progressOf(fileCount) {
+  const began = performance.now();
+  const done = { files: 0, failed: 0 };
+  const step = () => Math.floor((done.files * PROGRESS_LINES) / fileCount);
+  return (lines, files, failed) => {
+    const stepBefore = step();
+    done.files += files;
+    done.failed += failed;
+    if (process.stdout.isTTY) process.stdout.write("\r\x1b[K");
+    if (lines.length > 0) console.log(lines.join("\n"));
+    const seconds = ((performance.now() - began) / 1000).toFixed(0);
+    const text = `${done.files} of ${fileCount} files after ${seconds} s, ${done.failed} tests failed`;
+    if (process.stdout.isTTY && done.files < fileCount) process.stdout.write(text);
+    else if (step() > stepBefore) console.log(text);
+  };
+}
+
 function printTimes(results) {
-  if (results.length <= SLOWEST_SHOWN && !values.times) return;
+  if (!values.times && (!inCi || results.length <= SLOWEST_SHOWN)) return;
   const sum = results.reduce((seconds, { processor }) => seconds + processor, 0);
   console.log(
     `\nthe slowest of ${results.length} processes in seconds, and processor time (${sum.toFixed(0)} s in all):`,
@@ -131,12 +160,13 @@ env.PATH = dirname(node) + delimiter + env.PATH;
 const linted = values.lint ? lint() : undefined;
 const batches = batchesOf(selected);
 const jobs = values.jobs === undefined ? (suite?.jobs ?? [3, 5]) : [Number(values.jobs), Number(values.jobs)];
+const showProgress = progressOf(selected.length);
 const results = await runQueue(batches, jobs, async ({ name, paths }) => {
   // The lines of a process stay together.
   const lines = [];
   const print = batches.length === 1 ? console.log : (line) => lines.push(line);
   const result = await runBatch({ name, files: paths.map(compiled) }, { node, env, print });
-  if (lines.length > 0) console.log(lines.join("\n"));
+  if (batches.length > 1) showProgress(values.verbose ? lines : noteworthy(lines, result), paths.length, result.failed);
   return result;
 });
 const complaints = await linted;

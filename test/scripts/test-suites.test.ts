@@ -126,6 +126,21 @@ test("a failed test, a file that cannot be loaded, a failed hook and an early ex
   }
 });
 
+test("a run of several processes prints progress, skipped tests and the output of failures, but no test that passed", async (t) => {
+  const runner = project(
+    t,
+    compiledTests({
+      a: 'console.log("chatter"); test("passes"); test("left out", { skip: "the reason" });',
+      b: 'console.log("a clue"); test("passes too"); test("breaks", () => { throw new Error("the cause"); });',
+    }),
+  );
+  const { stdout } = await runner();
+  for (const part of [/^2 of 2 files .* 1 tests failed$/m, /left out.*the reason/, /a clue/, /breaks[^]*the cause/])
+    assert.match(stdout, part);
+  assert.doesNotMatch(stdout, /✔|chatter/);
+  assert.match((await runner("--verbose")).stdout, /✔ passes too/);
+});
+
 test("linters that fail, here because npm is missing, count as one failure", async (t) => {
   const { code, stdout } = await project(t, compiledTests({ a: 'test("a");' }))("--lint");
   assert.equal(code, 1);

@@ -52,7 +52,7 @@ export class MemberResources {
   #refresh: (() => void) | undefined;
   /** The client ports, with the URLs that the system chose. */
   readonly ports: BoundClientPorts;
-  /** Shared with the next surroundings. Close it after the last member has stopped. */
+  /** Shared with the resources that `next` returns. Close it after the last member has stopped. */
   readonly requestLog: RequestLogFile | undefined;
 
   private constructor(

@@ -6,7 +6,7 @@
  */
 import { formatDuration } from "../../base/go-duration.js";
 import { SLOW_CALL_MS } from "../../base/limits.js";
-import { LineSampler } from "../../base/line-sampler.js";
+import { LineSampler } from "../member/keys/line-sampler.js";
 import type { CallObserver, HandlerKind, HandlerTable, MessageCounters } from "../../net/grpc/handler.js";
 import type { Clock } from "../../base/platform/clock.js";
 import type { Log } from "../../base/platform/log.js";

@@ -8,7 +8,7 @@
  */
 import { ByteHeap } from "../../base/byte-heap.js";
 import { invariant } from "../../base/errors.js";
-import { NONE, NumberRows } from "../../base/number-rows.js";
+import { NONE, NumberRows } from "./number-rows.js";
 import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
 import type { Steps } from "../../base/steps.js";
 

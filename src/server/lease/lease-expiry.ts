@@ -19,7 +19,7 @@
  * Invariants: a row of the current epoch is in exactly one slot, any other in none; its slot is not later than its expiry, except beyond the
  * end of the wheel; no lease is returned before it has expired.
  */
-import { NONE } from "../../base/number-rows.js";
+import { NONE } from "./number-rows.js";
 import { NO_EPOCH, type LeaseRows } from "./lease-rows.js";
 
 const SLOT_MS = 100;

@@ -8,7 +8,7 @@
  * A lease is found by its ID in the form of `db`: 8 bytes, big-endian.
  */
 import { invariant } from "../../base/errors.js";
-import { NONE, NumberRows } from "../../base/number-rows.js";
+import { NONE, NumberRows } from "./number-rows.js";
 import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
 import { bigintOf, requestIdOf } from "../../base/proto/request-id.js";
 import type { FirstRows } from "./attachments.js";

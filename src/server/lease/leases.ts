@@ -9,7 +9,7 @@ import type { BucketTable } from "../../base/bucket-table.js";
 import { compareBytes } from "../../base/bytes.js";
 import { CodedError } from "../../base/errors.js";
 import { goSortInSteps } from "../../base/go-sort.js";
-import { NONE } from "../../base/number-rows.js";
+import { NONE } from "./number-rows.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { LeaseAttacher } from "../../storage/mvcc/lease-attacher.js";

@@ -325,11 +325,11 @@ export class Member implements MemberServices, FailureHandler {
   }
 
   #tick(): void {
-    const { lifecycle, ticks, reach, stall, leaseKeeper, proposals, confirmations, loop } = this.#parts;
+    const { lifecycle, ticks, reach, stall, leaseExpirer, proposals, confirmations, loop } = this.#parts;
     if (!lifecycle.isRunning) return;
     ticks.onTick();
     reach.onTick();
-    leaseKeeper.onTick(stall.isStalled);
+    leaseExpirer.onTick(stall.isStalled);
     proposals.onTick();
     confirmations.onTick(stall.isStalled);
     this.#context.credentials.tokens.onTick();
@@ -423,14 +423,14 @@ export class Member implements MemberServices, FailureHandler {
   }
 
   #refuseAll(detail: string): void {
-    const { versions, links, current, leaseKeeper, streams, proposals, confirmations } = this.#parts;
+    const { versions, links, current, leaseExpirer, streams, proposals, confirmations } = this.#parts;
     for (const timer of this.#timers) timer.cancel();
     this.#parts.election.stop();
     versions.stop();
     this.#autoCompactor?.stop();
     links.catchUp.dropAll();
     current.endPauses(); // `stop()` waits for the installation
-    leaseKeeper.stop();
+    leaseExpirer.stop();
     const error = new RequestError("SERVER_STOPPED", detail);
     streams.end(error);
     proposals.close(error);

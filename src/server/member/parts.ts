@@ -22,7 +22,7 @@ import { Abstention } from "./start/damaged-end.js";
 import { KeyReads } from "./keys/key-reads.js";
 import { KeyWrites } from "./keys/key-writes.js";
 import { Leadership } from "./cluster/leadership.js";
-import { LeaseKeeper, leaseKeeperOptions } from "./leases/lease-keeper.js";
+import { LeaseExpirer, leaseExpirerOptions } from "./leases/lease-expirer.js";
 import { LeaseRequests } from "./leases/lease-requests.js";
 import { type FailureHandler, Lifecycle } from "./lifecycle.js";
 import { LoggedRequests } from "./log/logged-requests.js";
@@ -169,7 +169,7 @@ function withRequests(below: Consensus): Requests {
 
 /** What outlasts a request. */
 interface LeasesAndWatches extends Requests {
-  readonly leaseKeeper: LeaseKeeper;
+  readonly leaseExpirer: LeaseExpirer;
   readonly leases: LeaseRequests;
   readonly watches: WatchStreams;
   readonly streams: OpenStreams;
@@ -178,8 +178,8 @@ interface LeasesAndWatches extends Requests {
 function withLeasesAndWatches(below: Requests): LeasesAndWatches {
   const { platform, options, leadership } = below;
   const consensus = new LeaseConsensus(below);
-  const leaseKeeper = new LeaseKeeper({ ...below, consensus }, leaseKeeperOptions(options));
-  const leases = new LeaseRequests({ ...below, keeper: leaseKeeper, consensus });
+  const leaseExpirer = new LeaseExpirer({ ...below, consensus }, leaseExpirerOptions(options));
+  const leases = new LeaseRequests({ ...below, expirer: leaseExpirer, consensus });
   const watches = new WatchStreams({
     ...below,
     random: platform.random,
@@ -193,7 +193,7 @@ function withLeasesAndWatches(below: Requests): LeasesAndWatches {
     leaderLoss: leadership.loss,
   });
   const streams = new OpenStreams(watches, leadership.loss);
-  return { ...below, leaseKeeper, leases, watches, streams };
+  return { ...below, leaseExpirer, leases, watches, streams };
 }
 
 /** Background tasks and snapshots. */

@@ -9,7 +9,7 @@
  */
 import { compareBytes } from "../../base/bytes.js";
 import { invariant } from "../../base/errors.js";
-import type { KeyPositionCache } from "../../base/key-position-cache.js";
+import type { KeyPositionCache } from "./key-position-cache.js";
 import { latin1FromBytes } from "../../base/text.js";
 import { branchIndex, Cursor, type CursorTarget } from "./cursor.js";
 import { BoltError, type BoltErrorCode } from "./errors.js";

@@ -3,7 +3,7 @@ import { test, type TestContext } from "node:test";
 import fc from "fast-check";
 import { SeededRandom } from "../../base/testing/seeded-random.js";
 import { settle, SimClock, SimDisk } from "../../../sim/index.js";
-import { KeyPositionCache } from "../../base/key-position-cache.js";
+import { KeyPositionCache } from "./key-position-cache.js";
 import { silentLog } from "../../base/platform/log.js";
 import { checkBolt, compactBolt, openBolt, type BoltDatabase, type BoltOptions, type Bucket } from "./index.js";
 import { Node } from "./node.js";

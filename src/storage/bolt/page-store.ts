@@ -17,7 +17,7 @@
 import type { DiskFile } from "../../base/platform/disk.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { invariant } from "../../base/errors.js";
-import type { KeyPositionCache } from "../../base/key-position-cache.js";
+import type { KeyPositionCache } from "./key-position-cache.js";
 import { BoltError } from "./errors.js";
 import { FetchedPages } from "./fetched-pages.js";
 import { DEPTH_MAX, PageKind, readUint16LE } from "./format.js";

@@ -21,7 +21,7 @@ import type { BucketTable } from "../../base/bucket-table.js";
 import { describeError, invariant } from "../../base/errors.js";
 import { crc32c } from "../../base/crc32c.js";
 import { BATCH_BYTES_MAX, BATCH_WRITES_MAX, BATCHES_QUEUED_MAX } from "../../base/limits.js";
-import type { KeyPositionCache } from "../../base/key-position-cache.js";
+import type { KeyPositionCache } from "../bolt/key-position-cache.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
 import type { Clock, Disk, DiskFile, Log, Timer } from "../../base/platform/index.js";
 import { runInSlices } from "../../base/platform/slices.js";

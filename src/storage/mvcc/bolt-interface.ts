@@ -1,7 +1,7 @@
 /**
  * The interface to a bolt database that the backend needs. `src/storage/bolt` implements it; tests have a simple implementation in memory.
  */
-import type { KeyPositionCache } from "../../base/key-position-cache.js";
+import type { KeyPositionCache } from "../bolt/key-position-cache.js";
 import type { Clock, Disk, Log } from "../../base/platform/index.js";
 
 export interface BoltEngine {

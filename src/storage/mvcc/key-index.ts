@@ -33,7 +33,7 @@ import { hashOf, NO_ROW, RowTable } from "../../base/row-table.js";
 import { sortRows } from "../../base/sort-rows.js";
 import type { Steps } from "../../base/steps.js";
 import { bytesFromLatin1, latin1FromBytes } from "../../base/text.js";
-import { UnsortedRows } from "../../base/unsorted-rows.js";
+import { UnsortedRows } from "./unsorted-rows.js";
 import { KeyRows } from "./key-rows.js";
 import { NO_LIST, RevisionLists } from "./revision-lists.js";
 import { describeRevision, type RevisionSet } from "./revision.js";

@@ -16,7 +16,7 @@
  */
 import { compareBytes, EMPTY_BYTES, WireReader } from "../../base/bytes.js";
 import { goSortInSteps } from "../../base/go-sort.js";
-import { orderInSteps } from "../../base/number-order.js";
+import { orderInSteps } from "./number-order.js";
 import { runToCompletion, type Steps } from "../../base/steps.js";
 import type { Clock } from "../../base/platform/clock.js";
 import { decodeKeyValue } from "../../base/proto/fast/key-value.js";

@@ -16,7 +16,7 @@
 import type { Allocate } from "../../base/allocate.js";
 import { invariant } from "../../base/errors.js";
 import { SLICE_MS_MAX } from "../../base/limits.js";
-import { KeyPositionCache } from "../../base/key-position-cache.js";
+import { KeyPositionCache } from "../bolt/key-position-cache.js";
 import type { Steps } from "../../base/steps.js";
 import { latin1FromBytes } from "../../base/text.js";
 import type { Clock, Log } from "../../base/platform/index.js";

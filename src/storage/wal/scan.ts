@@ -205,22 +205,22 @@ class SegmentScanner {
     const damage = this.#damage!;
     this.#damage = undefined;
     const size = offset - damage.offset;
-    const place = { segment: this.#segment.name, offset: damage.offset, size };
-    return { ...place, kind: "damage", verdict: "corrupt", why: damage.why };
+    const span = { segment: this.#segment.name, offset: damage.offset, size };
+    return { ...span, kind: "damage", verdict: "corrupt", why: damage.why };
   }
 
   #describe(bytes: Uint8Array, offset: number): ScannedRecord {
     const { type, dataStart, dataEnd, total, crc } = this.#parser;
-    const place = { segment: this.#segment.name, offset, size: total };
+    const span = { segment: this.#segment.name, offset, size: total };
     if (type === RecordType.entry) return this.#describeEntry(bytes, offset);
     const data = bytes.subarray(dataStart, dataEnd);
     try {
-      if (type === RecordType.crc) return { ...place, kind: "crc", crc };
-      if (type === RecordType.metadata) return { ...place, kind: "metadata", metadata: data };
-      if (type === RecordType.state) return { ...place, kind: "state", hardState: decodeHardState(data) };
-      return { ...place, kind: "snapshot", snapshot: decodeWalSnapshot(data) };
+      if (type === RecordType.crc) return { ...span, kind: "crc", crc };
+      if (type === RecordType.metadata) return { ...span, kind: "metadata", metadata: data };
+      if (type === RecordType.state) return { ...span, kind: "state", hardState: decodeHardState(data) };
+      return { ...span, kind: "snapshot", snapshot: decodeWalSnapshot(data) };
     } catch (error) {
-      return { ...place, kind: "damage", verdict: "corrupt", why: describeError(error) };
+      return { ...span, kind: "damage", verdict: "corrupt", why: describeError(error) };
     }
   }
 

@@ -110,15 +110,15 @@ class ChainSearch {
         .filter(({ subject }) => subject === last.issuer)
         .map((one): [ChainPosition, ParsedCertificate] => ["between", one]),
     ];
-    for (const [place, candidate] of candidates) {
+    for (const [position, candidate] of candidates) {
       if (++this.#checks > SIGNATURE_CHECKS_MAX) {
         return "x509: signature check attempts limit reached while verifying certificate chain";
       }
       if (chain.some((one) => isSameAuthority(one, candidate))) continue;
       if (!hasSigned(candidate, last)) continue;
       const unfit =
-        certificateProblem(candidate, place, chain, this.#purpose, this.#now) ??
-        (place === "root" ? undefined : this.problem([...chain, candidate]));
+        certificateProblem(candidate, position, chain, this.#purpose, this.#now) ??
+        (position === "root" ? undefined : this.problem([...chain, candidate]));
       if (unfit === undefined) return undefined;
       why = unfit;
     }
@@ -156,7 +156,7 @@ function isSoundSignature({ signature: { algorithm, parameters } }: ParsedCertif
 /** @param chain the certificates below this one, the leaf first */
 function certificateProblem(
   certificate: ParsedCertificate,
-  place: ChainPosition,
+  position: ChainPosition,
   chain: readonly ParsedCertificate[],
   purpose: Purpose,
   now: Date,
@@ -168,8 +168,8 @@ function certificateProblem(
   if (extendedKeyUsage.length > 0 && !extendedKeyUsage.some((usage) => [ANY_USAGE, USAGES[purpose]].includes(usage))) {
     return "x509: certificate specifies an incompatible key usage";
   }
-  if (place === "leaf") return undefined;
-  if (place === "between" && basicConstraints?.isAuthority !== true) {
+  if (position === "leaf") return undefined;
+  if (position === "between" && basicConstraints?.isAuthority !== true) {
     return "x509: certificate is not authorized to sign other certificates";
   }
   if (basicConstraints !== undefined && chain.length - 1 > basicConstraints.pathLengthMax) {

@@ -1,6 +1,6 @@
 /** What a change of the leader causes on this member. */
 import type { LinearizableReads } from "../keys/linearizable-reads.js";
-import type { LeaseKeeper } from "../leases/lease-keeper.js";
+import type { LeaseExpirer } from "../leases/lease-expirer.js";
 import type { Proposals } from "../log/proposals.js";
 import type { PeerLinks } from "../peers/peer-links.js";
 import type { EarlyElection } from "./early-election.js";
@@ -10,7 +10,7 @@ export interface LeaderChangesDependencies {
   readonly leadership: Leadership;
   readonly election: EarlyElection;
   readonly links: PeerLinks;
-  readonly leaseKeeper: LeaseKeeper;
+  readonly leaseExpirer: LeaseExpirer;
   readonly confirmations: LinearizableReads;
   readonly proposals: Proposals;
 }
@@ -24,10 +24,10 @@ export class LeaderChanges {
 
   /** raft reports another leader or another role. @param leader 0n if there is none */
   onLeader(leader: bigint): void {
-    const { leadership, election, links, leaseKeeper, confirmations, proposals } = this.#d;
+    const { leadership, election, links, leaseExpirer, confirmations, proposals } = this.#d;
     const isNew = leadership.onLeader(leader);
     if (!leadership.isLeader) links.catchUp.dropAll(); // only a leader sends entries
-    leaseKeeper.onLeadership(leadership.isLeader, election.savedMs); // only a leader expires leases
+    leaseExpirer.onLeadership(leadership.isLeader, election.savedMs); // only a leader expires leases
     if (!isNew) return;
     confirmations.retry(); //                             the old leader will not confirm them
     proposals.retry(); //                                 those that waited for a leader

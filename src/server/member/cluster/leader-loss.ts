@@ -2,7 +2,7 @@
  * Ends streams whose clients require a leader (`hasleader` metadata) when there has been none for three election timeouts, as in etcd. New calls are
  * rejected at once, but reopening a stream costs the client more than repeating a call.
  */
-import { Callbacks } from "../../../base/callbacks.js";
+import { Callbacks } from "../waits/callbacks.js";
 import type { Steps } from "../../../base/steps.js";
 import type { Clock, Timer } from "../../../base/platform/clock.js";
 import { runInSlices } from "../../../base/platform/slices.js";

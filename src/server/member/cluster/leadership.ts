@@ -1,5 +1,5 @@
 /** The leader as far as this member knows, and whether it can rely on its own leadership. */
-import { Interruptions } from "../../../base/interruptions.js";
+import { Interruptions } from "../waits/interruptions.js";
 import type { Clock } from "../../../base/platform/clock.js";
 import { NONE } from "../../../raft/index.js";
 import { StaleLeaderDetector } from "./stale-leader-detector.js";

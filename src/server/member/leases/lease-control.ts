@@ -4,15 +4,15 @@ import { REVOCATIONS_IN_FLIGHT_MAX } from "../../../base/limits.js";
 import { latin1FromBytes } from "../../../base/text.js";
 import type { SkippedTime } from "../../lease/skipped-time.js";
 import type { CurrentTables } from "../tables/current-tables.js";
-import type { LeaseKeeper } from "./lease-keeper.js";
+import type { LeaseExpirer } from "./lease-expirer.js";
 
 export class LeaseControl {
   readonly #current: CurrentTables;
-  readonly #keeper: LeaseKeeper;
+  readonly #expirer: LeaseExpirer;
 
-  constructor(current: CurrentTables, keeper: LeaseKeeper) {
+  constructor(current: CurrentTables, expirer: LeaseExpirer) {
     this.#current = current;
-    this.#keeper = keeper;
+    this.#expirer = expirer;
   }
 
   /** The member's clock does not count for leases until the returned function is called, once. */
@@ -29,7 +29,7 @@ export class LeaseControl {
   async expire(ids: readonly bigint[]): Promise<void> {
     for (let from = 0; from < ids.length; from += REVOCATIONS_IN_FLIGHT_MAX) {
       const batch = ids.slice(from, from + REVOCATIONS_IN_FLIGHT_MAX);
-      await Promise.all(batch.map((id) => this.#keeper.expire(id).catch(throwUnlessGone)));
+      await Promise.all(batch.map((id) => this.#expirer.expire(id).catch(throwUnlessGone)));
     }
   }
 

@@ -21,7 +21,7 @@ import { canceled, RequestError } from "../errors.js";
 import { assertAuthRevision } from "../keys/key-reads.js";
 import type { Leadership } from "../cluster/leadership.js";
 import { LeaseControl } from "./lease-control.js";
-import type { LeaseKeeper } from "./lease-keeper.js";
+import type { LeaseExpirer } from "./lease-expirer.js";
 import type { Lifecycle } from "../lifecycle.js";
 import type { LoggedRequests } from "../log/logged-requests.js";
 import { requestTimeoutMs, type MemberOptions } from "../options.js";
@@ -50,7 +50,7 @@ export interface LeaseRequestsDependencies {
   readonly access: Access;
   readonly requests: LoggedRequests;
   readonly ids: RequestIds;
-  readonly keeper: LeaseKeeper;
+  readonly expirer: LeaseExpirer;
   readonly consensus: LeaseConsensus;
   readonly maintenance: MaintenanceRequests;
 }
@@ -62,7 +62,7 @@ export class LeaseRequests {
 
   constructor(d: LeaseRequestsDependencies) {
     this.#d = d;
-    this.control = new LeaseControl(d.current, d.keeper);
+    this.control = new LeaseControl(d.current, d.expirer);
   }
 
   async leaseGrant(request: LeaseGrantRequest, context?: CallContext): Promise<LeaseGrantResponse> {
@@ -90,10 +90,10 @@ export class LeaseRequests {
   }
 
   leaseKeepAliveWithCallback(id: bigint, receiver: Receiver<number>, context?: CallContext): void {
-    const { lifecycle, current, keeper } = this.#d;
+    const { lifecycle, current, expirer } = this.#d;
     lifecycle.assertRunning();
-    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && keeper.renewsAtOnce(id);
-    if (isQuick) keeper.renewWithCallback(id, receiver);
+    const isQuick = this.#canAnswerFromMemory() && !current.tables.auth.isEnabled && expirer.renewsAtOnce(id);
+    if (isQuick) expirer.renewWithCallback(id, receiver);
     else settleReceiver(receiver, this.#keepAlive(id, context));
   }
 
@@ -139,11 +139,11 @@ export class LeaseRequests {
 
   /** A renewal counts from its arrival: the answer may have to wait for a slow disk. */
   renewAsLeader(id: bigint): Promise<number> {
-    const { keeper, leadership } = this.#d;
-    return keeper.whileHolding(id, async () => {
+    const { expirer, leadership } = this.#d;
+    return expirer.whileHolding(id, async () => {
       if (!this.#canAnswerFromMemory()) await this.#d.consensus.confirmLeadership();
       return leadership.unlessChanged(
-        new Promise<number>((resolve, reject) => keeper.renewWithCallback(id, { resolve, reject })),
+        new Promise<number>((resolve, reject) => expirer.renewWithCallback(id, { resolve, reject })),
       );
     });
   }

@@ -7,7 +7,7 @@ import type { ClusterVersionMonitor } from "../cluster/cluster-version.js";
 import type { OwnVersion } from "../cluster/own-version.js";
 import type { Ticks } from "../cluster/ticks.js";
 import type { LinearizableReads } from "../keys/linearizable-reads.js";
-import type { LeaseKeeper } from "../leases/lease-keeper.js";
+import type { LeaseExpirer } from "../leases/lease-expirer.js";
 import type { MaintenanceRequests } from "../maintenance/maintenance-requests.js";
 import type { Metrics } from "../metrics.js";
 import type { PeerLinks } from "../peers/peer-links.js";
@@ -33,7 +33,7 @@ export interface EntryEffectsDependencies {
   readonly proposals: Proposals;
   readonly confirmations: LinearizableReads;
   readonly maintenance: MaintenanceRequests;
-  readonly leaseKeeper: LeaseKeeper;
+  readonly leaseExpirer: LeaseExpirer;
   readonly watches: WatchStreams;
   readonly versions: ClusterVersionMonitor;
   readonly snapshotter: Snapshotter;
@@ -91,6 +91,6 @@ export class EntryEffects implements ApplierEvents {
 
   onLeaseRevoked(id: bigint): void {
     this.#d.metrics.count("etcd_debugging_lease_revoked_total");
-    this.#d.leaseKeeper.onRevoked(id);
+    this.#d.leaseExpirer.onRevoked(id);
   }
 }

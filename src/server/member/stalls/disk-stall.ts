@@ -5,9 +5,9 @@
  * etcd's leader sends no heartbeats while its disk hangs, so the others elect a new one. Walnut's does, because it writes in the background. A
  * stall must therefore be noticed and acted on (docs/recover/stalled-disk.md).
  */
-import { Callbacks } from "../../../base/callbacks.js";
+import { Callbacks } from "../waits/callbacks.js";
 import { formatDuration } from "../../../base/go-duration.js";
-import { Interruptions } from "../../../base/interruptions.js";
+import { Interruptions } from "../waits/interruptions.js";
 import type { Clock, Log } from "../../../base/platform/index.js";
 import { endStreams } from "../cluster/leader-loss.js";
 import { RequestError } from "../errors.js";

@@ -1,5 +1,5 @@
 /** Ends open streams when the member stops. Those that require a leader also end when there has been none for too long. */
-import { Callbacks } from "../../../base/callbacks.js";
+import { Callbacks } from "../waits/callbacks.js";
 import type { RequestError } from "../errors.js";
 import type { LeaderLoss } from "../cluster/leader-loss.js";
 import type { WatchStreams } from "./watch-streams.js";

@@ -5,15 +5,15 @@ import { LEASE_CHECKPOINT_MS, REVOCATIONS_IN_FLIGHT_MAX } from "../../../base/li
 import { Leases } from "../../lease/leases.js";
 import type { LeaseCheckpoint } from "../../../base/proto/generated/etcdserverpb/lease.js";
 import { RequestError } from "../errors.js";
-import { LeaseKeeper, type LeaseKeeperOptions } from "./lease-keeper.js";
+import { LeaseExpirer, type LeaseExpirerOptions } from "./lease-expirer.js";
 import { noMetrics } from "../metrics.js";
 
-/** A lease keeper whose proposals are collected in a list and applied by the test. */
+/** A lease expirer whose proposals are collected in a list and applied by the test. */
 class Fixture {
   readonly clock = new SimClock();
   readonly log = recordingLog();
   readonly leases: Leases;
-  readonly keeper: LeaseKeeper;
+  readonly expirer: LeaseExpirer;
   /** Proposed revocations that are not applied yet. */
   readonly proposed: { readonly id: bigint; readonly settle: (error?: Error) => void }[] = [];
   readonly checkpoints: LeaseCheckpoint[] = [];
@@ -23,14 +23,14 @@ class Fixture {
   /** Checkpoints are applied when it has resolved. */
   written = Promise.resolve();
 
-  constructor(options: Partial<LeaseKeeperOptions> = {}) {
+  constructor(options: Partial<LeaseExpirerOptions> = {}) {
     const table = { get: () => undefined, put: () => undefined, delete: () => undefined, keys: () => [] };
     this.leases = new Leases(table, {
       minimumSeconds: 2,
       keepsCheckpoints: false,
       now: () => this.clock.now(),
     });
-    this.keeper = new LeaseKeeper(
+    this.expirer = new LeaseExpirer(
       {
         clock: this.clock,
         log: this.log,
@@ -72,7 +72,7 @@ class Fixture {
     const applied = this.proposed.splice(0);
     for (const { id, settle: done } of applied) {
       this.leases.revoke(id, { write: () => ({ deleteRange: () => 0, end: () => 0 }) } as never);
-      this.keeper.onRevoked(id);
+      this.expirer.onRevoked(id);
       done();
     }
     await settle();
@@ -81,16 +81,16 @@ class Fixture {
 
   renewed(id: bigint): { readonly results: unknown[] } {
     const results: unknown[] = [];
-    this.keeper.renewWithCallback(id, {
+    this.expirer.renewWithCallback(id, {
       resolve: (seconds) => results.push(seconds),
       reject: (error) => results.push((error as { code: string }).code),
     });
     return { results };
   }
 
-  /** Stops the keeper and checks that no timer is left. */
+  /** Stops the expirer and checks that no timer is left. */
   end(): void {
-    this.keeper.stop();
+    this.expirer.stop();
     assert.equal(this.clock.timers, 0);
   }
 }
@@ -98,7 +98,7 @@ class Fixture {
 test("the leader revokes expired leases after a majority has confirmed its leadership", async () => {
   const p = new Fixture();
   p.grant(3, 10);
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   await p.clock.run(10_900);
   assert.deepEqual(p.proposed, []);
   assert.equal(p.confirmations, 0);
@@ -112,7 +112,7 @@ test("the leader revokes expired leases after a majority has confirmed its leade
 test("no lease is revoked while leadership is not confirmed", async () => {
   const p = new Fixture();
   p.grant(1, 10);
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.confirm = () => Promise.reject(new RequestError("SERVER_NOT_PRIMARY", "another member leads"));
   await p.clock.run(60_000);
   assert.deepEqual(p.proposed, []);
@@ -126,7 +126,7 @@ test("no lease is revoked while leadership is not confirmed", async () => {
 
 test("after a pause of the process during revocations, leadership is confirmed again before the next revocation", async () => {
   const p = new Fixture();
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.grant(2 * REVOCATIONS_IN_FLIGHT_MAX, 10);
   await p.clock.run(10_400);
   assert.equal(p.proposed.length, REVOCATIONS_IN_FLIGHT_MAX);
@@ -144,7 +144,7 @@ test("after a pause of the process during revocations, leadership is confirmed a
 test("a failed revocation is retried", async () => {
   const p = new Fixture();
   p.grant(1, 10);
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   await p.clock.run(11_500);
   p.proposed.splice(0)[0]!.settle(new RequestError("SERVER_TIMEOUT", "no answer"));
   await p.clock.run(4_000);
@@ -154,7 +154,7 @@ test("a failed revocation is retried", async () => {
 
 test("a lease is renewed at once; a renewal of an expired lease waits until the lease is revoked", async () => {
   const p = new Fixture();
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.grant(1, 10);
   await p.clock.run(9_000);
   assert.deepEqual(p.renewed(1n).results, [10]);
@@ -170,24 +170,24 @@ test("a lease is renewed at once; a renewal of an expired lease waits until the 
 
 test("when the member loses leadership, waiting renewals are rejected and no lease expires", async () => {
   const p = new Fixture();
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.grant(1, 10);
   await p.clock.run(10_050);
   const late = p.renewed(1n);
-  p.keeper.onLeadership(false);
+  p.expirer.onLeadership(false);
   assert.deepEqual(late.results, ["SERVER_NOT_PRIMARY"]);
   assert.deepEqual(p.renewed(1n).results, ["SERVER_NOT_PRIMARY"]);
   await p.clock.run(60_000);
   assert.deepEqual(p.proposed, []);
   assert.equal(p.clock.timers, 0);
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   assert.deepEqual(p.renewed(1n).results, [10]);
   p.end();
 });
 
 test("many leases that expire at once are revoked with a limited number of proposals in flight", async () => {
   const p = new Fixture();
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.grant(3 * REVOCATIONS_IN_FLIGHT_MAX, 10);
   await p.clock.run(10_500);
   assert.equal(p.proposed.length, REVOCATIONS_IN_FLIGHT_MAX);
@@ -203,7 +203,7 @@ test("many leases that expire at once are revoked with a limited number of propo
 
 test("the limit of revocations per second is respected", async () => {
   const p = new Fixture({ revocationsPerSecond: 50 });
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.grant(100, 10);
   await p.clock.run(10_000);
   const counts: number[] = [];
@@ -218,7 +218,7 @@ test("the limit of revocations per second is respected", async () => {
 
 test("checkpoints replicate the remaining TTL of long leases, and a renewal first resets it", async () => {
   const p = new Fixture({ checkpoints: true });
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.leases.grant(1n, 1_000);
   p.leases.grant(2n, 301);
   p.leases.grant(3n, 300);
@@ -238,12 +238,12 @@ test("checkpoints replicate the remaining TTL of long leases, and a renewal firs
 
 test("a checkpoint that is being written does not undo a renewal", async () => {
   const p = new Fixture({ checkpoints: true });
-  p.keeper.onLeadership(true);
+  p.expirer.onLeadership(true);
   p.leases.grant(1n, 1_000);
   p.written = new Promise((resolve) => p.clock.after(301_000, resolve));
   await p.clock.run(300_500);
   const { results } = p.renewed(1n);
   await p.clock.run(1_000);
-  assert.deepEqual([results, p.leases.isReducedByCheckpoint(1n), p.keeper.renewsAtOnce(1n)], [[1_000], false, true]);
+  assert.deepEqual([results, p.leases.isReducedByCheckpoint(1n), p.expirer.renewsAtOnce(1n)], [[1_000], false, true]);
   p.end();
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { orderInSteps } from "./number-order.js";
-import { runToCompletion } from "./steps.js";
+import { runToCompletion } from "../../base/steps.js";
 
 test("positions are sorted by their numbers, equal numbers by position", () => {
   const number = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 2 ** 40 }), fc.maxSafeNat());

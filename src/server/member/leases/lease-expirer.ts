@@ -29,7 +29,7 @@ const CHECK_INTERVAL_MS = 200;
 /** How long a confirmation of leadership is valid. After that the process may have been suspended, and a new confirmation is needed. */
 const CONFIRMED_MS = 2 * CHECK_INTERVAL_MS;
 
-export interface LeaseKeeperDependencies {
+export interface LeaseExpirerDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -37,7 +37,7 @@ export interface LeaseKeeperDependencies {
   readonly consensus: Pick<LeaseConsensus, "confirmLeadership" | "revoke" | "checkpoint">;
 }
 
-export interface LeaseKeeperOptions {
+export interface LeaseExpirerOptions {
   /** Extra time for each lease when this member becomes the leader. */
   readonly extendMs: number;
   /** Time after a tick at which the time of leases stops, unless there is another tick; undefined if it never stops. */
@@ -50,8 +50,8 @@ export interface LeaseKeeperOptions {
   readonly checkpointMs: number;
 }
 
-/** The keeper's options for a member with these. */
-export function leaseKeeperOptions(options: MemberOptions): LeaseKeeperOptions {
+/** The expirer's options for a member with these. */
+export function leaseExpirerOptions(options: MemberOptions): LeaseExpirerOptions {
   return {
     extendMs: options.electionMs,
     pauseAfterMs: options.leasesPauseInStalls ? MISSED_TICKS_MAX * options.heartbeatMs : undefined,
@@ -61,9 +61,9 @@ export function leaseKeeperOptions(options: MemberOptions): LeaseKeeperOptions {
   };
 }
 
-export class LeaseKeeper {
-  readonly #d: LeaseKeeperDependencies;
-  readonly #options: LeaseKeeperOptions;
+export class LeaseExpirer {
+  readonly #d: LeaseExpirerDependencies;
+  readonly #options: LeaseExpirerOptions;
   #isPrimary = false;
   #timer: Timer | undefined;
   /** Expired leases whose revocation is still to be proposed. */
@@ -82,7 +82,7 @@ export class LeaseKeeper {
   /** Start time of the last successful confirmation of leadership. */
   #confirmedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(d: LeaseKeeperDependencies, options: LeaseKeeperOptions) {
+  constructor(d: LeaseExpirerDependencies, options: LeaseExpirerOptions) {
     this.#d = d;
     this.#options = options;
   }

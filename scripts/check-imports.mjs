@@ -1,6 +1,6 @@
 // Checks the sources against the diagram of the areas in docs/architecture.md. The compiler lets a module import what its tsconfig.json refers
 // to, directly or through other modules. This checks the rest: that those references follow the diagram, that no import skips an arrow, and that
-// files do not import each other in a cycle.
+// the files of src/ and sim/ do not import each other in a cycle.
 //   node scripts/check-imports.mjs
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
@@ -21,10 +21,10 @@ function arrows() {
   return allowed;
 }
 
-/** The files that each source file imports, including imports of types. */
-function importsByFile() {
-  const files = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" })
-    .map((name) => join("src", name))
+/** The files that each source file of a folder imports, including imports of types. */
+function importsByFile(folder) {
+  const files = readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
+    .map((name) => join(folder, name))
     .filter((path) => path.endsWith(".ts") && !path.endsWith(".test.ts") && !/\/[^/]+\/testing\//.test(path));
   return new Map(
     files.map((path) => {
@@ -70,9 +70,9 @@ function circles(graph) {
 
 const areaOf = (path) => path.split("/")[1];
 const allowed = arrows();
-const files = importsByFile();
+const files = importsByFile("src");
 const problems = [
-  ...circles(files).map((circle) => `imports have a cycle: ${circle.join(" → ")}`),
+  ...[files, importsByFile("sim")].flatMap(circles).map((circle) => `imports have a cycle: ${circle.join(" → ")}`),
   ...[...files, ...referencesByConfig()].flatMap(([from, used]) =>
     [...used]
       .filter((to) => !allowed.get(areaOf(from)).has(areaOf(to)))

@@ -7,34 +7,10 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { AUTOPILOT_CANARIES } from "./autopilot/canaries.js";
-import type { PilotPlan } from "./autopilot/plan.js";
 import { BACKUP_CANARIES } from "./backup/canaries.js";
 import { patched, type Patch } from "./canary-hooks.js";
+import type { Canary } from "./canary.js";
 import { CARELESS_CANARIES } from "./careless/canaries.js";
-
-export interface Canary {
-  readonly name: string;
-  /** Description of the bug. */
-  readonly what: string;
-  readonly changes: readonly {
-    /** Relative to the folder of the compiled sources, such as `src/storage/wal/writer.js`. */
-    readonly file: string;
-    readonly find: string;
-    readonly replace: string;
-  }[];
-  /** Number of cluster members with which it is visible; random when omitted. */
-  readonly members?: number;
-  /** Set if only few of the runs with authentication meet it: then all runs have authentication. */
-  readonly hasAuth?: true;
-  /** Set for a bug of the backup, which has its own runs: whether the plan of this seed can meet it. */
-  readonly backup?: (seed: number) => boolean;
-  /** The same for a bug that only a careless operator meets. */
-  readonly careless?: (seed: number) => boolean;
-  /** Set for a bug of autopilot, which has its own runs. */
-  readonly autopilot?: true;
-  /** Set if only few plans with autopilot can meet it: then the seeds with other plans are left out. */
-  readonly suits?: ((plan: PilotPlan) => boolean) | undefined;
-}
 
 /** A change in one file. */
 function change(file: string, find: string, replace: string): Canary["changes"][number] {
@@ -533,12 +509,12 @@ export const CANARIES: readonly Canary[] = [
     changes: [
       change(
         "src/server/member/cluster/leader-changes.js",
-        "leaseKeeper.onLeadership(leadership.isLeader,",
-        "leaseKeeper.onLeadership(leadership.hasLeader,",
+        "leaseExpirer.onLeadership(leadership.isLeader,",
+        "leaseExpirer.onLeadership(leadership.hasLeader,",
       ),
       change("src/server/member/log/proposals.js", 'scope !== "this leader"', "true"),
       change(
-        "src/server/member/leases/lease-keeper.js",
+        "src/server/member/leases/lease-expirer.js",
         "await this.#d.consensus.confirmLeadership(); this.#confirmedAt = asked;",
         "this.#confirmedAt = asked;",
       ),
@@ -625,14 +601,16 @@ export const CANARIES: readonly Canary[] = [
   {
     name: "checkpoint-shortens-renewal",
     what: "a renewal restarts a lease only with the remaining time of the last checkpoint",
-    changes: [change("src/server/member/leases/lease-keeper.js", "else if (this.#isShortened(id))", "else if (false)")],
+    changes: [
+      change("src/server/member/leases/lease-expirer.js", "else if (this.#isShortened(id))", "else if (false)"),
+    ],
   },
   {
     name: "stall-goes-unnoticed",
     what: "a leader whose disk hangs keeps leading, and leases expire while their renewals wait for it",
     changes: [
       change("src/server/member/cluster/ticks.js", "this.#watchDisk();", ""),
-      change("src/server/member/leases/lease-keeper.js", "this.#held.keys()", "[]"),
+      change("src/server/member/leases/lease-expirer.js", "this.#held.keys()", "[]"),
     ],
   },
   {
@@ -651,7 +629,7 @@ export const CANARIES: readonly Canary[] = [
     name: "leases-expire-in-a-pause",
     what: "leases expire while the process does not run, although their renewals have arrived",
     members: 1,
-    changes: [change("src/server/member/leases/lease-keeper.js", "isStalled ? 0 : pauseAfterMs", "Infinity")],
+    changes: [change("src/server/member/leases/lease-expirer.js", "isStalled ? 0 : pauseAfterMs", "Infinity")],
   },
   // ---- authentication ----
   {

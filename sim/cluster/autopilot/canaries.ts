@@ -1,5 +1,5 @@
 /** One bug or more against each law of autopilot. See `../canaries.ts`. */
-import type { Canary } from "../canaries.js";
+import type { Canary } from "../canary.js";
 import type { PilotFault, PilotPlan } from "./plan.js";
 import { SPACE_BUGS } from "./space-canaries.js";
 

@@ -3,9 +3,11 @@ import type { LogFields } from "../../../src/base/platform/index.js";
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { Member } from "../../../src/server/member/index.js";
 import type { DiskPart } from "../machine.js";
+import type { Scheduler } from "../scheduler.js";
 import { changeValue, databaseOf, hasChangedValue } from "./damage-files.js";
-import type { Fleet } from "./fleet.js";
 import type { Host } from "./host.js";
+import type { Laws } from "./laws.js";
+import type { PilotPlan } from "./plan.js";
 
 /** `keys`: a sound `db` with another value. */
 export type DamageKind = DiskPart | "keys";
@@ -15,6 +17,16 @@ interface Wound {
   readonly memberId: bigint;
   /** The process that meets it first. The end of that one may tear the log. */
   readonly life: number;
+}
+
+/** What `Damage` needs of the fleet that owns it. */
+interface DamagedFleet {
+  readonly plan: PilotPlan;
+  readonly scheduler: Scheduler;
+  readonly laws: Laws;
+  readonly hosts: readonly Host[];
+  readonly list: readonly string[];
+  startLater(host: Host, downMs: number): void;
 }
 
 const LOOK_MS = 500;
@@ -28,14 +40,14 @@ export class Damage {
   mayExit = false;
   /** The number of repairs that have replaced files. */
   repairs = 0;
-  readonly #fleet: Fleet;
+  readonly #fleet: DamagedFleet;
   readonly #random: SeededRandom;
   readonly #wounds = new Map<Host, Wound>();
   /** The folder to which a process has said that it moves `db`. */
   readonly #announced = new WeakMap<object, string>();
   readonly #looking = new WeakSet<Member>();
 
-  constructor(fleet: Fleet, random: SeededRandom) {
+  constructor(fleet: DamagedFleet, random: SeededRandom) {
     this.#fleet = fleet;
     this.#random = random;
   }

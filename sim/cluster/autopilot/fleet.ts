@@ -28,7 +28,7 @@ export class Fleet implements HostEvents {
   readonly trace: Trace;
   readonly counts: Counts;
   readonly network: SimPeerNetwork;
-  readonly questions: Questions;
+  readonly questions: Questions<Host>;
   readonly laws: Laws;
   readonly spaceLaws: SpaceLaws | undefined;
   readonly damage: Damage;

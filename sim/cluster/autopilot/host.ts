@@ -40,7 +40,7 @@ export interface HostEvents {
 
 export interface HostEnvironment extends MachineEnvironment {
   readonly plan: Pick<PilotPlan, "parts" | "options" | "hasSeparateLog">;
-  readonly questions: Questions;
+  readonly questions: Questions<Host>;
   readonly events: HostEvents;
   /** The backup of a new process. */
   openBackup?(host: Host, spawned: Spawned): BackupService | undefined;

@@ -1,13 +1,12 @@
 /** Carries the questions of autopilot between hosts. They are lost on cut links and by chance, and they are late like other messages. */
 import type { SeededRandom } from "../../../src/base/testing/seeded-random.js";
 import type { AnswerQuestion, AutopilotTransport } from "../../../src/server/member/index.js";
-import type { MachineEnvironment } from "../machine.js";
+import type { Machine, MachineEnvironment } from "../machine.js";
 import type { Owner } from "../scheduler.js";
-import type { Host } from "./host.js";
 
 type Reply = Awaited<ReturnType<AutopilotTransport["ask"]>>;
 
-export class Questions {
+export class Questions<Host extends { readonly machine: Machine; readonly isConnected: boolean }> {
   /** The host that the URL of each name leads to. */
   readonly routes = new Map<string, Host>();
   readonly #environment: MachineEnvironment;

@@ -3,7 +3,7 @@ import { AlarmType } from "../../../src/base/proto/generated/etcdserverpb/mainte
 import type { Member } from "../../../src/server/member/index.js";
 import { ViolationError } from "../violation.js";
 import type { Host } from "./host.js";
-import type { SpacePlan } from "./space-plan.js";
+import type { SpacePlan } from "./plan.js";
 
 /** Shares of the quota: below the first there is no need to compact, and history of the second one always fits beside the overwritten keys. */
 const NEED_SHARE = 0.45;

@@ -12,7 +12,7 @@ import { CALM_DISK } from "../machine.js";
 import { ViolationError } from "../violation.js";
 import type { Fleet } from "./fleet.js";
 import type { Host } from "./host.js";
-import type { SpacePlan } from "./space-plan.js";
+import type { SpacePlan } from "./plan.js";
 
 const HOT_KEYS = 6;
 const IN_FLIGHT = 8;

@@ -1,5 +1,5 @@
 /** One bug or more against each check of the backup. See `../canaries.ts`. */
-import type { Canary } from "../canaries.js";
+import type { Canary } from "../canary.js";
 import { backupPlanOf, type BackupPlan, type Round } from "./plan.js";
 
 type Change = readonly [file: string, find: string, replace: string];

@@ -1,5 +1,5 @@
 /** Each of these bugs takes out one safeguard against an operator's mistake. See `../canaries.ts`. */
-import type { Canary } from "../canaries.js";
+import type { Canary } from "../canary.js";
 import { carelessPlanOf, type Mistake } from "./plan.js";
 
 type Change = readonly [file: string, find: string, replace: string];

@@ -55,7 +55,7 @@ export class Site {
     const unobserved = { onSend: ignore, onSnapshotStream: ignore, onOpen: ignore };
     this.network = new SimPeerNetwork(scheduler, random.stream("network"), trace, counts, unobserved);
     const machines = { scheduler, trace, counts, network: this.network };
-    const questions = new Questions(machines, random.stream("questions"), ignore);
+    const questions = new Questions<Host>(machines, random.stream("questions"), ignore);
     const environment = {
       ...machines,
       plan,
